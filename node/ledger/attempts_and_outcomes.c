@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE attempts
+
 #define RETRY_KEEP_MS (24 * 3600 * 1000LL) // maximum delay before a retry
 
 void attempts_deinit(struct attempt_table *table)
@@ -20,7 +22,7 @@ void attempts_deinit(struct attempt_table *table)
     free(table->items);
     finished_free(table->finished);
     receipts_free(table->receipts);
-    *table = (struct attempt_table){0};
+    memset(table, 0, sizeof *table);
 }
 
 #define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
@@ -112,7 +114,7 @@ static struct attempts_row *find_or_add(struct attempt_table *table,
     const struct attempts_key key = attempts_key_of(occurrence, due_ms);
     size_t at;
     if (!find(table, &key, &at))
-        SORTED_INSERT(table->items, table->count, table->capacity, at)->key = key;
+        SORTED_INSERT(OWN(table, items), OWN(table, count), OWN(table, capacity), at)->key = key;
     else if (table->items[at].is_provisional)
         table->items[at] = (struct attempts_row){.key = key};
     finished_restore(table->finished, &table->items[at]);
@@ -164,7 +166,7 @@ static struct attempt *attempt_add(const struct attempt_table *table, struct att
 static void raise_status(struct attempts_row *due, enum ledger_status status, int64_t at_ms)
 {
     assert(status != LEDGER_OPEN);
-    due->status = MAX_OF(due->status, status);
+    OWN(due, status) = MAX_OF(OWN(due, status), status);
     // The finish time is never earlier than the due time. Otherwise a record from a clock that is years
     // behind would get the occurrence evicted immediately.
     due->settled_ms = MAX_OF(due->settled_ms, MAX_OF(at_ms, due->key.due_ms));
@@ -197,7 +199,7 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
     assert(claim->count <= 1 || claim->step_ms > 0);
     const struct event_row row = {.kind = EVENT_ROW_CLAIM, .is.claim = *claim};
     struct row_run run;
-    receipts_add(&table->receipts, &claim->occurrence, claim->attempt - 1, &claim->receipt);
+    receipts_add(&OWN(table, receipts), &claim->occurrence, claim->attempt - 1, &claim->receipt);
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
         struct attempts_row *due = find_or_add(table, &claim->occurrence, run.due_ms);
         if (!due->earliest_claim_ms || claim->at_ms < due->earliest_claim_ms)
@@ -236,7 +238,7 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
 {
     const struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = *signer, .is.result = *result};
     struct row_run run;
-    receipts_add(&table->receipts, &result->occurrence, result->attempt, &result->receipt);
+    receipts_add(&OWN(table, receipts), &result->occurrence, result->attempt, &result->receipt);
     for (uint32_t i = 0; row_run(&row, i, &run); i++) {
         struct attempts_row *due = find_or_add(table, &result->occurrence, run.due_ms);
         if (ledger_root_is_zero(&due->root))
@@ -277,6 +279,14 @@ void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip)
     }
 }
 
+void attempts_reopen_unvoted(struct attempts_row *due)
+{
+    if (OWN(due, status) != LEDGER_BLOCKED || due->firm_skip || attempts_last_ended(due))
+        return;
+    OWN(due, status) = due->skip = LEDGER_OPEN;
+    due->vote_skip = LEDGER_OPEN;
+}
+
 void attempts_clamp_times(struct attempt_table *table, int64_t now_ms)
 {
     for (size_t i = 0; i < table->count; i++) {
@@ -295,7 +305,7 @@ void attempts_remove(struct attempt_table *table, const struct attempts_key *key
     if (!find(table, key, &at))
         return;
     free(table->items[at].attempts);
-    SORTED_REMOVE(table->items, table->count, at);
+    SORTED_REMOVE(OWN(table, items), OWN(table, count), at);
 }
 
 struct attempts_key attempts_parent_of(const struct attempts_key *key)
@@ -374,7 +384,7 @@ void attempts_mark_running(struct attempt_table *table, const struct run_id *run
 
 void attempts_begin_takeover(struct attempt_table *table)
 {
-    table->takeover++;
+    OWN(table, takeover)++;
 }
 
 void attempts_clear_running(struct attempt_table *table)
@@ -477,9 +487,9 @@ static bool is_settled(const struct attempts_row *due, int64_t before_ms)
     const struct attempt *ended = attempts_last_ended(due);
     const struct attempt *open = attempts_open_above(due, ended ? ended->number : 0);
     bool waits =
-        open && open->number > 1 && due->skip == LEDGER_OPEN && due->status < LEDGER_OK &&
+        open && open->number > 1 && due->skip == LEDGER_OPEN && OWN(due, status) < LEDGER_OK &&
         due->settled_ms > before_ms - (ended && ended->awaits_nodes ? LIMIT_ROLLOUT_MS_MAX : RETRY_KEEP_MS);
-    return !waits && due->status != LEDGER_OPEN && !attempts_find_fanout(due);
+    return !waits && OWN(due, status) != LEDGER_OPEN && !attempts_find_fanout(due);
 }
 
 static int by_time(const void *a, const void *b)
@@ -542,9 +552,9 @@ static void evict_tasks(struct attempt_table *table, int64_t before_ms)
             (MAX_OF(parent->settled_ms, due->settled_ms) < before_ms || !was_assigned(due)))
             free(due->attempts);
         else
-            kept.items[kept.count++] = *due;
+            kept.items[OWN(&kept, count)++] = *due;
     }
-    table->count = kept.count;
+    OWN(table, count) = kept.count;
 }
 
 // Frees the unused part of a table that is less than a quarter full. A catch-up passes a job's whole history
@@ -554,8 +564,8 @@ static void shrink(struct attempt_table *table)
     const size_t wanted = 2 * (table->count + 1);
     if (table->capacity <= 2 * wanted)
         return;
-    table->items = base_resize(table->items, wanted, sizeof *table->items);
-    table->capacity = wanted;
+    OWN(table, items) = base_resize(table->items, wanted, sizeof *table->items);
+    OWN(table, capacity) = wanted;
 }
 
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
@@ -571,7 +581,7 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
                             (!due->needed_ms || due->needed_ms < before_ms);
         if (is_settled(due, before_ms) && is_old && settled > keep &&
             !find_parent(&(struct attempt_table){.items = table->items, .count = kept}, due)) {
-            finished_add(&table->finished, due);
+            finished_add(&OWN(table, finished), due);
             free(due->attempts);
             settled--;
             continue;
@@ -579,7 +589,7 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
         table->items[kept++] = *due;
     }
     assert(kept >= MIN_OF(keep, table->count));
-    table->count = kept;
+    OWN(table, count) = kept;
     shrink(table);
 }
 
@@ -613,13 +623,13 @@ static void evict_first(struct attempt_table *table, struct finished *found, siz
     qsort(found, found_count, sizeof *found, by_settled);
     for (size_t i = 0; i < MIN_OF(count, found_count); i++) {
         is_evicted[found[i].index] = true;
-        finished_add(&table->finished, &table->items[found[i].index]);
+        finished_add(&OWN(table, finished), &table->items[found[i].index]);
         free(table->items[found[i].index].attempts);
     }
     for (size_t i = 0; i < table->count; i++)
         if (!is_evicted[i])
             table->items[kept++] = table->items[i];
-    table->count = kept;
+    OWN(table, count) = kept;
 }
 
 void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count)
@@ -634,10 +644,10 @@ void attempts_evict_oldest(struct attempt_table *table, const struct node_id *no
 
 static bool may_condense(const struct attempt_table *table, const struct attempts_row *due, int64_t before_ms)
 {
-    const bool is_plain_success = due->status == LEDGER_OK && due->attempt_count == 1 &&
+    const bool is_plain_success = OWN(due, status) == LEDGER_OK && due->attempt_count == 1 &&
                                   due->attempts->has_started && !was_assigned(due);
     return (is_plain_success ||
-            (due->settled_ms < before_ms && (due->firm_skip || due->status > LEDGER_LOST))) &&
+            (due->settled_ms < before_ms && (due->firm_skip || OWN(due, status) > LEDGER_LOST))) &&
            !due->is_provisional && is_settled(due, before_ms) && !find_parent(table, due);
 }
 

@@ -16,6 +16,7 @@
 #define NODE_LEDGER_ATTEMPTS_AND_OUTCOMES_H
 
 #include "proto/base/ids.h"
+#include "proto/base/member_access.h"
 #include "proto/record/ledger_records.h"
 
 enum attempts_loss { // what ended a lost attempt, according to its result
@@ -67,10 +68,12 @@ struct attempts_key { // identifies an occurrence within a job
 
 struct attempts_row { // one occurrence and its attempts
     struct attempts_key key;
-    struct ledger_root root;   // as stored in the occurrence's first known claim or result
-    enum ledger_status status; // highest status of any result or skip record, or LEDGER_OPEN
-    enum ledger_status skip;   // highest status of any skip record; if set, no further attempt starts
-    bool is_provisional;       // the only record is a provisional skip record (attempts_is_provisional)
+    struct ledger_root root; // as stored in the occurrence's first known claim or result
+    // Highest status of any result or skip record, or LEDGER_OPEN. A retry may overturn it, so other modules
+    // ask run_outcome.h.
+    PRIVATE_TO(attempts, enum ledger_status, status);
+    enum ledger_status skip; // highest status of any skip record; if set, no further attempt starts
+    bool is_provisional;     // the only record is a provisional skip record (attempts_is_provisional)
     // The parts of `skip`. A record that an attempt did not get the votes is void if another node has run
     // that attempt.
     uint8_t firm_skip, vote_skip, vote_attempt;
@@ -88,11 +91,14 @@ struct attempts_row { // one occurrence and its attempts
 };
 
 struct attempt_table {
-    struct attempts_row *items; // owned, sorted by key
-    size_t count, capacity;
-    struct finished_causes *finished; // owned; NULL until an event-triggered run is evicted
-    struct receipts *receipts;        // owned; NULL until an at-most-once attempt fails (failure_receipts.h)
-    uint32_t takeover;                // number of takeovers that this node has started
+    WRITTEN_BY(attempts, struct attempts_row *, items); // owned, sorted by key
+    WRITTEN_BY(attempts, size_t, count);
+    WRITTEN_BY(attempts, size_t, capacity);
+    // Owned; NULL until an event-triggered run is evicted
+    WRITTEN_BY(attempts, struct finished_causes *, finished);
+    // Owned; NULL until an at-most-once attempt fails (failure_receipts.h)
+    WRITTEN_BY(attempts, struct receipts *, receipts);
+    WRITTEN_BY(attempts, uint32_t, takeover); // number of takeovers that this node has started
 };
 
 struct attempts_key attempts_key_of(const struct ledger_occurrence *occurrence, int64_t due_ms);
@@ -138,6 +144,9 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
 // is a manual, backfill or event-triggered one.
 void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip);
 
+// Discards the skip record of an occurrence that has nothing but a lack of votes against it. This is the only
+// way in which a status decreases.
+void attempts_reopen_unvoted(struct attempts_row *due);
 // Clamps claim and end times to `now_ms`. Future times come from a wrong clock and would delay retries and
 // timeouts.
 void attempts_clamp_times(struct attempt_table *table, int64_t now_ms);

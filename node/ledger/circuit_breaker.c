@@ -67,7 +67,8 @@ void breaker_correct(struct breaker *breaker, int64_t until_ms)
 // Returns true if the occurrence's failure is final. An evicted occurrence (`due` is NULL) counts as final.
 static bool has_failed(const struct definition *definition, const struct attempts_row *due)
 {
-    return !due || (due->status != LEDGER_OK && !run_task_of_attempts(definition, due).is_retrying);
+    return !due ||
+           (run_status_so_far(due) != LEDGER_OK && !run_task_of_attempts(definition, due).is_retrying);
 }
 
 int64_t breaker_paused_ms(const struct breaker *breaker, const struct definition *definition,

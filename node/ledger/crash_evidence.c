@@ -1,6 +1,7 @@
 #include "node/ledger/crash_evidence.h"
 
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/run_outcome.h"
 
 struct tally {
     const struct attempt_table *table;
@@ -101,12 +102,12 @@ bool crash_evidence_of_job(const struct attempt_table *table, int64_t since_ms,
     struct tally tally = {.table = table, .evidence = evidence};
     // Occurrences without a due time are not sorted by time, so compare when they finished.
     for (size_t i = 0; i < table->count && !table->items[i].key.due_ms; i++)
-        if (table->items[i].status == LEDGER_OK)
+        if (run_status_so_far(&table->items[i]) == LEDGER_OK)
             since_ms = MAX_OF(since_ms, table->items[i].settled_ms + 1);
     for (size_t i = table->count; i-- > 0;) {
         const struct attempts_row *due = &table->items[i];
         const struct attempt *lost = due->skip == LEDGER_LOST ? attempts_open_attempt(due) : NULL;
-        if (due->status == LEDGER_OK && due->key.due_ms)
+        if (run_status_so_far(due) == LEDGER_OK && due->key.due_ms)
             return false;
         if (due->settled_ms >= since_ms && add_deaths(&tally, due, lost))
             return true;

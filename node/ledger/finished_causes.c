@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#define MODULE attempts
+
 enum { SKEW_MS = 5000 }; // a run is dated by its owner's clock, which may be behind that of its cause
 #define TIME_MASK ((INT64_C(1) << 44) - 1)
 static_assert(LIMIT_TRIGGER_COUNT_MAX <= 16 && LEDGER_OK < 16, "the fields have four bits");
@@ -90,7 +92,7 @@ void finished_add(struct finished_causes **finished, const struct attempts_row *
         return;
     struct finished_causes *cache = *finished = *finished ? *finished : base_alloc(1, sizeof **finished);
     run.at_ms = (uint64_t)MIN_OF(claimed_ms ? claimed_ms : row->settled_ms, TIME_MASK) & TIME_MASK;
-    run.status = row->status & 15U;
+    run.status = OWN(row, status) & 15U;
     run.has_attempt = row->attempt_count || row->earliest_claim_ms;
     cache->settled_ms = MAX_OF(cache->settled_ms, row->settled_ms);
     if (!sorted_find(SORTED(cache->items, cache->count, compare), &run, &at))
@@ -99,13 +101,23 @@ void finished_add(struct finished_causes **finished, const struct attempts_row *
         trim(cache);
 }
 
+struct attempts_row finished_row(const struct finished_run *run, uint64_t version)
+{
+    struct attempts_row row = {.key.schedule_version =
+                                   version - (version - run->version) % FINISHED_VERSION_COUNT,
+                               .key.trigger = run->trigger,
+                               .settled_ms = (int64_t)run->at_ms};
+    OWN(&row, status) = (enum ledger_status)run->status;
+    return row;
+}
+
 void finished_restore(struct finished_causes *finished, struct attempts_row *row)
 {
     const struct finished_run *run = finished_find(finished, &row->key);
     if (!run)
         return;
-    row->status = (enum ledger_status)run->status;
-    row->skip = row->status == LEDGER_OK ? LEDGER_OPEN : row->status;
+    OWN(row, status) = (enum ledger_status)run->status;
+    row->skip = OWN(row, status) == LEDGER_OK ? LEDGER_OPEN : OWN(row, status);
     row->firm_skip = (uint8_t)row->skip;
     row->settled_ms = (int64_t)run->at_ms;
     row->earliest_claim_ms = run->has_attempt ? row->settled_ms : 0;

@@ -32,6 +32,9 @@ void finished_add(struct finished_causes **finished, const struct attempts_row *
 // Returns the run, which is valid until the cache changes, or NULL.
 const struct finished_run *finished_find(const struct finished_causes *finished,
                                          const struct attempts_key *key);
+// Returns the run as a row without cause, target or attempts. `version` is the job's current schedule
+// version.
+struct attempts_row finished_row(const struct finished_run *run, uint64_t version);
 // Moves the run with the row's key back into that row, if there is one. No further attempt follows from it.
 void finished_restore(struct finished_causes *finished, struct attempts_row *row);
 void finished_expire(struct finished_causes *finished,

@@ -1,5 +1,6 @@
 #include "node/ledger/rollout_batches.h"
 
+#include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 
 static int64_t last_claimed_ms(const struct attempts_row *task)
@@ -73,7 +74,7 @@ bool rollout_is_idle(const struct attempts_row *parent, int64_t resumed_ms)
 bool rollout_is_watched(const struct attempts_row *parent, const struct attempts_row *task)
 {
     const struct attempt *ended = attempts_last_ended(parent);
-    return task->status == LEDGER_OK && (!ended || last_claimed_ms(task) > ended->ended_ms);
+    return run_status_so_far(task) == LEDGER_OK && (!ended || last_claimed_ms(task) > ended->ended_ms);
 }
 
 bool rollout_is_canary(const struct attempt_table *table, const struct attempts_row *task,
@@ -82,7 +83,8 @@ bool rollout_is_canary(const struct attempt_table *table, const struct attempts_
     const struct attempts_key parent = attempts_parent_of(&task->key);
     uint32_t earlier_count = 0;
     for (const struct attempts_row *other = NULL; (other = attempts_next_task(table, &parent, other));)
-        earlier_count += other->status == LEDGER_OK && last_claimed_ms(other) < last_claimed_ms(task);
+        earlier_count +=
+            run_status_so_far(other) == LEDGER_OK && last_claimed_ms(other) < last_claimed_ms(task);
     return earlier_count < canary_count;
 }
 

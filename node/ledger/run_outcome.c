@@ -1,14 +1,96 @@
 #include "node/ledger/run_outcome.h"
 
+#include "crdt/hlc_stamp.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/history_display_rows.h"
 #include "proto/local/control_protocol.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+#define MODULE attempts
 
 // A retry is claimed as soon as the owner has the failed result, which may have been written on another node.
 enum { RETRY_CLAIM_MS = 5000 };
+
+// Returns false for a run that consists of several tasks, which is never retried as a whole, only task by
+// task. `target` is that of the occurrence.
+static bool retry_applies(const struct definition *definition, const struct node_id *target)
+{
+    return !node_id_is_zero(target) ||
+           !(definition->fanout.kind || definition->spread == DEFINITION_SPREAD_ALL);
+}
+
+// Returns true if an attempt that ended with `status` at wall time `ended_ms` should be retried.
+static bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum ledger_status status,
+                            int64_t ended_ms)
+{
+    if (definition->retry_since && ended_ms < stamp_wall_ms(definition->retry_since))
+        return false;
+    if (definition_is_service(definition)) // its next start is a new run
+        return false;
+    if (status == LEDGER_LOST)
+        return definition->on_lost == DEFINITION_ON_LOST_RERUN &&
+               definition->guarantee != DEFINITION_AT_MOST_ONCE && attempt < retry_attempts_max(definition);
+    // Retry a run of an alert job that one node's runner refused to start, because another node's runner may
+    // allow it.
+    bool is_denied_alert = status == LEDGER_DENIED && definition->retry_on == DEFINITION_RETRY_ON_OTHER &&
+                           strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
+    return (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE) || is_denied_alert) &&
+           attempt < 1 + definition->retry_times;
+}
+
+// Finds a retry that is already assigned to a node but whose preceding attempt is no longer in memory. The
+// time of the assignment stands in for the end time of that attempt. Its outcome cannot have been `lost`,
+// because lost attempts stay in memory.
+static bool find_orphan_retry(const struct definition *definition, const struct attempts_row *due,
+                              struct retry *ret)
+{
+    const struct attempt *open = attempts_open_above(due, 1);
+    int64_t claimed_ms = INT64_MAX;
+    if (!open)
+        return false;
+    for (size_t i = 0; i < due->attempt_count; i++) {
+        if (due->attempts[i].number < open->number)
+            return false;
+        if (due->attempts[i].number == open->number)
+            claimed_ms = MIN_OF(claimed_ms, due->attempts[i].claimed_ms);
+    }
+    *ret = (struct retry){.attempt = open->number,
+                          .open = open,
+                          .since_ms = claimed_ms,
+                          .start_ms = claimed_ms +
+                                      retry_wait_ms(definition, &due->key, open->number - 1, LEDGER_FAILED)};
+    return true;
+}
+
+// Finds the occurrence's next retry. Returns false if there is none; a first attempt is not a retry. For a
+// rollout that was stopped or resumed (rollout_batches.h), an attempt that is already assigned to a node is
+// returned even if the retry policy allows none.
+static bool retry_find(const struct definition *definition, const struct attempts_row *due, struct retry *ret)
+{
+    const struct attempt *ended = attempts_last_ended(due);
+    if (due->skip != LEDGER_OPEN || OWN(due, status) == LEDGER_OK)
+        return false;
+    if (!ended)
+        return find_orphan_retry(definition, due, ret);
+    const struct attempt *open = attempts_open_above(due, ended->number);
+    // A retry that is already assigned to a node goes ahead, even if the failure is older than
+    // definition->retry_since or an edit has since spread the job over all nodes.
+    bool applies = retry_applies(definition, &due->key.target) || (open && !definition->fanout.kind);
+    int64_t ended_ms = open ? INT64_MAX : ended->ended_ms;
+    bool is_wanted = applies && retry_is_wanted(definition, ended->number, ended->status, ended_ms);
+    if (!is_wanted && !(open && definition->fanout.kind == SPREAD_ROLLING))
+        return false;
+    int64_t wait_ms = is_wanted ? retry_wait_ms(definition, &due->key, ended->number, ended->status) : 0;
+    *ret = (struct retry){.attempt = open ? open->number : ended->number + 1,
+                          .open = open,
+                          .since_ms = ended->ended_ms,
+                          .start_ms = ended->ended_ms + wait_ms};
+    assert(ret->attempt > ended->number); // a finished attempt number is never reused
+    return true;
+}
 
 static bool is_retried(const struct definition *definition, const struct node_id *target, uint32_t attempt,
                        enum ledger_status status, int64_t ended_ms)
@@ -23,9 +105,20 @@ bool run_result_is_final(const struct definition *definition, const struct ledge
                        result->ended_ms);
 }
 
+bool run_retry_is_withdrawn(const struct definition *definition, const struct attempt *failed)
+{
+    return ledger_status_is(failed->status, LEDGER_IS_COMMAND_FAILURE) &&
+           !retry_is_wanted(definition, failed->number, failed->status, INT64_MAX);
+}
+
+enum ledger_status run_status_so_far(const struct attempts_row *row)
+{
+    return OWN(row, status);
+}
+
 bool run_task_may_be_open(const struct attempts_row *row)
 {
-    return row->status != LEDGER_OK && row->skip == LEDGER_OPEN;
+    return OWN(row, status) != LEDGER_OK && row->skip == LEDGER_OPEN;
 }
 
 struct run_task run_task_of_attempts(const struct definition *definition, const struct attempts_row *row)
@@ -33,8 +126,9 @@ struct run_task run_task_of_attempts(const struct definition *definition, const 
     struct retry retry = {0};
     if (definition && retry_find(definition, row, &retry))
         return (struct run_task){.is_retrying = true, .next = retry};
-    return (struct run_task){.status = row->status,
-                             .next.open = row->status == LEDGER_OPEN ? attempts_open_attempt(row) : NULL};
+    return (struct run_task){.status = OWN(row, status),
+                             .next.open =
+                                 OWN(row, status) == LEDGER_OPEN ? attempts_open_attempt(row) : NULL};
 }
 
 struct run_task run_task_of_history(const struct definition *definition, const struct history_item *row,

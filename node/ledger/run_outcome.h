@@ -43,6 +43,11 @@ struct run_outcome { // a zeroed struct is a run without tasks
 
 // Returns true if no further attempt follows this result. `definition` is NULL if the job is unknown.
 bool run_result_is_final(const struct definition *definition, const struct ledger_result *result);
+// Returns true if the attempt's command has failed, and an edit has removed the retry that was to follow.
+bool run_retry_is_withdrawn(const struct definition *definition, const struct attempt *failed);
+// Returns the highest status among the task's records, or LEDGER_OPEN if it has only claims. This is for
+// scheduling, and is not the task's outcome: a retry may follow.
+enum ledger_status run_status_so_far(const struct attempts_row *row);
 // Returns false if the task has ended whatever the job's definition says, which saves decoding the
 // definition.
 bool run_task_may_be_open(const struct attempts_row *row);

@@ -1,10 +1,10 @@
 # The project's coding rules: check.NAME runs check_NAME.py, which fails if its rule is broken.
 set(check "${CMAKE_CURRENT_SOURCE_DIR}/check")
-foreach(name format layers headers outcomes reasons sizes states words worker_rules)
+foreach(name format layers headers reasons sizes states words worker_rules)
     katydid_test(check.${name} COMMAND ${python} "${check}_${name}.py")
 endforeach()
 katydid_test(check.symbols NEEDS core COMMAND ${python} "${check}_symbols.py" "${CMAKE_BINARY_DIR}" "${CMAKE_C_COMPILER}")
-foreach(name release modules writers)
+foreach(name release modules)
     katydid_test(check.${name} NEEDS katydid COMMAND ${python} "${check}_${name}.py" "${CMAKE_BINARY_DIR}")
 endforeach()
 foreach(name clang tidy)

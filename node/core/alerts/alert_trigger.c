@@ -353,7 +353,7 @@ static void send_alerts(struct scan *scan, bool is_first_try)
 void alert_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     struct scan scan = {.schedule = schedule, .job = job, .trigger = trigger};
-    if (!job->health.is_read || !schedule_can_claim(schedule, job) ||
+    if (!jobs_health(job)->is_read || !schedule_can_claim(schedule, job) ||
         blackout_reason(job, trigger, schedule->self->wall_ms))
         return;
     add_sent_alerts(&scan);

@@ -95,7 +95,7 @@ static int64_t tolerated_wait_ms(const char *vote_problem)
 static int64_t find_dropped(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
     const int64_t full_ms = schedule->sources->health.full_since_ms;
-    if (job->health.is_channel && full_ms) {
+    if (job->spec.has_alert_trigger && full_ms) {
         *ret = reason_make(REASON_HEALTH_REPORTS_DROPPED, (uint32_t)HEALTH_REPORT_COUNT_MAX);
         return full_ms;
     }
@@ -118,7 +118,7 @@ static int64_t affected_ms(const struct schedule *schedule, const struct job *jo
     if (job->open && jobs_diagnostic(schedule->jobs, job) == job->open->warning)
         return 0; // the open runs may well have succeeded
     if (!job->suspension || job->spec.has_event_trigger)
-        return job->health.problem_ms;
+        return jobs_health(job)->problem_ms;
     for (size_t i = 0; suspension_may_settle(schedule, job) && i < job->trigger_count; i++) {
         const struct trigger_state *state = &job->triggers[i];
         if (state->compiled &&
@@ -375,7 +375,7 @@ static void check_job(const struct schedule *schedule, const struct job *job, en
     reason_append(&ret->problem, job->path_warning);
     if (!health_is_bad(summary->state)) {
         summary->state = HEALTH_PROBLEM;
-        summary->since_ms = job->health.problem_ms;
+        summary->since_ms = jobs_health(job)->problem_ms;
         summary->is_outage = false;
     }
 }
@@ -392,7 +392,7 @@ static void check_webhook(const struct schedule *schedule, const struct job *job
         !(checks_gateways && webhooks_find_missing_gateway(schedule->sources, job, &ret->problem)))
         return;
     ret->summary.state = HEALTH_PROBLEM;
-    ret->summary.since_ms = since_ms ? since_ms : job->health.problem_ms;
+    ret->summary.since_ms = since_ms ? since_ms : jobs_health(job)->problem_ms;
     ret->summary.is_outage = false;
 }
 

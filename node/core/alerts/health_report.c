@@ -26,6 +26,8 @@
 
 #include <stdio.h>
 
+#define MODULE job_health
+
 enum {
     READ_COUNT = BOUND(16, 4), // number of recent due times read from disk to determine a job's health
     // Number of recent failures to read from disk per job. One is not enough, because the latest failure does
@@ -40,6 +42,11 @@ enum {
     OLD_WAIT_MS = 30 * 1000,
     READ_CHANNEL_MS = ALERT_REMINDER_MS + 3600 * 1000,
 };
+
+static struct job_health *edit(struct job *job)
+{
+    return ON_DEMAND(OWN(job, health));
+}
 
 static bool is_self(const struct schedule *schedule, const struct node_id *id)
 {
@@ -67,16 +74,17 @@ static void start_query(struct schedule *schedule, const struct effect_query *qu
 static void read_disk(struct schedule *schedule, struct job *job)
 {
     struct health *health = &schedule->sources->health;
-    if (job->health.is_queried || (health->query_count >= HEALTH_QUERY_COUNT_MAX && !job->health.is_channel))
+    if (jobs_health(job)->is_queried ||
+        (health->query_count >= HEALTH_QUERY_COUNT_MAX && !job->spec.has_alert_trigger))
         return;
-    job->health.is_queried = true;
+    edit(job)->is_queried = true;
     const struct effect_query query = {
         .query = query_id_new(schedule->self, QUERY_HEALTH),
         .kind = EFFECT_QUERY_RUNS,
         .job = job->name,
-        .since_ms = job->health.is_channel ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
+        .since_ms = job->spec.has_alert_trigger ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
         .until_ms = schedule->self->wall_ms,
-        .limit = job->health.is_channel ? READ_CHANNEL_COUNT : READ_COUNT};
+        .limit = job->spec.has_alert_trigger ? READ_CHANNEL_COUNT : READ_COUNT};
     start_query(schedule, &query);
 }
 
@@ -106,7 +114,7 @@ void health_report_row(struct schedule *schedule, uint64_t query, const struct e
     else
         outcomes_add_skip(schedule->jobs, job, &row->is.skip);
     struct alert alert;
-    if (job->health.is_channel && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
+    if (job->spec.has_alert_trigger && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
         result->status == LEDGER_OK && result->count == 1 && alert_decode(&result->occurrence.cause, &alert))
         attempts_result(&job->attempts, result, &row->signer);
 }
@@ -119,9 +127,9 @@ void health_report_rows_done(struct schedule *schedule, uint64_t query)
         return;
     struct job *job = reading->is_of_other_node ? NULL : jobs_find(schedule->jobs, reading->job);
     if (job && reading->is_recall)
-        job->health.metrics_read = job->health.metrics_queried;
+        edit(job)->metrics_read = jobs_health(job)->metrics_queried;
     else if (job)
-        job->health.is_read = job->health.is_queried;
+        edit(job)->is_read = jobs_health(job)->is_queried;
     SORTED_REMOVE(health->queries, health->query_count, (size_t)(reading - health->queries));
 }
 
@@ -210,7 +218,7 @@ static void recall(struct schedule *schedule, const struct job *job, struct node
 
 bool health_report_load(struct schedule *schedule, struct job *job)
 {
-    struct job_health *own = &job->health;
+    struct job_health *own = edit(job);
     if (own->metrics_queried || schedule->sources->health.query_count >= HEALTH_QUERY_COUNT_MAX)
         return own->metrics_read;
     own->metrics_queried = true;
@@ -227,7 +235,8 @@ static void recall_offline_nodes(struct schedule *schedule, struct job *job)
     const struct health *health = &schedule->sources->health;
     const int64_t booted_ms = self->wall_ms - (int64_t)(self->now_ms - self->booted_ms);
     if (!job->row || !job->spec.is_per_node || health->view_ms == self->now_ms ||
-        (job->health.recall_ms > health->view_ms && self->now_ms - job->health.recall_ms < HEALTH_REPEAT_MS))
+        (jobs_health(job)->recall_ms > health->view_ms &&
+         self->now_ms - jobs_health(job)->recall_ms < HEALTH_REPEAT_MS))
         return;
     for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
         const struct job_node_outcomes *known = outcomes_find_node(job, &node->id);
@@ -241,14 +250,14 @@ static void recall_offline_nodes(struct schedule *schedule, struct job *job)
         outcomes_set_recalled(job, &node->id);
         recall(schedule, job, node->id);
     }
-    job->health.recall_ms = self->now_ms;
+    edit(job)->recall_ms = self->now_ms;
 }
 
 // Returns true if the job is due for a check in this tick. A check may decode the definition or rank the
 // nodes, which is too slow to do for every job in every second.
 static bool needs_check(const struct schedule *schedule, const struct job *job)
 {
-    const struct job_health *own = &job->health;
+    const struct job_health *own = jobs_health(job);
     const struct job_outcomes *outcomes = outcomes_of(job);
     const bool has_turn = (job->index + schedule->self->now_ms / 1000) % CHECK_INTERVAL_S == 0;
     if (schedule->sources->health.is_repeating || own->is_unreported ||
@@ -264,7 +273,7 @@ static bool needs_check(const struct schedule *schedule, const struct job *job)
 static void note_changes(const struct schedule *schedule, struct job *job,
                          const struct health_summary *summary)
 {
-    struct job_health *own = &job->health;
+    struct job_health *own = edit(job);
     const int64_t bad_ms = MAX_OF(outcomes_of(job)->failure.due_ms, outcomes_of(job)->outage.due_ms);
     const bool is_bad = health_is_bad(summary->state) && summary->since_ms,
                was_bad = health_is_bad(own->state);
@@ -291,18 +300,17 @@ static void note_changes(const struct schedule *schedule, struct job *job,
 static bool can_report(const struct schedule *schedule, const struct job *job)
 {
     const uint64_t old_ms = outcomes_of(job)->old_failure_ms;
-    return job->row && !job->spec.is_paused && (job->health.is_read || !health_is_responsible(job)) &&
-           !job->health.wait_s && (!old_ms || schedule->self->now_ms - old_ms >= OLD_WAIT_MS) &&
+    return job->row && !job->spec.is_paused && (jobs_health(job)->is_read || !health_is_responsible(job)) &&
+           !jobs_health(job)->wait_s && (!old_ms || schedule->self->now_ms - old_ms >= OLD_WAIT_MS) &&
            worker_may_speak(schedule->jobs, &schedule->self->id, MESSAGE_HEALTH, job->name);
 }
 
 void health_report_tick_job(struct schedule *schedule, struct job *job)
 {
     struct health *health = &schedule->sources->health;
-    struct job_health *own = &job->health;
     struct health_check check;
-    if (own->wait_s)
-        own->wait_s--;
+    if (jobs_health(job)->wait_s)
+        edit(job)->wait_s--;
     // Skip records may have pushed a failure out of the history that was loaded at the start.
     if (outcomes_of(job)->last.status == LEDGER_SKIPPED && !outcomes_of(job)->good_ms && is_responsible(job))
         (void)health_report_load(schedule, job);
@@ -318,6 +326,7 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
         check.summary.bad_ms > schedule->self->wall_ms - OVERDUE_REPLICA_MS)
         check.summary.state = HEALTH_UNKNOWN; // leave a new failure to the owner
     note_changes(schedule, job, &check.summary);
+    struct job_health *own = edit(job);
     const bool is_recent = check.summary.state != HEALTH_UNKNOWN &&
                            (own->open_ms || check.summary.bad_ms > schedule->self->wall_ms - ALERT_FRESH_MS);
     if (!can_report(schedule, job) || !(own->is_unreported || (health->is_repeating && is_recent)))
@@ -400,7 +409,7 @@ bool health_report_received(struct schedule *schedule, const struct node_id *fro
 
 bool health_report_is_settled(const struct schedule *schedule, const struct job *job)
 {
-    const struct job_health *own = &job->health;
+    const struct job_health *own = jobs_health(job);
     if (!schedule->sources->health.channel_count)
         return true;
     if (own->is_unreported || own->open_ms || own->problem_ms || health_is_bad(own->state))
@@ -411,12 +420,12 @@ bool health_report_is_settled(const struct schedule *schedule, const struct job 
 uint64_t health_report_rest_ms(const struct schedule *schedule, const struct job *job)
 {
     const struct health *health = &schedule->sources->health;
-    if (job->health.wait_s || health->query_count >= HEALTH_QUERY_COUNT_MAX)
+    if (jobs_health(job)->wait_s || health->query_count >= HEALTH_QUERY_COUNT_MAX)
         return 0;
     if (!health->channel_count)
         return UINT64_MAX;
     const uint64_t period_ms = CHECK_INTERVAL_S * UINT64_C(1000);
-    return job->health.is_unreported
+    return jobs_health(job)->is_unreported
                ? 0
                : period_ms - 1 - (job->index * UINT64_C(1000) + schedule->self->now_ms) % period_ms;
 }

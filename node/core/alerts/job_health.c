@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE job_health
+
 enum { AHEAD_MS = 60 * 1000 }; // maximum skew between trusted clocks
 
 void health_deinit(struct health *health)
@@ -24,12 +26,10 @@ void health_deinit(struct health *health)
 void health_set_channel(struct trigger_sources *sources, struct job *job, bool is_channel)
 {
     struct health *health = &sources->health;
-    if (job->health.is_channel == is_channel)
-        return;
-    job->health.is_channel = is_channel;
     // The job has become an alert channel or stopped being one. Read its history from disk again, because a
     // channel needs more history than an ordinary job.
-    job->health.is_queried = job->health.is_read = false;
+    if (job->health)
+        OWN(job, health)->is_queried = OWN(job, health)->is_read = false;
     for (size_t i = health->channel_count; i-- > 0;)
         if (health->channels[i] == job)
             SORTED_REMOVE(health->channels, health->channel_count, i);
@@ -39,7 +39,8 @@ void health_set_channel(struct trigger_sources *sources, struct job *job, bool i
 
 void health_reset_job(struct job *job)
 {
-    job->health = (struct job_health){.is_channel = job->health.is_channel};
+    free(OWN(job, health));
+    OWN(job, health) = NULL;
 }
 
 // --- reports from peers ---

@@ -23,7 +23,7 @@ static bool is_self_contained(const struct jobs *jobs, const struct job *job)
 static bool is_hindered(const struct jobs *jobs, const struct job *job)
 {
     return job->spec.is_paused || job->spec.awaits_compile || job->problem || job->suspension ||
-           job->takeover.peer_count || jobs_diagnostic(jobs, job);
+           jobs_takeover(job)->peer_count || jobs_diagnostic(jobs, job);
 }
 
 static bool has_unfinished_runs(const struct job *job)

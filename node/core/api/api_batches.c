@@ -20,6 +20,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE api_batches
+
 enum {
     SHOWN_TEXT_SIZE = 200,
     RESULT_DELAY_MS = 60000, // how long after the end of its chunk the result of a task is still expected
@@ -259,7 +261,7 @@ static void count_history(struct api *api, struct answer *answer, struct job *jo
     }
     count_chunk(answer->batches, definition, &results);
     free(job->batch_results);
-    job->batch_results = is_final ? base_copy(&results, sizeof results) : NULL;
+    OWN(job, batch_results) = is_final ? base_copy(&results, sizeof results) : NULL;
 }
 
 // --- batches ---

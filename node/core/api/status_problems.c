@@ -263,8 +263,8 @@ static void find_silent(const struct api *api, struct problem_list *found)
 {
     JOBS_FOR_EACH_ACTIVE (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
-        for (size_t k = 0; k < job->takeover.peer_count; k++) {
-            const struct job_takeover_peer *peer = &job->takeover.peers[k];
+        for (size_t k = 0; k < jobs_takeover(job)->peer_count; k++) {
+            const struct job_takeover_peer *peer = &jobs_takeover(job)->peers[k];
             if (peer->is_overdue && !peer->answered && !fleet_is_offline(api->fleet, &peer->id))
                 problem_add(
                     found, problem_about_node(api, &peer->id),

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE backlog
+
 enum { RETRY_MS = 1000 }; // pause after a failed read
 
 static int compare_rows(const struct backlog_row *a, const struct backlog_row *b)
@@ -35,7 +37,7 @@ static struct backlog_lane *get_lane(struct job *job, const struct backlog_row *
 {
     const int64_t id = backlog_row_lane(row);
     if (!job->backlog) {
-        job->backlog = base_alloc(1, sizeof *job->backlog);
+        OWN(job, backlog) = base_alloc(1, sizeof *job->backlog);
         job->backlog->job = job;
     }
     struct backlog *backlog = job->backlog;
@@ -60,7 +62,7 @@ static void free_backlog(struct backlogs *backlogs, struct job *job)
     timer_stop(&backlogs->jobs->self->timers, &backlog->timer);
     free(backlog->lanes);
     free(backlog);
-    job->backlog = NULL;
+    OWN(job, backlog) = NULL;
 }
 
 void backlogs_deinit(struct backlogs *backlogs)

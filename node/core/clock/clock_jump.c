@@ -303,8 +303,8 @@ void clock_begin(struct ingest *ingest)
         struct job *job = ingest->jobs->items[i];
         for (size_t k = 0; k < job->trigger_count; k++) {
             struct trigger_state *state = &job->triggers[k];
-            cursor_mark_loaded(&state->cursor);
-            cursor_merge(&state->cursor, stamp_wall_ms(job->spec.since));
+            cursor_mark_loaded(state);
+            cursor_merge(state, stamp_wall_ms(job->spec.since));
             clock->written_ms = MAX_OF(clock->written_ms, state->cursor.decided_ms);
             clock->certain_ms = MAX_OF(clock->certain_ms, state->cursor.loaded_ms - CLOCK_BACK_MS);
         }

@@ -64,7 +64,7 @@ static void write_cursors(struct core *core, struct job *job)
         const struct ledger_cursor cursor =
             jobs_cursor(&core->jobs, job, state->trigger, state->cursor.decided_ms);
         ledger_writer_cursor(&core->ledger, &cursor);
-        cursor_mark_written(&state->cursor);
+        cursor_mark_written(state);
     }
 }
 
@@ -87,8 +87,8 @@ static bool is_job_busy(const struct core *core, const struct job *job)
         if (fill_in_ms && fill_in_ms <= core->self.now_ms + DEFERRED_INTERVAL_MS)
             return true;
     }
-    return job->ownership.role == OWNER_STATE_TAKING || job->takeover.retry_ms || job->events.awaits_boot ||
-           job->health.wait_s ||
+    return job->ownership.role == OWNER_STATE_TAKING || jobs_takeover(job)->retry_ms ||
+           job->events.awaits_boot || jobs_health(job)->wait_s ||
            (job->row && job->spec.is_paused && !table_job_is_paused(job->row, horizon_ms));
 }
 

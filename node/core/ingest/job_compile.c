@@ -53,6 +53,8 @@
 
 #include <string.h>
 
+#define MODULE job_compile
+
 // Returns the trigger's period if it is so short that one claim covers a block of consecutive due times,
 // otherwise 0.
 static uint32_t block_step_ms(const struct definition_trigger *trigger)
@@ -60,29 +62,6 @@ static uint32_t block_step_ms(const struct definition_trigger *trigger)
     bool is_dense =
         trigger->kind == DEFINITION_EVERY && !trigger->restarts && trigger->period_ms < COALESCE_PERIOD_MS;
     return is_dense ? (uint32_t)trigger->period_ms : 0;
-}
-
-static void compile_trigger(struct job *job, const struct definition *definition, struct trigger_state *state,
-                            const struct zone *zone)
-{
-    struct trigger_error error;
-    struct definition effective = *definition;
-    const struct definition_trigger *trigger = &definition->triggers[state->trigger];
-    effective.since = job->spec.since;
-    if (!table_job_is_runnable(job->row)) // its due times are only counted, for the `denied` records
-        effective.blackout_count = 0;
-    state->block_step_ms = block_step_ms(trigger);
-    state->end_period_ms = trigger->from_end ? (int64_t)trigger->period_ms : 0;
-    int outcome = due_open(&effective, state->trigger, zone, &state->compiled, &error);
-    if (outcome == DUE_NO_CALENDAR)
-        outcome = blackout_open(&effective, zone, &state->blackout, &error);
-    if (outcome != DUE_REFUSED && trigger->kind == DEFINITION_AFTER && trigger->all) {
-        state->join = base_alloc(1, sizeof *state->join);
-        if (window_is_set(trigger) && window_compile(definition, trigger, zone, &state->join->window, &error))
-            outcome = DUE_REFUSED;
-    }
-    if (outcome == DUE_REFUSED)
-        jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, state->trigger + 1u, error.text).packed);
 }
 
 static void deny(struct job *job, const char *cause)
@@ -105,7 +84,7 @@ static void compile_all(struct ingest *ingest, struct job *job)
         zone_agreement_recheck(ingest->jobs);
     }
     jobs_clear_problem(job);
-    job->spec.is_invalid = false;
+    OWN(job, spec).is_invalid = false;
     for (size_t i = 0; i < job->trigger_count; i++)
         jobs_clear_trigger(&job->triggers[i]);
     if (job->spec.is_quarantined) {
@@ -118,26 +97,27 @@ static void compile_all(struct ingest *ingest, struct job *job)
     if (!zone && !due_needs_zone(definition))
         zone = zone_utc();
     uint64_t *steps = &ingest->self->effort.calendar_steps;
-    job->spec.has_cron = due_needs_zone(definition);
-    job->spec.awaits_compile = job->spec.has_cron && *steps >= SELF_CALENDAR_STEPS;
+    OWN(job, spec).has_cron = due_needs_zone(definition);
+    OWN(job, spec).awaits_compile = job->spec.has_cron && *steps >= SELF_CALENDAR_STEPS;
     if (job->spec.awaits_compile)
         *APPEND(ingest->jobs->deferred, ingest->jobs->deferred_count, ingest->jobs->deferred_capacity) =
             job->index;
     if (job->spec.awaits_compile || (!zone && !*problem)) {
         jobs_set_problem(job, REASON_CONST(ZONE_LOADING));
         if (!job->spec.zone_requested_ms)
-            job->spec.zone_requested_ms = ingest->self->now_ms;
+            OWN(job, spec).zone_requested_ms = ingest->self->now_ms;
         return;
     }
-    job->spec.zone_requested_ms = 0;
+    OWN(job, spec).zone_requested_ms = 0;
     *steps += due_compile_steps(definition);
     const struct reason fault = validator_check(definition);
-    job->spec.is_invalid = fault.packed[0];
+    OWN(job, spec).is_invalid = fault.packed[0];
     if (job->spec.is_invalid)
         deny(job, fault.packed);
     for (size_t i = 0; zone && i < job->trigger_count && !job->problem; i++) {
         struct trigger_state *state = &job->triggers[i];
-        compile_trigger(job, definition, state, zone);
+        OWN(state, block_step_ms) = block_step_ms(&definition->triggers[i]);
+        jobs_compile_trigger(job, definition, state, zone);
         if (state->compiled || state->blackout)
             due_set_meter(state->compiled ? state->compiled : state->blackout->limits, steps);
     }
@@ -177,13 +157,10 @@ static void reset_triggers(const struct ingest *ingest, struct job *job, const s
     int64_t decided_ms =
         ingest->self->is_ready || !is_ahead(ingest, job->spec.since) ? stamp_wall_ms(job->spec.since) : 0;
     decided_ms = MAX_OF(MAX_OF(decided_ms, job->low_water_ms), own_join_ms(ingest, job));
-    jobs_free_triggers(job);
-    job->trigger_count = definition->trigger_count;
-    job->triggers = base_alloc(job->trigger_count, sizeof *job->triggers);
+    jobs_reset_triggers(job, definition->trigger_count);
     for (size_t i = 0; i < job->trigger_count; i++) {
-        job->triggers[i].trigger = (uint16_t)i;
-        cursor_reset(&job->triggers[i].cursor, decided_ms);
-        cursor_mark_written(&job->triggers[i].cursor);
+        cursor_reset(&job->triggers[i], decided_ms);
+        cursor_mark_written(&job->triggers[i]);
     }
 }
 
@@ -222,14 +199,14 @@ static void check_runnable(const struct ingest *ingest, struct job *job)
 {
     const struct definition *definition = jobs_definition(ingest->jobs, job);
     const char *feature = features_find_missing(&ingest->self->features, definition);
-    job->spec.is_denied = true;
-    job->spec.is_signer_expired = jobs_is_grant_invalid(ingest, &job->spec.signer);
+    OWN(job, spec).is_denied = true;
+    OWN(job, spec).is_signer_expired = jobs_is_grant_invalid(ingest, &job->spec.signer);
     if (!table_job_is_runnable(job->row) || job->spec.is_signer_expired)
         deny_signer(ingest, job);
     else if (feature)
         deny(job, reason_make(REASON_FEATURE_UNSUPPORTED, feature).packed);
     else
-        job->spec.is_denied = job->spec.is_invalid;
+        OWN(job, spec).is_denied = job->spec.is_invalid;
 }
 
 static bool needs_clock(const struct definition *definition)
@@ -255,11 +232,13 @@ static void update_dependencies(struct ingest *ingest, struct job *job, const st
     ingest->sources->completions.is_stale |=
         has_upstream || had_upstream || job->spec.has_dependencies || job->spec.had_dependencies;
     ingest->sources->custom_events.is_index_stale |= job->spec.has_event_trigger;
-    job->spec.had_dependencies = had_upstream;
-    job->spec.has_dependencies = has_upstream;
-    job->spec.is_hook = definition && upstream_is_hook(definition);
-    job->spec.has_alert_trigger = definition && due_count_kind(definition, DEFINITION_ALERT);
-    health_set_channel(ingest->sources, job, job->spec.has_alert_trigger);
+    OWN(job, spec).had_dependencies = had_upstream;
+    OWN(job, spec).has_dependencies = has_upstream;
+    OWN(job, spec).is_hook = definition && upstream_is_hook(definition);
+    const bool is_channel = definition && due_count_kind(definition, DEFINITION_ALERT);
+    if (is_channel != job->spec.has_alert_trigger)
+        health_set_channel(ingest->sources, job, is_channel);
+    OWN(job, spec).has_alert_trigger = is_channel;
 }
 
 // Forgets the tasks that other nodes have claimed for themselves. They passed for tasks of a rollout, and a
@@ -294,11 +273,11 @@ static void pass_over(struct ingest *ingest, struct job *job, uint64_t since)
 {
     for (size_t i = 0; i < job->trigger_count; i++) {
         struct trigger_state *state = &job->triggers[i];
-        cursor_merge(&state->cursor, MIN_OF(stamp_wall_ms(since), ingest->self->wall_ms));
+        cursor_merge(state, MIN_OF(stamp_wall_ms(since), ingest->self->wall_ms));
         const struct ledger_cursor cursor =
             jobs_cursor(ingest->jobs, job, state->trigger, state->cursor.decided_ms);
         ledger_writer_cursor(ingest->ledger, &cursor);
-        cursor_mark_written(&state->cursor);
+        cursor_mark_written(state);
     }
 }
 
@@ -344,7 +323,7 @@ static void hold_past(struct ingest *ingest, struct job *job)
         if (!state->end_period_ms)
             open_hold_until(ingest->jobs, job, state, wall_ms);
         else if (state->cursor.decided_ms + state->end_period_ms < wall_ms)
-            cursor_merge(&state->cursor, wall_ms); // a run of the fixed delay may have ended just now
+            cursor_merge(state, wall_ms); // a run of the fixed delay may have ended just now
     }
 }
 
@@ -364,7 +343,7 @@ static void skip_voided(struct ingest *ingest, struct job *job)
         struct trigger_state past = job->triggers[i];
         if (from_ms >= past.cursor.decided_ms)
             continue;
-        cursor_reset(&past.cursor, from_ms);
+        cursor_reset(&past, from_ms);
         (void)schedule_skip_until(ingest->schedule, job, &past, job->triggers[i].cursor.decided_ms, &skip);
     }
 }
@@ -372,10 +351,10 @@ static void skip_voided(struct ingest *ingest, struct job *job)
 static void begin_schedule(struct ingest *ingest, struct job *job, const struct definition *definition)
 {
     const uint64_t followed = followed_until(ingest, job, definition);
-    job->spec.schedule_version = definition->schedule_version;
-    job->spec.schedule_tag = job->row->active->schedule_tag;
-    job->spec.signed_since = definition->since;
-    job->spec.since = effective_since(ingest, definition->since);
+    OWN(job, spec).schedule_version = definition->schedule_version;
+    OWN(job, spec).schedule_tag = job->row->active->schedule_tag;
+    OWN(job, spec).signed_since = definition->since;
+    OWN(job, spec).since = effective_since(ingest, definition->since);
     reset_triggers(ingest, job, definition);
     if (ingest->self->is_ready && followed > job->spec.since)
         pass_over(ingest, job, followed);
@@ -397,32 +376,32 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         health_reset_job(job);
         evidence_reset(job);
         open_forget(ingest->jobs, job);
-        job->incarnation = row->incarnation;
-        job->spec.schedule_version = 0;
+        OWN(job, incarnation) = row->incarnation;
+        OWN(job, spec).schedule_version = 0;
         runs_recount(ingest->runs, job);
         takeover_restore(ingest->takeovers, job);
     }
     update_spread(ingest, job, definition);
     if (is_new) // queued runs must re-enter the queue with the new priority and resource demand
         jobs_leave_queue_all(ingest->jobs, job);
-    job->row = row;
-    job->spec.definition_id = row->active->id.hash;
-    job->spec.signer = table_record_signer(row->active);
-    job->spec.has_webhook = definition->webhook.gateways != NULL;
+    OWN(job, row) = row;
+    OWN(job, spec).definition_id = row->active->id.hash;
+    OWN(job, spec).signer = table_record_signer(row->active);
+    OWN(job, spec).has_webhook = definition->webhook.gateways != NULL;
     webhooks_on_job(&ingest->sources->webhooks, job);
-    job->spec.has_event_trigger = due_count_calendars(definition) < definition->trigger_count;
+    OWN(job, spec).has_event_trigger = due_count_calendars(definition) < definition->trigger_count;
     update_dependencies(ingest, job, definition);
-    job->spec.needs_clock = needs_clock(definition);
-    job->spec.is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
-    job->spec.is_service = definition_is_service(definition);
-    job->spec.zone_tag = jobs_zone_tag(definition);
-    job->spec.max_clock_error_ms = definition->max_clock_error_ms;
-    job->spec.expect_within_ms = definition->expect_within_ms;
-    job->spec.has_circuit_breaker = definition->pause_after != 0;
-    job->spec.is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
-    job->spec.fanout_kind = (uint8_t)definition->fanout.kind;
-    job->spec.runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count &&
-                              !definition->need_count && !definition->secret_count;
+    OWN(job, spec).needs_clock = needs_clock(definition);
+    OWN(job, spec).is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
+    OWN(job, spec).is_service = definition_is_service(definition);
+    OWN(job, spec).zone_tag = jobs_zone_tag(definition);
+    OWN(job, spec).max_clock_error_ms = definition->max_clock_error_ms;
+    OWN(job, spec).expect_within_ms = definition->expect_within_ms;
+    OWN(job, spec).has_circuit_breaker = definition->pause_after != 0;
+    OWN(job, spec).is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
+    OWN(job, spec).fanout_kind = (uint8_t)definition->fanout.kind;
+    OWN(job, spec).runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count &&
+                                   !definition->need_count && !definition->secret_count;
     if (is_new_schedule)
         begin_schedule(ingest, job, definition);
     if (is_new && !is_new_schedule && job->spec.is_per_node && ingest->self->is_ready &&
@@ -443,14 +422,14 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
 
 static void apply_deletion(struct ingest *ingest, struct job *job)
 {
-    job->row = NULL;
+    OWN(job, row) = NULL;
     takeover_forget(ingest->takeovers, job);
     open_forget(ingest->jobs, job);
     update_dependencies(ingest, job, NULL);
     coalesce_write_job(ingest->runs, job->name);
-    jobs_free_triggers(job);
+    jobs_reset_triggers(job, 0);
     schedule_abandon(ingest->schedule, job, REASON_CONST(JOB_DELETED));
-    owner_state_end(&job->ownership);
+    owner_state_end(job);
     schedule_job(ingest->schedule, job);
     jobs_free_if_deleted(ingest->jobs, job);
 }
@@ -501,11 +480,11 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         apply_deletion(ingest, job);
         return;
     }
-    job->spec.is_quarantined =
+    OWN(job, spec).is_quarantined =
         quarantine_holds_job(&ingest->self->quarantine, &ingest->self->table, name, &row->active->id.hash);
     apply_definition(ingest, job, row);
     orphans_on_job(ingest->schedule, job);
-    job->spec.is_paused = table_job_is_paused(row, ingest->self->wall_ms);
+    OWN(job, spec).is_paused = table_job_is_paused(row, ingest->self->wall_ms);
     suspension_update(ingest->schedule, job);
     triggers_watch_files(ingest->schedule, job);
     if (ingest->self->is_ready)
@@ -517,11 +496,11 @@ static void restart_at(struct ingest *ingest, struct job *job, uint64_t since)
     int64_t since_ms = stamp_wall_ms(since);
     bool is_early = since != job->spec.signed_since;
     for (size_t i = 0; i < job->trigger_count; i++) {
-        struct cursor *cursor = &job->triggers[i].cursor;
-        cursor_reset(cursor,
+        const struct cursor *cursor = &job->triggers[i].cursor;
+        cursor_reset(&job->triggers[i],
                      is_early && cursor->loaded_ms ? cursor->loaded_ms : MAX_OF(cursor->loaded_ms, since_ms));
     }
-    job->spec.since = since;
+    OWN(job, spec).since = since;
     compile_all(ingest, job);
     check_runnable(ingest, job);
     suspension_update(ingest->schedule, job);

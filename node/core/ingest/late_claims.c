@@ -14,13 +14,31 @@
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/row_accessors.h"
+#include "node/ledger/run_outcome.h"
+
+#define MODULE late_claims
+
+// Claims that arrived late and must be checked against the disk.
+struct job_late_claims {
+    int64_t since_ms;    // earliest due time of a deferred claim
+    uint64_t rank_ms;    // monotonic time before which `is_foreign` is not computed again
+    bool has_deferred;   // some claims are on disk but were left out of the attempt table
+    bool needs_outcomes; // some claims in the attempt table may have an outcome on disk
+    bool is_foreign;     // at the last check, this node was neither a replica nor the owner
+};
+
+static struct job_late_claims *edit(struct job *job)
+{
+    return ON_DEMAND(OWN(job, late));
+}
 
 // --- deferring ---
 
 void late_claims_note_deferred(struct job *job, int64_t due_ms)
 {
-    job->late.since_ms = job->late.has_deferred ? MIN_OF(job->late.since_ms, due_ms) : due_ms;
-    job->late.has_deferred = true;
+    struct job_late_claims *late = edit(job);
+    late->since_ms = late->has_deferred ? MIN_OF(late->since_ms, due_ms) : due_ms;
+    late->has_deferred = true;
 }
 
 static bool has_all_due_times(const struct job *job, const struct ledger_claim *claim)
@@ -53,7 +71,7 @@ bool late_claims_defer(struct ingest *ingest, struct job *job, const struct even
     // The claim of an event or a request is needed for as long as it keeps that from starting a second run.
     int64_t after_ms = hash_is_zero(&claim->occurrence.cause) ? LATE_CLAIMS_LATE_MS : ATTEMPTS_CAUSE_KEEP_MS;
     if (source == LATE_CLAIMS_LIVE || claim->at_ms > wall_ms - after_ms || row_last_due_ms(row) > wall_ms) {
-        job->late.needs_outcomes = true;
+        edit(job)->needs_outcomes = true;
         return false;
     }
     late_claims_note_deferred(job, claim->occurrence.due_ms);
@@ -91,7 +109,7 @@ static void read_outcomes(struct ingest *ingest, struct job *job)
     }
     if (range.since_ms)
         start_query(ingest, QUERY_OUTCOMES, &range);
-    job->late.needs_outcomes = false;
+    job->late->needs_outcomes = false;
 }
 
 // Reads the deferred claims that are really open. The search is limited to the history that replicas compare:
@@ -99,9 +117,9 @@ static void read_outcomes(struct ingest *ingest, struct job *job)
 static void read_deferred(struct ingest *ingest, struct job *job)
 {
     struct effect_query query = anti_entropy_query(ingest->ledger, EFFECT_QUERY_OPEN, job->name, 0, 0);
-    query.since_ms = MAX_OF(query.since_ms, job->late.since_ms);
+    query.since_ms = MAX_OF(query.since_ms, job->late->since_ms);
     start_query(ingest, QUERY_OPEN_CLAIMS, &query);
-    job->late.has_deferred = false;
+    job->late->has_deferred = false;
 }
 
 // --- jobs that this node does not store ---
@@ -110,7 +128,7 @@ static void read_deferred(struct ingest *ingest, struct job *job)
 static bool is_stale(const struct ingest *ingest, const struct job *job, const struct attempts_row *due)
 {
     int64_t before_ms = ingest->self->wall_ms - LATE_CLAIMS_FOREIGN_MS;
-    if (due->status != LEDGER_OPEN || !due->attempt_count || due->key.due_ms > before_ms)
+    if (run_status_so_far(due) != LEDGER_OPEN || !due->attempt_count || due->key.due_ms > before_ms)
         return false;
     if (!hash_is_zero(&due->key.cause) && attempts_first_claimed_ms(due) > before_ms - ATTEMPTS_CAUSE_KEEP_MS)
         return false;
@@ -139,30 +157,30 @@ static void defer_stale(struct ingest *ingest, struct job *job)
 
 static void review_deferred(struct ingest *ingest, struct job *job)
 {
-    if (ingest->self->now_ms < job->late.rank_ms || catch_up_is_running(ingest->ledger) ||
-        (!job->late.has_deferred && !has_stale(ingest, job)))
+    if (ingest->self->now_ms < job->late->rank_ms || catch_up_is_running(ingest->ledger) ||
+        (!job->late->has_deferred && !has_stale(ingest, job)))
         return;
     bool is_foreign = !job->spec.is_per_node && job->ownership.role == OWNER_STATE_NONE &&
                       !owner_is_replica(ingest->jobs, job);
     // After a change, wait for one interval, in which anti-entropy moves the history to the new replicas.
-    bool has_changed = is_foreign != job->late.is_foreign;
-    job->late.is_foreign = is_foreign;
-    if (has_changed || is_foreign || !job->late.has_deferred)
-        job->late.rank_ms = ingest->self->now_ms + LATE_CLAIMS_RANK_MS;
+    bool has_changed = is_foreign != job->late->is_foreign;
+    job->late->is_foreign = is_foreign;
+    if (has_changed || is_foreign || !job->late->has_deferred)
+        job->late->rank_ms = ingest->self->now_ms + LATE_CLAIMS_RANK_MS;
     if (has_changed)
         return;
     if (is_foreign)
         defer_stale(ingest, job);
-    else if (job->late.has_deferred)
+    else if (job->late->has_deferred)
         read_deferred(ingest, job);
 }
 
 uint64_t late_claims_maintain(struct ingest *ingest, struct job *job)
 {
-    if (!job->row)
+    if (!job->row || (!job->late && !has_stale(ingest, job)))
         return UINT64_MAX;
-    if (job->late.needs_outcomes)
+    if (edit(job)->needs_outcomes)
         read_outcomes(ingest, job);
     review_deferred(ingest, job);
-    return job->late.has_deferred ? job->late.rank_ms : UINT64_MAX;
+    return job->late->has_deferred ? job->late->rank_ms : UINT64_MAX;
 }

@@ -291,7 +291,7 @@ static void raise_cursor(const struct ingest *ingest, struct job *job,
         (ingest->self->is_ready && !is_near(ingest, decided_ms)))
         return;
     if (covers_all || follows_cursor(job, state, subject->due_ms))
-        cursor_merge(&state->cursor, decided_ms);
+        cursor_merge(state, decided_ms);
 }
 
 // If a record is dated far in the future, lowers the timestamps kept for it to the current time. Start times
@@ -404,7 +404,7 @@ static void apply_skip(struct ingest *ingest, struct job *job, const struct even
     struct trigger_state *state = trigger_of(job, subject);
     bool covers_all = !is_long_after(row) && covers_earlier(ingest, job, &row->signer, skip->last_due_ms);
     if (state && covers_all && !ingest->self->is_ready)
-        cursor_note_loaded_skip(&state->cursor, subject->due_ms);
+        cursor_note_loaded_skip(state, subject->due_ms);
     raise_cursor(ingest, job, subject, skip->last_due_ms, covers_all);
 }
 

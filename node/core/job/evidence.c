@@ -8,6 +8,8 @@
 #include "node/core/state/self.h"
 #include "proto/record/definition.h"
 
+#define MODULE evidence
+
 // Converting between the two clocks adds jitter, so the horizon moves only in steps of at least this size
 enum { STEP_MIN_MS = 1000 };
 
@@ -19,18 +21,18 @@ static int64_t to_wall_ms(const struct self *self, int64_t monotonic_ms)
 
 void evidence_reset(struct job *job)
 {
-    job->evidence = (struct evidence){0};
+    OWN(job, evidence) = (struct evidence){0};
 }
 
 void evidence_on_ranked(struct jobs *jobs, struct job *job)
 {
     // The owner keeps its job until another node takes over, even if it no longer ranks among the replicas
     if ((job->spec.is_per_node || job->ownership.role == OWNER_STATE_NONE) && !owner_is_replica(jobs, job)) {
-        job->evidence.replica_ms = 0;
+        OWN(job, evidence).replica_ms = 0;
     } else if (!job->evidence.replica_ms) {
         bool is_new = jobs->self->wall_ms - stamp_wall_ms(job->spec.since) < EVIDENCE_NEW_JOB_MS &&
                       jobs_definition(jobs, job)->version == 1;
-        job->evidence.replica_ms = is_new ? 1 : jobs->self->now_ms;
+        OWN(job, evidence).replica_ms = is_new ? 1 : jobs->self->now_ms;
     }
 }
 
@@ -142,7 +144,9 @@ static bool is_skipped(const struct jobs *jobs, const struct job *job, const str
                        const struct directory_node *node)
 {
     const struct job_takeover_peer *peer =
-        survey->skips_answered ? FIND_BY(job->takeover.peers, job->takeover.peer_count, id, &node->id) : NULL;
+        survey->skips_answered
+            ? FIND_BY(jobs_takeover(job)->peers, jobs_takeover(job)->peer_count, id, &node->id)
+            : NULL;
     // A node that leaves of its own accord hands over its records first
     const bool has_left = !node->is_revoked && fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT;
     // The records of a purged node would be ignored
@@ -214,25 +218,26 @@ struct message_evidence evidence_report(const struct jobs *jobs, const struct jo
 void evidence_begin_takeover(struct jobs *jobs, struct job *job)
 {
     evidence_on_ranked(jobs, job);
-    job->evidence.replies = (struct evidence_claim){.horizon_ms = INT64_MAX, .lost_ms = EVIDENCE_COMPLETE};
+    OWN(job, evidence).replies =
+        (struct evidence_claim){.horizon_ms = INT64_MAX, .lost_ms = EVIDENCE_COMPLETE};
 }
 
 void evidence_on_reply(const struct jobs *jobs, struct job *job, const struct message_evidence *report)
 {
     const struct evidence_claim claim = {time_of(jobs->self, report->horizon_age_ms),
                                          time_of(jobs->self, report->lost_age_ms)};
-    job->evidence.replies = combine(&job->evidence.replies, &claim);
+    OWN(job, evidence).replies = combine(&job->evidence.replies, &claim);
 }
 
 void evidence_complete_takeover(const struct jobs *jobs, struct job *job)
 {
     const struct evidence_claim own = survey_nodes(jobs, job, (struct survey){.skips_answered = true}).claim;
-    job->evidence.known = combine(&own, &job->evidence.replies);
+    OWN(job, evidence).known = combine(&own, &job->evidence.replies);
     // If this node saw the latest loss itself, later surveys cover it. Keeping the time would make a node
     // that has long been offline look like a partition once the recently lost one is back.
     if (own.lost_ms != EVIDENCE_COMPLETE && !is_outdated(&own, job->evidence.known.lost_ms))
-        job->evidence.known.lost_ms = EVIDENCE_COMPLETE;
-    job->evidence.takeover_ms = jobs->self->now_ms;
+        OWN(job, evidence).known.lost_ms = EVIDENCE_COMPLETE;
+    OWN(job, evidence).takeover_ms = jobs->self->now_ms;
 }
 
 static bool is_owned(const struct job *job)
@@ -247,7 +252,7 @@ bool evidence_may_improve(const struct job *job)
 
 bool evidence_refresh(const struct jobs *jobs, struct job *job)
 {
-    struct evidence_claim *known = &job->evidence.known;
+    struct evidence_claim *known = &OWN(job, evidence).known;
     if (!evidence_may_improve(job))
         return false;
     const struct evidence_claim own = survey_nodes(jobs, job, (struct survey){0}).claim;
@@ -285,8 +290,8 @@ int64_t evidence_cause_horizon_ms(const struct jobs *jobs, const struct job *job
 {
     const int64_t now_ms = (int64_t)jobs->self->now_ms;
     int64_t return_ms = EVIDENCE_COMPLETE;
-    for (size_t i = 0; is_owned(job) && i < job->takeover.peer_count; i++) {
-        const struct job_takeover_peer *peer = &job->takeover.peers[i];
+    for (size_t i = 0; is_owned(job) && i < jobs_takeover(job)->peer_count; i++) {
+        const struct job_takeover_peer *peer = &jobs_takeover(job)->peers[i];
         if (!peer->answered && !peer->is_overdue && !fleet_is_offline(jobs->fleet, &peer->id))
             return_ms = MAX_OF(return_ms, (int64_t)peer->asked_ms);
     }

@@ -13,6 +13,8 @@
 
 #include <stdlib.h>
 
+#define MODULE job_outcomes
+
 enum {
     AHEAD_MS = 60 * 1000, // maximum skew between trusted clocks
     OLD_MS = 60 * 1000,   // a record that arrives this long after it was written is part of older history
@@ -58,13 +60,13 @@ void outcomes_reset(struct job *job)
     free(outcomes_reported(job)->problem);
     free(job->outcomes);
     free(job->reported);
-    job->outcomes = NULL;
-    job->reported = NULL;
+    OWN(job, outcomes) = NULL;
+    OWN(job, reported) = NULL;
 }
 
 void outcomes_add_report(struct job *job, const struct message_health *report, uint64_t query, bool is_first)
 {
-    struct job_reported *reported = &ON_DEMAND(job->reported)->facts;
+    struct job_reported *reported = &ON_DEMAND(OWN(job, reported))->facts;
     const uint8_t before = reported->summary.state;
     if (is_first)
         reported->summary = (struct health_summary){0};
@@ -111,7 +113,7 @@ static void update_failure(struct job_last *bad, enum ledger_status status, int6
 
 void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, const char *reason)
 {
-    struct job_outcomes *outcomes = &ON_DEMAND(job->outcomes)->facts;
+    struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;
     update_last(&outcomes->last, status, due_ms);
     if (status == LEDGER_OK)
         outcomes->good_ms = MAX_OF(outcomes->good_ms, due_ms);
@@ -126,8 +128,8 @@ void outcomes_add(struct job *job, enum ledger_status status, int64_t due_ms, co
 
 void outcomes_add_unsummarized(const struct jobs *jobs, struct job *job, enum reason_code why)
 {
-    ON_DEMAND(job->outcomes)->facts.unsummarized_why = why;
-    ON_DEMAND(job->outcomes)->facts.unsummarized_ms = jobs->self->wall_ms;
+    ON_DEMAND(OWN(job, outcomes))->facts.unsummarized_why = why;
+    ON_DEMAND(OWN(job, outcomes))->facts.unsummarized_ms = jobs->self->wall_ms;
 }
 
 // --- skipped runs ---
@@ -208,7 +210,7 @@ static int64_t skip_time_ms(const struct ledger_skip *skip)
 static void note_if_old(const struct jobs *jobs, struct job *job, enum ledger_status status, int64_t due_ms,
                         int64_t written_ms)
 {
-    struct job_outcomes *outcomes = &ON_DEMAND(job->outcomes)->facts;
+    struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;
     if (ledger_status_is(status, LEDGER_IS_PROBLEM) && written_ms < jobs->self->wall_ms - OLD_MS &&
         due_ms > MAX_OF(outcomes->failure.due_ms, outcomes->outage.due_ms))
         outcomes->old_failure_ms = jobs->self->now_ms;
@@ -239,7 +241,7 @@ static void keep_latest(struct job_run_status **latest, const struct job_run_sta
 // Notes a failed attempt that is to be retried. The record that ended its run may have arrived first.
 static void add_retried(struct job *job, struct job_run_status attempt)
 {
-    struct outcomes_seen *outcomes = ON_DEMAND(job->outcomes);
+    struct outcomes_seen *outcomes = ON_DEMAND(OWN(job, outcomes));
     struct job_run_status *ended = outcomes->ended;
     if (is_same_run(outcomes->retried, &attempt))
         outcomes->retried->status = MAX_OF(outcomes->retried->status, attempt.status);
@@ -254,7 +256,7 @@ static void add_retried(struct job *job, struct job_run_status attempt)
 // Notes the record that ends a run, and returns the outcome of that run.
 static enum ledger_status end_run(const struct jobs *jobs, struct job *job, struct job_run_status last)
 {
-    struct outcomes_seen *outcomes = ON_DEMAND(job->outcomes);
+    struct outcomes_seen *outcomes = ON_DEMAND(OWN(job, outcomes));
     const struct attempts_row *due =
         last.status == LEDGER_OK ? NULL : attempts_find(&job->attempts, &last.key);
     const enum ledger_status known =
@@ -278,7 +280,7 @@ static int64_t result_time_ms(const struct ledger_result *result)
 
 void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result)
 {
-    struct job_outcomes *outcomes = &ON_DEMAND(job->outcomes)->facts;
+    struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;
     if (result->is_summary) // each node reports on its own run
         return;
     const uint32_t last = result->count - 1;
@@ -324,14 +326,14 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
     const enum ledger_status status = end_run(jobs, job, (struct job_run_status){key, last_ms, skip->status});
     note_if_old(jobs, job, status, due_ms, skip->at_ms);
     outcomes_add(job, status, due_ms, skip->reason);
-    update_last(&ON_DEMAND(job->outcomes)->facts.last, status, last_ms);
+    update_last(&ON_DEMAND(OWN(job, outcomes))->facts.last, status, last_ms);
     // A single run may be skipped long after it was due. It is owed from then on, even if other runs ended
     // meanwhile. Nothing is owed for a manual run.
     const int64_t skipped_ms =
         MIN_OF(MAX_OF(last_ms, skip->count == 1 ? skip->at_ms : 0), jobs->self->wall_ms + AHEAD_MS);
     if (skip->status == LEDGER_SKIPPED && skip->occurrence.trigger != OCCURRENCE_RUN_REQUEST)
-        add_skipped(&ON_DEMAND(job->outcomes)->facts, skip->count == 1 ? skipped_ms : first_ms, skipped_ms,
-                    skip->reason);
+        add_skipped(&ON_DEMAND(OWN(job, outcomes))->facts, skip->count == 1 ? skipped_ms : first_ms,
+                    skipped_ms, skip->reason);
 }
 
 // --- each node's tasks ---
@@ -346,7 +348,7 @@ const struct job_node_outcomes *outcomes_find_node(const struct job *job, const 
 
 static struct job_node_outcomes *get_node(struct job *job, const struct node_id *node)
 {
-    struct job_outcomes *outcomes = &ON_DEMAND(job->outcomes)->facts;
+    struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;
     size_t at;
     if (!sorted_find(SORTED(outcomes->nodes, outcomes->node_count, sorted_by_node), node, &at))
         *SORTED_INSERT(outcomes->nodes, outcomes->node_count, outcomes->node_capacity, at) =
@@ -362,7 +364,7 @@ void outcomes_set_recalled(struct job *job, const struct node_id *node)
 
 void outcomes_end_per_node(struct job *job)
 {
-    struct job_outcomes *outcomes = &ON_DEMAND(job->outcomes)->facts;
+    struct job_outcomes *outcomes = &ON_DEMAND(OWN(job, outcomes))->facts;
     if (outcomes->failure.due_ms <= outcomes->good_ms)
         outcomes->failure = (struct job_last){0};
     if (outcomes->outage.due_ms <= outcomes->good_ms)

@@ -6,10 +6,15 @@
 
 #include <stdlib.h>
 
+static void free_part(const void *part)
+{
+    free((void *)(uintptr_t)part); // NOLINT(performance-no-int-to-ptr): const only guards a living job
+}
+
 static void job_free(struct job *job)
 {
-    jobs_free_triggers(job);
-    free(job->suspension);
+    jobs_reset_triggers(job, 0);
+    free_part(job->suspension);
     breaker_free(job->breaker);
     attempts_deinit(&job->attempts);
     jobs_clear_problem(job);
@@ -17,8 +22,11 @@ static void job_free(struct job *job)
     free(job->batch_results);
     free(job->path_warning);
     free(job->vote_problem);
-    free(job->takeover.peers);
-    free(job->takeover.early);
+    free(jobs_takeover(job)->peers);
+    free(jobs_takeover(job)->early);
+    free_part(job->takeover);
+    free_part(job->health);
+    free(job->late);
     open_free(job->open);
     free(job->pending.items);
     free(job);

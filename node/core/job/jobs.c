@@ -5,6 +5,7 @@
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
 #include "node/calendar/due_times.h"
+#include "node/calendar/join_window.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/local_due_times.h"
@@ -23,6 +24,42 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE jobs
+
+const struct job_takeover *jobs_takeover(const struct job *job)
+{
+    static const struct job_takeover none;
+    return job->takeover ? job->takeover : &none;
+}
+
+const struct job_health *jobs_health(const struct job *job)
+{
+    static const struct job_health none;
+    return job->health ? job->health : &none;
+}
+
+void jobs_compile_trigger(struct job *job, const struct definition *definition, struct trigger_state *state,
+                          const struct zone *zone)
+{
+    struct trigger_error error;
+    struct definition effective = *definition;
+    const struct definition_trigger *trigger = &definition->triggers[state->trigger];
+    effective.since = job->spec.since;
+    if (!table_job_is_runnable(job->row)) // its due times are only counted, for the `denied` records
+        effective.blackout_count = 0;
+    OWN(state, end_period_ms) = trigger->from_end ? (int64_t)trigger->period_ms : 0;
+    int outcome = due_open(&effective, state->trigger, zone, &OWN(state, compiled), &error);
+    if (outcome == DUE_NO_CALENDAR)
+        outcome = blackout_open(&effective, zone, &OWN(state, blackout), &error);
+    if (outcome != DUE_REFUSED && trigger->kind == DEFINITION_AFTER && trigger->all) {
+        OWN(state, join) = base_alloc(1, sizeof *state->join);
+        if (window_is_set(trigger) && window_compile(definition, trigger, zone, &state->join->window, &error))
+            outcome = DUE_REFUSED;
+    }
+    if (outcome == DUE_REFUSED)
+        jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, state->trigger + 1u, error.text).packed);
+}
+
 void jobs_clear_trigger(struct trigger_state *state)
 {
     due_free(state->compiled);
@@ -30,12 +67,12 @@ void jobs_clear_trigger(struct trigger_state *state)
     if (state->join)
         trigger_free(state->join->window);
     free(state->join);
-    state->join = NULL;
-    state->compiled = NULL;
-    state->blackout = NULL;
+    OWN(state, join) = NULL;
+    OWN(state, compiled) = NULL;
+    OWN(state, blackout) = NULL;
 }
 
-void jobs_free_triggers(struct job *job)
+void jobs_reset_triggers(struct job *job, size_t count)
 {
     for (size_t i = 0; i < job->trigger_count; i++) {
         jobs_clear_trigger(&job->triggers[i]);
@@ -43,8 +80,10 @@ void jobs_free_triggers(struct job *job)
         free(job->triggers[i].drops);
     }
     free(job->triggers);
-    job->triggers = NULL;
-    job->trigger_count = 0;
+    OWN(job, triggers) = count ? base_alloc(count, sizeof *job->triggers) : NULL;
+    OWN(job, trigger_count) = count;
+    for (size_t i = 0; i < count; i++)
+        OWN(&job->triggers[i], trigger) = (uint16_t)i;
 }
 
 static int compare(const void *element, const void *name)
@@ -89,8 +128,8 @@ struct job *jobs_get(struct jobs *jobs, const char *name)
     struct job **place = SORTED_INSERT(jobs->items, jobs->count, jobs->capacity, at);
     size_t name_size = strlen(name) + 1;
     struct job *job = base_alloc(1, sizeof *job + name_size);
-    job->name = memcpy(job + 1, name, name_size);
-    job->index = alloc_index(jobs, job);
+    OWN(job, name) = memcpy(job + 1, name, name_size);
+    OWN(job, index) = alloc_index(jobs, job);
     *place = job;
     return job;
 }
@@ -181,7 +220,7 @@ struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name)
 void jobs_clear_problem(struct job *job)
 {
     free(job->problem);
-    job->problem = NULL;
+    OWN(job, problem) = NULL;
 }
 
 bool jobs_set_warning(struct trigger_state *state, const char *text)
@@ -189,7 +228,7 @@ bool jobs_set_warning(struct trigger_state *state, const char *text)
     if (strcmp(state->warning ? state->warning : "", text) == 0)
         return false;
     free(state->warning);
-    state->warning = text[0] ? base_copy_text(text) : NULL;
+    OWN(state, warning) = text[0] ? base_copy_text(text) : NULL;
     return true;
 }
 
@@ -223,9 +262,9 @@ const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job)
 
 bool jobs_awaits_reply(const struct job *job, const struct node_id *id)
 {
-    for (size_t i = 0; i < job->takeover.peer_count; i++)
-        if (node_id_equal(&job->takeover.peers[i].id, id))
-            return !job->takeover.peers[i].answered;
+    for (size_t i = 0; i < jobs_takeover(job)->peer_count; i++)
+        if (node_id_equal(&jobs_takeover(job)->peers[i].id, id))
+            return !jobs_takeover(job)->peers[i].answered;
     return false;
 }
 
@@ -255,7 +294,7 @@ int64_t jobs_resumed_ms(const struct job *job)
 void jobs_set_problem(struct job *job, const char *reason)
 {
     jobs_clear_problem(job);
-    job->problem = base_copy_text(reason);
+    OWN(job, problem) = base_copy_text(reason);
 }
 
 uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *pending)
@@ -270,7 +309,7 @@ void jobs_enter_queue(struct job *job, struct jobs_pending *pending, struct queu
     attempt_move(&pending->progress, ATTEMPT_QUEUED);
     pending->entry = entry;
     entry->owner = job;
-    job->pending.queued_count++;
+    OWN(job, pending).queued_count++;
 }
 
 void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending)
@@ -282,7 +321,7 @@ void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *p
     queue_remove(&jobs->queue, pending->entry);
     attempt_move(&pending->progress, ATTEMPT_WAITING);
     pending->entry = NULL;
-    job->pending.queued_count--;
+    OWN(job, pending).queued_count--;
 }
 
 void jobs_leave_queue_all(struct jobs *jobs, struct job *job)
@@ -304,7 +343,7 @@ void jobs_clear_pending(struct jobs *jobs, struct job *job)
     }
     jobs_leave_queue_all(jobs, job);
     free(job->pending.items);
-    job->pending = (struct job_pending_list){0};
+    OWN(job, pending) = (struct job_pending_list){0};
 }
 
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending)
@@ -317,14 +356,31 @@ void jobs_add_pending(struct job *job, const struct jobs_pending *pending)
     size_t at = job->pending.count;
     while (at > 0 && job->pending.items[at - 1].start_ms > added.start_ms)
         at--;
-    *SORTED_INSERT(job->pending.items, job->pending.count, job->pending.capacity, at) = added;
+    *SORTED_INSERT(OWN(job, pending).items, OWN(job, pending).count, OWN(job, pending).capacity, at) = added;
 }
 
 struct jobs_pending jobs_remove_pending(struct jobs *jobs, struct job *job, size_t index)
 {
     struct jobs_pending pending = job->pending.items[index];
     jobs_leave_queue(jobs, job, &pending);
-    SORTED_REMOVE(job->pending.items, job->pending.count, index);
+    SORTED_REMOVE(OWN(job, pending).items, OWN(job, pending).count, index);
+    return pending;
+}
+
+void jobs_truncate_pending(struct job *job, size_t count)
+{
+    assert(count <= job->pending.count);
+    OWN(job, pending).count = count;
+}
+
+struct jobs_pending jobs_pop_pending(struct jobs *jobs, struct job *job, size_t at)
+{
+    struct jobs_pending pending = job->pending.items[at];
+    pending.cause = jobs_pending_cause(jobs, &pending);
+    SORTED_REMOVE(OWN(job, pending).items, OWN(job, pending).count, at);
+    OWN(job, pending).queued_count--;
+    if (!job->pending.count)
+        jobs_clear_pending(jobs, job);
     return pending;
 }
 
@@ -374,16 +430,16 @@ void jobs_wake(struct jobs *jobs, struct job *job)
 {
     if (!job->awake_count)
         heap_set(&jobs->upkeep, job->index, (int64_t)jobs->self->now_ms - 1);
-    job->awake_count = JOBS_AWAKE_COUNT;
-    job->quiet_until_ms = 0;
+    OWN(job, awake_count) = JOBS_AWAKE_COUNT;
+    OWN(job, quiet_until_ms) = 0;
 }
 
 void jobs_rest(struct jobs *jobs, struct job *job, uint64_t rest_ms, int64_t quiet_until_ms)
 {
     if (job->awake_count)
-        job->awake_count--;
+        OWN(job, awake_count)--;
     heap_set(&jobs->upkeep, job->index, (int64_t)(jobs->self->now_ms + (job->awake_count ? 0 : rest_ms)));
-    job->quiet_until_ms = job->awake_count ? 0 : quiet_until_ms;
+    OWN(job, quiet_until_ms) = job->awake_count ? 0 : quiet_until_ms;
 }
 
 bool jobs_is_quiet(const struct jobs *jobs, const struct job *job)
@@ -401,7 +457,7 @@ size_t jobs_skip_quiet(const struct jobs *jobs, size_t at)
 void jobs_count_attempts(struct jobs *jobs, struct job *job)
 {
     jobs->excess_attempts -= job->excess_attempts;
-    job->excess_attempts =
+    OWN(job, excess_attempts) =
         (uint32_t)(job->attempts.count - MIN_OF(job->attempts.count, (size_t)JOBS_SETTLED_KEEP_COUNT));
     jobs->excess_attempts += job->excess_attempts;
 }

@@ -6,8 +6,8 @@
 // drop any run. There may be 100,000 jobs, so rarely used data is decoded on demand, and state that is
 // usually empty is allocated separately.
 //
-// Any module may read a job, but each part is written by one module only. The compiler enforces that for the
-// opaque parts, and tests/check/check_writers.py for the others.
+// Any module may read a job, but each part is written by one module only. The compiler enforces that
+// (proto/base/member_access.h).
 #ifndef NODE_CORE_JOB_JOBS_H
 #define NODE_CORE_JOB_JOBS_H
 
@@ -24,6 +24,7 @@
 #include "proto/base/base.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
+#include "proto/base/member_access.h"
 #include "proto/base/name_validation.h"
 #include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
@@ -31,9 +32,10 @@
 
 struct directory_node;
 struct features;
+struct zone;
 
-struct trigger_fill_in { // written by triggers/interval_fill_in.c
-    uint64_t next_ms;    // monotonic time of the next fill-in run, or 0 if none is planned
+struct trigger_fill_in {
+    uint64_t next_ms; // monotonic time of the next fill-in run, or 0 if none is planned
 };
 
 // State of a trigger that waits for several jobs.
@@ -44,18 +46,23 @@ struct trigger_join {
 
 // Run-time state of one trigger of a job.
 struct trigger_state {
-    uint16_t trigger;  // index in the definition
-    int64_t behind_ms; // the latest due time that had to wait because the job was catching up, or 0
+    WRITTEN_BY(jobs, uint16_t, trigger); // index in the definition
     // Interval between due times if one claim covers several of them, or 0 if each is claimed on its own
-    uint32_t block_step_ms;
-    int64_t end_period_ms;     // delay from a run's end to the next due time (fixed_delay.h), or 0 if unused
-    struct due *compiled;      // owned; the compiled calendar, or NULL if there is none or it is invalid
-    struct blackout *blackout; // owned; blackouts of a non-calendar trigger, or NULL
-    struct trigger_join *join; // owned; NULL for other triggers, and while the job's zone is missing
-    struct cursor cursor;
-    struct trigger_drops *drops; // owned; opaque (triggers/dropped_causes.h); NULL if there are none
-    struct trigger_fill_in fill_in;
-    char *warning; // owned; non-fatal problem with the trigger's event source, or NULL
+    WRITTEN_BY(job_compile, uint32_t, block_step_ms);
+    // Delay from a run's end to the next due time (fixed_delay.h), or 0 if unused
+    WRITTEN_BY(jobs, int64_t, end_period_ms);
+    // Owned; the compiled calendar, or NULL if there is none or it is invalid
+    WRITTEN_BY(jobs, struct due *, compiled);
+    WRITTEN_BY(jobs, struct blackout *, blackout); // owned; blackouts of a non-calendar trigger, or NULL
+    // Owned; NULL for other triggers, and while the job's zone is missing
+    WRITTEN_BY(jobs, struct trigger_join *, join);
+    WRITTEN_BY(schedule_cursor, struct cursor, cursor);
+    // The latest due time that had to wait because the job was catching up, or 0
+    WRITTEN_BY(concurrency_policy, int64_t, behind_ms);
+    // Owned; opaque (triggers/dropped_causes.h); NULL if there are none
+    WRITTEN_BY(dropped_causes, struct trigger_drops *, drops);
+    WRITTEN_BY(interval_fill_in, struct trigger_fill_in, fill_in);
+    WRITTEN_BY(jobs, char *, warning); // owned; non-fatal problem with the trigger's event source, or NULL
 };
 
 // An attempt that has been claimed but not started yet.
@@ -114,7 +121,6 @@ enum {
 };
 
 // Values compiled from the active definition; jobs_definition() decodes the rest on demand.
-// Written by ingest/job_compile.c.
 struct job_spec {
     struct hash definition_id;
     struct node_id signer;
@@ -153,24 +159,24 @@ struct job_spec {
     bool is_signer_expired; // the signer's key is outside its validity period
 };
 
-// Claimed attempts that have not started. Written by jobs.c and the scheduler.
+// Claimed attempts that have not started.
 struct job_pending_list {
     struct jobs_pending *items; // owned, sorted by start_ms
     size_t count, capacity;
     uint32_t queued_count; // items that have an entry in the run queue
 };
 
-// This node's evaluation of which node should own the job. Written by owner_ranking.c and
-// ownership/owner_update.c.
+// This node's evaluation of which node should own the job.
 struct job_ranking {
-    uint64_t recheck_ms; // monotonic time at which to check if a new owner has given the job up, or 0
-    bool is_queued;      // waiting in jobs.owners to be ranked again
+    // Monotonic time at which to check if a new owner has given the job up, or 0
+    WRITTEN_BY(owner_ranking, uint64_t, recheck_ms);
+    WRITTEN_BY(owner_ranking, bool, is_queued); // waiting in jobs.owners to be ranked again
     // True if this node writes the job's skip records without having taken the job over. If no node may own
     // the job, its first replica does so. If the job runs on every node, each matching node does so.
-    bool records_skips;
+    WRITTEN_BY(owner_update, bool, records_skips);
 };
 
-// Progress of this node's takeover of the job. Written by the files behind ownership/takeover.h.
+// Progress of this node's takeover of the job.
 struct job_takeover {
     struct job_takeover_peer *peers; // owned; NULL unless some node has yet to reply
     size_t peer_count, peer_capacity;
@@ -183,20 +189,9 @@ struct job_takeover {
     bool has_unsent;          // a takeover request has yet to be sent to some peer
     bool has_new_ranges;      // a reply has listed open due times that the request did not ask about
     bool was_owned_elsewhere; // another node has owned the job since this node last did
-    // At the takeover, fewer nodes were eligible than the job has replicas, so any node may be a replica
-    bool has_few_eligible;
 };
 
-// Claims that arrived late and must be checked against the disk. Written by ingest/late_claims.c.
-struct job_late_claims {
-    int64_t since_ms;    // earliest due time of a deferred claim
-    uint64_t rank_ms;    // monotonic time before which `is_foreign` is not computed again
-    bool has_deferred;   // some claims are on disk but were left out of the attempt table
-    bool needs_outcomes; // some claims in the attempt table may have an outcome on disk
-    bool is_foreign;     // at the last check, this node was neither a replica nor the owner
-};
-
-// Progress of the triggers that are not calendar triggers. Written by the trigger modules.
+// Progress of the triggers that are not calendar triggers.
 struct job_events {
     // Serial number of the last processed result of the jobs that this job depends on
     // (sources/job_completions.h)
@@ -205,7 +200,7 @@ struct job_events {
     bool awaits_boot;       // a boot trigger has not fired yet for this boot of the machine
 };
 
-// State of the reports to alert channels. Written by alerts/job_health.c and alerts/health_report.c.
+// State of the reports to alert channels.
 struct job_health {
     int64_t bad_ms;        // due time of the latest failure when the job was last checked
     int64_t open_ms;       // `since_ms` of the reported trouble until a later run has ended, otherwise 0
@@ -213,7 +208,6 @@ struct job_health {
     uint64_t recall_ms;    // monotonic time at which the outcomes of offline nodes were last requested
     uint8_t state, status; // enum health_state and enum ledger_status in the last report
     uint8_t wait_s;        // seconds to wait for further results before reporting
-    bool is_channel;       // the job is an alert channel (alerts/alert_trigger.h)
     bool is_unreported;    // changed since it was last reported
     // Whether the disk query for the job's recent runs has been sent, and whether it has completed
     bool is_queried, is_read;
@@ -223,46 +217,61 @@ struct job_health {
 };
 
 struct job {
-    const char *name;      // "namespace/name"; stored directly after this struct
-    uint64_t incarnation;  // distinguishes jobs that were created under the same name
-    struct table_job *row; // borrowed from the job table; NULL while the job is deleted
+    WRITTEN_BY(jobs, const char *, name); // "namespace/name"; stored directly after this struct
+    // Distinguishes jobs that were created under the same name
+    WRITTEN_BY(job_compile, uint64_t, incarnation);
+    // Borrowed from the job table; NULL while the job is deleted
+    WRITTEN_BY(job_compile, struct table_job *, row);
     // Borrowed. Set only in a temporary job that represents a retired schedule
     // (reconcile/retired_schedules.h).
-    const struct definition *former;
-    int64_t quiet_until_ms;   // see jobs_is_quiet()
-    uint32_t index;           // position in jobs.by_index and id in the timer heap
-    uint32_t run_count;       // number of this job incarnation's runs on this node (run/local_runs.h)
-    uint32_t excess_attempts; // its part of jobs.excess_attempts
-    uint8_t awake_count;      // rounds of housekeeping that it gets before it may rest
-    bool has_open_fanout;     // a run made of several tasks may be in progress (scheduler/fanout.h)
-    bool is_sent_to_runner; // the runner has been sent a definition of this job (scheduler/launch_request.h)
-    char *path_warning;     // owned; see scheduler/path_warning.h, or NULL
-    char *vote_problem;     // owned; why a due run has no majority (scheduler/vote_wait.h), or NULL
-    char *problem;          // owned; why the job cannot be scheduled on this node, or NULL
+    const struct definition *const former;
+    WRITTEN_BY(jobs, int64_t, quiet_until_ms); // see jobs_is_quiet()
+    WRITTEN_BY(jobs, uint32_t, index);         // position in jobs.by_index and id in the timer heap
+    // Number of this job incarnation's runs on this node (run/local_runs.h)
+    WRITTEN_BY(local_runs, uint32_t, run_count);
+    WRITTEN_BY(jobs, uint32_t, excess_attempts); // its part of jobs.excess_attempts
+    WRITTEN_BY(jobs, uint8_t, awake_count);      // rounds of housekeeping that it gets before it may rest
+    // A run made of several tasks may be in progress (scheduler/fanout.h)
+    WRITTEN_BY(fanout, bool, has_open_fanout);
+    // The runner has been sent a definition of this job (scheduler/launch_request.h)
+    WRITTEN_BY(launch_request, bool, is_sent_to_runner);
+    // At the latest takeover, fewer nodes were eligible than the job has replicas, so any node may be a
+    // replica
+    WRITTEN_BY(takeover, bool, has_few_eligible);
+    WRITTEN_BY(path_warning, char *, path_warning); // owned; see scheduler/path_warning.h, or NULL
+    // Owned; why a due run has no majority (scheduler/vote_wait.h), or NULL
+    WRITTEN_BY(vote_wait, char *, vote_problem);
+    WRITTEN_BY(jobs, char *, problem); // owned; why the job cannot be scheduled on this node, or NULL
 
-    struct job_suspension *suspension; // owned; suspension state, or NULL if the job is not suspended
-    struct breaker *breaker;           // owned; circuit breaker state, or NULL if the job has none
+    // Owned; suspension state, or NULL if the job is not suspended
+    TARGET_WRITTEN_BY(suspension_skips, struct job_suspension, suspension);
+    // Owned; circuit breaker state, or NULL if the job has none
+    WRITTEN_BY(self_pause, struct breaker *, breaker);
 
-    struct job_spec spec;
-    struct trigger_state *triggers; // owned, in the order of the definition
-    size_t trigger_count;
-    struct job_events events;
-    struct backlog *backlog; // owned by backlog/backlog.h; NULL if no run waits for its claim
-    struct job_pending_list pending;
-    struct attempt_table attempts; // recent occurrences and their attempts
-    struct job_late_claims late;
+    WRITTEN_BY(job_compile, struct job_spec, spec);
+    WRITTEN_BY(jobs, struct trigger_state *, triggers); // owned, in the order of the definition
+    WRITTEN_BY(jobs, size_t, trigger_count);
+    WRITTEN_BY(triggers, struct job_events, events);
+    // Owned by backlog/backlog.h; NULL if no run waits for its claim
+    WRITTEN_BY(backlog, struct backlog *, backlog);
+    WRITTEN_BY(jobs, struct job_pending_list, pending);
+    struct attempt_table attempts;                           // recent occurrences and their attempts
+    WRITTEN_BY(late_claims, struct job_late_claims *, late); // owned; opaque; NULL if no claim was late
 
-    struct owner_state ownership;
+    WRITTEN_BY(owner_state, struct owner_state, ownership);
     struct job_ranking ranking;
-    struct job_takeover takeover;
-    struct evidence evidence;
-    int64_t low_water_ms; // Unix time up to which history may have been deleted (low_water_mark.h), or 0
-    struct open_occurrences *open; // owned; what may have run on other nodes, or NULL if nothing is in doubt
+    TARGET_WRITTEN_BY(takeover, struct job_takeover, takeover); // owned; see jobs_takeover()
+    WRITTEN_BY(evidence, struct evidence, evidence);
+    // Unix time up to which history may have been deleted (low_water_mark.h), or 0
+    WRITTEN_BY(low_water_mark, int64_t, low_water_ms);
+    // Owned; what may have run on other nodes, or NULL if nothing is in doubt
+    WRITTEN_BY(open_occurrences, struct open_occurrences *, open);
 
-    struct outcomes_seen *outcomes;      // owned; opaque, see outcomes_of()
-    struct batch_results *batch_results; // owned; cached outcomes of a finished chunk of a batch, or NULL
-    struct outcomes_heard *reported;     // owned; opaque, see outcomes_reported()
-    struct job_health health;
+    WRITTEN_BY(job_outcomes, struct outcomes_seen *, outcomes); // owned; opaque, see outcomes_of()
+    // Owned; cached outcomes of a finished chunk of a batch, or NULL
+    WRITTEN_BY(api_batches, struct batch_results *, batch_results);
+    WRITTEN_BY(job_outcomes, struct outcomes_heard *, reported); // owned; opaque, see outcomes_reported()
+    TARGET_WRITTEN_BY(job_health, struct job_health, health);    // owned; see jobs_health()
 };
 
 struct jobs {
@@ -311,6 +320,10 @@ struct jobs_reach {
     const struct fleet *fleet;
     uint64_t zone_rules; // the rules that count for the job's time zone if nodes disagree on it, otherwise 0
 };
+
+// These never return NULL. A part is allocated when it is first written, and reads as all zeros until then.
+const struct job_takeover *jobs_takeover(const struct job *job);
+const struct job_health *jobs_health(const struct job *job);
 
 void jobs_deinit(struct jobs *jobs);
 struct job *jobs_find(const struct jobs *jobs, const char *name); // NULL if not found
@@ -455,8 +468,17 @@ void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *p
 void jobs_leave_queue_all(struct jobs *jobs, struct job *job);
 // Removes all pending attempts, saving when each was queued in attempts_row.queued_ms
 void jobs_clear_pending(struct jobs *jobs, struct job *job);
-// Frees the trigger's compiled calendar and blackouts. The cursor is kept.
+// Shortens job->pending to its first `count` items, after a caller has moved those that stay to the front.
+void jobs_truncate_pending(struct job *job, size_t count);
+// Removes a queued attempt from job->pending and returns it. The caller then owns its entry in the run queue.
+struct jobs_pending jobs_pop_pending(struct jobs *jobs, struct job *job, size_t at);
+
+// Compiles the calendar, blackouts and window of a cleared trigger. Sets the job's problem if one is invalid.
+void jobs_compile_trigger(struct job *job, const struct definition *definition, struct trigger_state *state,
+                          const struct zone *zone);
+// Frees what jobs_compile_trigger() has made. The cursor is kept.
 void jobs_clear_trigger(struct trigger_state *state);
-void jobs_free_triggers(struct job *job);
+// Replaces the job's trigger states with `count` empty ones.
+void jobs_reset_triggers(struct job *job, size_t count);
 
 #endif

@@ -49,7 +49,7 @@ int64_t local_due_claim_shift_ms(const struct job *job, const struct ledger_clai
 
 void local_due_note(struct trigger_state *state, int64_t due_ms, int64_t local_ms)
 {
-    cursor_note_claim(&state->cursor, due_ms, local_ms);
+    cursor_note_claim(state, due_ms, local_ms);
     if (state->compiled && state->cursor.local_ms)
         due_set_claimed(state->compiled, state->cursor.claimed_ms, state->cursor.local_ms);
 }
@@ -77,5 +77,5 @@ void local_due_rewind(struct trigger_state *state)
     // If the claimed instant is due by our rules too, earlier ones may be as well, and their ids are taken.
     if (!due_is(state->compiled, cursor->claimed_ms) &&
         due_next(state->compiled, cursor->claimed_ms + shift_ms, &due_ms) && due_ms < cursor->claimed_ms)
-        cursor_rewind(&state->cursor, cursor->claimed_ms + shift_ms);
+        cursor_rewind(state, cursor->claimed_ms + shift_ms);
 }

@@ -6,16 +6,18 @@
 #include "node/core/state/self.h"
 #include "node/ledger/history_end.h"
 
+#define MODULE low_water_mark
+
 // A run is filed under its owner's clock, which may be behind the clock that dated its cause
 enum { SKEW_MS = 5000 };
 
 static void raise_mark(const struct jobs *jobs, struct job *job, int64_t mark_ms)
 {
     const struct definition *definition = jobs_definition(jobs, job);
-    job->low_water_ms = MAX_OF(job->low_water_ms, mark_ms);
+    OWN(job, low_water_ms) = MAX_OF(job->low_water_ms, mark_ms);
     for (size_t i = 0; i < job->trigger_count; i++)
         if (due_has_calendar(&definition->triggers[i]) || definition->triggers[i].from_end)
-            cursor_merge(&job->triggers[i].cursor, mark_ms);
+            cursor_merge(&job->triggers[i], mark_ms);
 }
 
 void low_water_load(struct jobs *jobs, struct bytes encoded)

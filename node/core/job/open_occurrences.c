@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE open_occurrences
+
 // The interval between reviews doubles from the first value to the second while nothing changes
 enum { REVIEW_MS_MIN = 2000, REVIEW_MS_MAX = 300 * 1000 };
 
@@ -21,7 +23,7 @@ static const struct backoff REVIEW = {REVIEW_MS_MIN, REVIEW_MS_MAX};
 static struct open_occurrences *get_list(struct job *job)
 {
     if (!job->open)
-        job->open = base_alloc(1, sizeof *job->open);
+        OWN(job, open) = base_alloc(1, sizeof *job->open);
     return job->open;
 }
 
@@ -142,7 +144,7 @@ void open_forget(struct jobs *jobs, struct job *job)
     job->open->count = 0;
     write_list(jobs, job);
     open_free(job->open);
-    job->open = NULL;
+    OWN(job, open) = NULL;
 }
 
 // --- adding items ---
@@ -204,7 +206,7 @@ void open_hold_until(struct jobs *jobs, struct job *job, struct trigger_state *s
     }
     if (job->open->is_unwritten)
         write_list(jobs, job);
-    cursor_advance(&state->cursor, last_ms);
+    cursor_advance(state, last_ms);
 }
 
 void open_hold_due_times(struct jobs *jobs, struct job *job, struct trigger_state *state, int64_t until_ms)
@@ -363,5 +365,5 @@ void open_tidy(struct jobs *jobs, struct job *job)
     if (open->count || open->is_waiting)
         return;
     open_free(open);
-    job->open = NULL;
+    OWN(job, open) = NULL;
 }

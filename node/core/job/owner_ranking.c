@@ -15,6 +15,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE owner_ranking
+
 bool owner_trusts_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id)
 {
     return !job->spec.needs_clock || fleet_trusts_clock(jobs->fleet, id, job->spec.max_clock_error_ms);
@@ -284,7 +286,19 @@ void owner_enqueue(struct jobs *jobs, struct job *job)
     if (job->ranking.is_queued || !job->row)
         return;
     *APPEND(owners->queue, owners->end, owners->capacity) = job->index;
-    job->ranking.is_queued = true;
+    OWN(&job->ranking, is_queued) = true;
+}
+
+struct job *owner_dequeue(struct jobs *jobs)
+{
+    struct owners *owners = &jobs->owners;
+    struct job *job = jobs->by_index[owners->queue[owners->next++]];
+    if (owners->next == owners->end)
+        owners->next = owners->end = 0;
+    if (!job || !job->ranking.is_queued)
+        return NULL; // the job was deleted, and its index may have been reused
+    OWN(&job->ranking, is_queued) = false;
+    return job;
 }
 
 bool owner_has_work(const struct jobs *jobs)
@@ -303,11 +317,11 @@ void owner_recheck_later(struct jobs *jobs, struct job *job)
 {
     jobs_wake(jobs, job);
     if (!job->ranking.recheck_ms)
-        job->ranking.recheck_ms =
+        OWN(&job->ranking, recheck_ms) =
             jobs->self->now_ms + OWNER_RECHECK_MS + random_below(&jobs->self->random, 1000);
 }
 
 void owner_cancel_recheck(struct job *job)
 {
-    job->ranking.recheck_ms = 0;
+    OWN(&job->ranking, recheck_ms) = 0;
 }

@@ -86,6 +86,8 @@ void owners_deinit(struct owners *owners);
 // Queues the job for re-ranking unless it is already queued. owner_all() (ownership/owner_update.h) does this
 // for all jobs and also processes the queue.
 void owner_enqueue(struct jobs *jobs, struct job *job);
+// Removes the first job from the queue, which must not be empty. Returns NULL if that job has been deleted.
+struct job *owner_dequeue(struct jobs *jobs);
 bool owner_has_work(const struct jobs *jobs); // true if any job is queued for re-ranking
 // Schedules the job's owner to be recomputed in a few seconds. Called after another node has taken the job
 // over, or has reported records that this node did not have.

@@ -16,6 +16,8 @@
 
 #include "proto/record/ledger_records.h"
 
+struct job;
+
 enum owner_state_role {
     OWNER_STATE_NONE,
     OWNER_STATE_TAKING, // taking the job over: waiting for the replicas' replies; no run may start yet
@@ -30,23 +32,23 @@ struct owner_state {
 };
 
 // Initializes the state for a new job. `promised` is the epoch stored on disk, or zero.
-void owner_state_init(struct owner_state *state, const struct ledger_epoch *promised);
-void owner_state_acquire(struct owner_state *state, const struct node_id *self);
-void owner_state_complete(struct owner_state *state); // call once all required peers have replied
+void owner_state_init(struct job *job, const struct ledger_epoch *promised);
+void owner_state_acquire(struct job *job, const struct node_id *self);
+void owner_state_complete(struct job *job); // call once all required peers have replied
 // Makes this node the owner of a job that runs on every node, which needs no agreement from peers. The new
 // epoch number is above all earlier ones and at least `min`.
-void owner_state_own_local(struct owner_state *state, const struct node_id *self, uint64_t min);
-void owner_state_end(struct owner_state *state);
-void owner_state_dispatched(struct owner_state *state);      // call when the owner dispatches an attempt here
-bool owner_state_may_start(const struct owner_state *state); // true for the owner or a remote executor
+void owner_state_own_local(struct job *job, const struct node_id *self, uint64_t min);
+void owner_state_end(struct job *job);
+void owner_state_dispatched(struct job *job);      // call when the owner dispatches an attempt here
+bool owner_state_may_start(const struct job *job); // true for the owner or a remote executor
 // Records this node's promise to accept another node's takeover and to refuse lower epochs. This node must
 // not be the owner or be taking the job over.
-void owner_state_promise(struct owner_state *state, const struct ledger_epoch *epoch);
+void owner_state_promise(struct job *job, const struct ledger_epoch *epoch);
 // Raises `promised`, the highest epoch that this node knows for the job, to an epoch that a peer reported. A
 // lower epoch is ignored.
-void owner_state_observe(struct owner_state *state, const struct ledger_epoch *epoch);
+void owner_state_observe(struct job *job, const struct ledger_epoch *epoch);
 // Stops recognizing an expelled node as the job's owner. Also skips one epoch number, so that the expelled
 // node's epoch is never reused.
-void owner_state_revoke(struct owner_state *state);
+void owner_state_revoke(struct job *job);
 
 #endif

@@ -20,6 +20,8 @@
 
 #include <string.h>
 
+#define MODULE owner_update
+
 // Starts or stops scheduling, on this node, a job that runs on every matching node. Each node owns its own
 // copy of such a job, so no ranking or takeover is needed.
 static void own_per_node(struct takeovers *takeovers, struct job *job)
@@ -28,19 +30,19 @@ static void own_per_node(struct takeovers *takeovers, struct job *job)
     // Due times from before this node got the job's labels are neither caught up nor missed.
     const int64_t labelled_ms = jobs_labelled_ms(takeovers->jobs, job);
     for (size_t i = 0; labelled_ms && i < job->trigger_count; i++)
-        cursor_merge(&job->triggers[i].cursor, labelled_ms - 1);
+        cursor_merge(&job->triggers[i], labelled_ms - 1);
     if (!jobs_runs_on(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_trusts_clock(takeovers->jobs, job, &takeovers->self->id) ||
         !owner_knows_zone(takeovers->jobs, job, &takeovers->self->id)) {
         coalesce_write_job(takeovers->runs, job->name);
-        owner_state_end(&job->ownership);
+        owner_state_end(job);
         return;
     }
     if (job->ownership.role != OWNER_STATE_OWNER) {
         // Use an epoch above all earlier ones, so that claims made before a restart or suspend are recognized
         // as abandoned.
         uint64_t boots = takeovers->self->generation >> MEMBER_GENERATION_RANDOM_BITS;
-        owner_state_own_local(&job->ownership, &takeovers->self->id, boots);
+        owner_state_own_local(job, &takeovers->self->id, boots);
     }
     // Recover unfinished claims. If this node's disk was restored from a backup, peers may have sent back
     // claims that it had forgotten.
@@ -77,7 +79,7 @@ static bool must_wait(struct takeovers *takeovers, const struct job *job)
 // and may not own jobs yet (job/owner_view_cache.c).
 static bool keeps_job(const struct takeovers *takeovers, const struct job *job, const struct node_id *first)
 {
-    if (job->takeover.repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet) ||
+    if (jobs_takeover(job)->repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet) ||
         takeovers->fleet->stall.state || !jobs_may_own(takeovers->jobs, job, &takeovers->self->id))
         return false;
     const struct members_node *member = gossip_find(takeovers->fleet->gossip, first);
@@ -89,8 +91,9 @@ static bool keeps_job(const struct takeovers *takeovers, const struct job *job, 
 // that an edit has excluded, so it would never learn of a rival.
 static bool must_yield(const struct takeovers *takeovers, const struct job *job)
 {
-    for (size_t i = 0; i < job->takeover.peer_count; i++)
-        if (!job->takeover.peers[i].answered && !jobs_may_own(takeovers->jobs, job, &takeovers->self->id))
+    for (size_t i = 0; i < jobs_takeover(job)->peer_count; i++)
+        if (!jobs_takeover(job)->peers[i].answered &&
+            !jobs_may_own(takeovers->jobs, job, &takeovers->self->id))
             return true;
     return job->ownership.role == OWNER_STATE_TAKING ||
            (job->ownership.role == OWNER_STATE_OWNER && takeovers->fleet->stall.has_no_links);
@@ -104,14 +107,15 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     if (job->spec.is_per_node) {
         evidence_on_ranked(takeovers->jobs, job);
         own_per_node(takeovers, job);
-        job->ranking.records_skips = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
+        OWN(&job->ranking, records_skips) = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
         suspension_update(takeovers->schedule, job);
         if (job->ownership.role != OWNER_STATE_OWNER)
             triggers_list(takeovers->schedule, job);
         schedule_job(takeovers->schedule, job);
         return;
     }
-    if (job->takeover.repeat_reason == TAKEOVER_REPEAT_RETURN || !owner_is_another(takeovers->jobs, job))
+    if (jobs_takeover(job)->repeat_reason == TAKEOVER_REPEAT_RETURN ||
+        !owner_is_another(takeovers->jobs, job))
         owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     evidence_on_ranked(takeovers->jobs, job);
     open_review_soon(job);
@@ -120,9 +124,9 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     // duty to another node.
     suspension_update(takeovers->schedule, job);
     bool is_first = rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
-    job->ranking.records_skips = is_first && rank.none_eligible && fleet_is_settled(takeovers->fleet);
+    OWN(&job->ranking, records_skips) = is_first && rank.none_eligible && fleet_is_settled(takeovers->fleet);
     is_first = !rank.none_eligible && (is_first || keeps_job(takeovers, job, &rank.nodes[0]));
-    if (is_first && job->ownership.role == OWNER_STATE_NONE && !job->takeover.retry_ms &&
+    if (is_first && job->ownership.role == OWNER_STATE_NONE && !jobs_takeover(job)->retry_ms &&
         fleet_is_settled(takeovers->fleet) && !must_wait(takeovers, job))
         takeover_start(takeovers, job);
     else if (!is_first && must_yield(takeovers, job))
@@ -172,17 +176,14 @@ void owner_all(struct takeovers *takeovers)
 void owner_work(struct takeovers *takeovers)
 {
     const uint64_t *steps = &takeovers->self->effort.calendar_steps, steps_max = *steps + SELF_CALENDAR_STEPS;
-    struct owners *owners = &takeovers->jobs->owners;
-    while (takeovers->self->is_ready && !takeovers->self->effort.is_brief && owners->next < owners->end &&
-           takeovers->self->effort.scores < OWNER_STEP_SCORES && *steps < steps_max) {
-        struct job *job = takeovers->jobs->by_index[owners->queue[owners->next++]];
-        if (!job || !job->ranking.is_queued)
-            continue; // the job was deleted, and its index may have been reused
-        job->ranking.is_queued = false;
+    while (takeovers->self->is_ready && !takeovers->self->effort.is_brief &&
+           owner_has_work(takeovers->jobs) && takeovers->self->effort.scores < OWNER_STEP_SCORES &&
+           *steps < steps_max) {
+        struct job *job = owner_dequeue(takeovers->jobs);
+        if (!job)
+            continue;
         if (job->row)
             update_owner(takeovers, job);
         takeovers->self->effort.scores += OWNER_JOB_SCORES;
     }
-    if (owners->next == owners->end)
-        owners->next = owners->end = 0;
 }

@@ -133,7 +133,7 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
         .start_ms = MAX_OF(MIN_OF(message->since_ms, takeovers->self->wall_ms), earliest_ms)};
     if (schedule_is_waiting(job, &key) || job->pending.count >= SCHEDULE_QUEUE_MAX + SPREAD_COUNT_MAX)
         return;
-    owner_state_dispatched(&job->ownership);
+    owner_state_dispatched(job);
     attempts_claim(&job->attempts, &message->claim);
     const struct attempts_row *due = attempts_find(&job->attempts, &key);
     for (size_t i = 0; i < due->attempt_count; i++)

@@ -24,45 +24,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-// --- due times without a final outcome ---
+#define MODULE takeover
 
-bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_row *due)
+static struct job_takeover *edit(struct job *job)
 {
-    for (size_t i = 0; i < due->attempt_count; i++)
-        if (runs_has(takeovers->runs, &due->attempts[i].run))
-            return true;
-    return false;
+    return ON_DEMAND(OWN(job, takeover));
 }
 
-bool takeover_is_unsettled(const struct takeovers *takeovers, const struct job *job,
-                           const struct attempts_row *due)
-{
-    const struct definition *definition = job->row ? jobs_definition(takeovers->jobs, job) : NULL;
-    return run_task_of_attempts(definition, due).status == LEDGER_OPEN ||
-           takeover_is_running_here(takeovers, due);
-}
-
-size_t takeover_find_open(const struct takeovers *takeovers, const struct job *job,
-                          struct message_range out[MESSAGE_RANGE_MAX])
-{
-    size_t count = 0;
-    bool is_adjacent = false; // true if the previous due time was unfinished too, so that its range continues
-    for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_row *due = &job->attempts.items[i];
-        if (!hash_is_zero(&due->key.cause))
-            continue;
-        bool is_open = takeover_is_unsettled(takeovers, job, due);
-        if (is_open && !is_adjacent && count < MESSAGE_RANGE_MAX)
-            out[count++].first_ms = due->key.due_ms;
-        if (is_open) {
-            // The table is sorted by due time
-            assert(count > 0 && out[count - 1].first_ms <= due->key.due_ms);
-            out[count - 1].last_ms = due->key.due_ms;
-        }
-        is_adjacent = is_open;
-    }
-    return count;
-}
+// --- sending requests ---
 
 // Builds a job's entry in the TAKEOVER message that this node sends. It holds our new epoch, the time up to
 // which we know all triggers' due times to be handled, and the due times that have no final outcome.
@@ -82,18 +51,18 @@ static struct message_takeover_job build_request(const struct takeovers *takeove
     return request;
 }
 
-// --- sending requests ---
-
 static void clear_peers(struct job *job)
 {
-    free(job->takeover.peers);
-    job->takeover.peers = NULL;
-    job->takeover.peer_count = job->takeover.peer_capacity = 0;
+    if (!job->takeover)
+        return;
+    free(jobs_takeover(job)->peers);
+    edit(job)->peers = NULL;
+    edit(job)->peer_count = edit(job)->peer_capacity = 0;
 }
 
 static struct job_takeover_peer *find_peer(const struct job *job, const struct node_id *id)
 {
-    return FIND_BY(job->takeover.peers, job->takeover.peer_count, id, id);
+    return FIND_BY(jobs_takeover(job)->peers, jobs_takeover(job)->peer_count, id, id);
 }
 
 bool takeover_is_queried(const struct job *job, const struct node_id *id)
@@ -109,8 +78,8 @@ static bool owes_reply(const struct takeovers *takeovers, const struct job_takeo
 // Frees the list of queried nodes once an owner expects no more replies.
 static void clear_if_answered(const struct takeovers *takeovers, struct job *job)
 {
-    for (size_t i = 0; i < job->takeover.peer_count; i++)
-        if (owes_reply(takeovers, &job->takeover.peers[i]))
+    for (size_t i = 0; i < jobs_takeover(job)->peer_count; i++)
+        if (owes_reply(takeovers, &jobs_takeover(job)->peers[i]))
             return;
     clear_peers(job);
 }
@@ -118,24 +87,25 @@ static void clear_if_answered(const struct takeovers *takeovers, struct job *job
 static void mark_unsent(struct takeovers *takeovers, struct job *job)
 {
     takeovers->is_urgent |= job->ownership.epoch.number > 1;
-    if (job->takeover.has_unsent)
+    if (jobs_takeover(job)->has_unsent)
         return;
     if (!takeovers->unsent_count)
         takeovers->flush_ms = takeovers->self->now_ms + TAKEOVER_BATCH_MS;
     *APPEND(takeovers->unsent, takeovers->unsent_count, takeovers->unsent_capacity) = job->index;
-    job->takeover.has_unsent = true;
+    edit(job)->has_unsent = true;
 }
 
 static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const struct node_id *id,
                            size_t count)
 {
     if (node_id_equal(id, &takeovers->self->id) || node_id_is_zero(id) || find_peer(job, id) ||
-        job->takeover.peer_count >= count ||
+        jobs_takeover(job)->peer_count >= count ||
         (fleet_is_worker(takeovers->fleet, id) && fleet_is_worker(takeovers->fleet, &takeovers->self->id)) ||
         !worker_may_be_asked(takeovers->jobs, id, MESSAGE_TAKEOVER, job->name))
         return;
     jobs_wake(takeovers->jobs, job);
-    *APPEND(job->takeover.peers, job->takeover.peer_count, job->takeover.peer_capacity) =
+    struct job_takeover *takeover = edit(job);
+    *APPEND(takeover->peers, takeover->peer_count, takeover->peer_capacity) =
         (struct job_takeover_peer){.id = *id, .asked_ms = takeovers->self->now_ms};
     mark_unsent(takeovers, job);
 }
@@ -209,7 +179,7 @@ static void add_replicas(struct takeovers *takeovers, struct job *job)
     struct node_id without[JOBS_QUERIED_MAX];
     size_t count = fleet_list(takeovers->fleet, FLEET_HOUR_MS, without, COUNT_OF(without));
     owner_rank(takeovers->jobs, job, NULL, 0, &rank);
-    job->takeover.has_few_eligible =
+    OWN(job, has_few_eligible) =
         rank.count < OWNER_REPLICA_COUNT || !jobs_runs_on(takeovers->jobs, job, &rank.nodes[rank.count - 1]);
     for (size_t i = 0; i < rank.count; i++)
         add_peer(takeovers, job, &rank.nodes[i]);
@@ -224,15 +194,15 @@ static void add_replicas(struct takeovers *takeovers, struct job *job)
 
 static void begin_epoch(struct takeovers *takeovers, struct job *job)
 {
-    owner_state_acquire(&job->ownership, &takeovers->self->id);
+    owner_state_acquire(job, &takeovers->self->id);
     attempts_begin_takeover(&job->attempts);
-    job->takeover.has_new_ranges = false;
+    edit(job)->has_new_ranges = false;
     takeover_write_promise(takeovers, job);
 }
 
 static void note_previous(const struct takeovers *takeovers, struct job *job, const struct node_id *previous)
 {
-    job->takeover.was_owned_elsewhere |=
+    edit(job)->was_owned_elsewhere |=
         !node_id_is_zero(previous) && !node_id_equal(previous, &takeovers->self->id);
 }
 
@@ -257,23 +227,24 @@ static void log_takeover(struct takeovers *takeovers, const struct job *job)
                                              [TAKEOVER_REPEAT_RETURN] = REASON_LOG_REACQUIRED_AFTER_RETURN,
                                              [TAKEOVER_REPEAT_RECORDS] = REASON_LOG_REACQUIRED_AFTER_RECORDS};
     const uint64_t epoch = job->ownership.epoch.number;
-    if (job->takeover.peer_count && epoch == 1 && !job->takeover.repeat_reason)
-        event_log_add(takeovers->self, job, NULL, REASON_LOG_FIRST_OWNER, job->takeover.peer_count);
-    else if (job->takeover.peer_count)
-        event_log_add(takeovers->self, job, NULL, CODES[job->takeover.repeat_reason], epoch,
-                      job->takeover.peer_count);
+    if (jobs_takeover(job)->peer_count && epoch == 1 && !jobs_takeover(job)->repeat_reason)
+        event_log_add(takeovers->self, job, NULL, REASON_LOG_FIRST_OWNER, jobs_takeover(job)->peer_count);
+    else if (jobs_takeover(job)->peer_count)
+        event_log_add(takeovers->self, job, NULL, CODES[jobs_takeover(job)->repeat_reason], epoch,
+                      jobs_takeover(job)->peer_count);
 }
 
 static void complete(struct takeovers *takeovers, struct job *job)
 {
-    takeovers->self->metrics.takeovers += job->takeover.was_owned_elsewhere && !job->takeover.repeat_reason;
-    job->takeover.was_owned_elsewhere = false;
-    owner_state_complete(&job->ownership);
+    takeovers->self->metrics.takeovers +=
+        jobs_takeover(job)->was_owned_elsewhere && !jobs_takeover(job)->repeat_reason;
+    edit(job)->was_owned_elsewhere = false;
+    owner_state_complete(job);
     evidence_complete_takeover(takeovers->jobs, job);
     open_review_soon(job);
     provisional_write_job(takeovers->ledger, job->name);
     log_takeover(takeovers, job);
-    job->takeover.round = job->takeover.repeat_reason = 0;
+    edit(job)->round = edit(job)->repeat_reason = 0;
     clear_if_answered(takeovers, job);
     triggers_recover(takeovers->schedule, job);
     // Runs are not started here but at the end of this step, in case a pause of the job arrives together with
@@ -296,10 +267,10 @@ static bool has_new_open(const struct takeovers *takeovers, const struct job *jo
 // due times that the first replies revealed, so that any node that knows their results sends them.
 static void next_round(struct takeovers *takeovers, struct job *job)
 {
-    job->takeover.round++;
+    edit(job)->round++;
     begin_epoch(takeovers, job);
-    for (size_t i = 0; i < job->takeover.peer_count; i++) {
-        struct job_takeover_peer *peer = &job->takeover.peers[i];
+    for (size_t i = 0; i < jobs_takeover(job)->peer_count; i++) {
+        struct job_takeover_peer *peer = &jobs_takeover(job)->peers[i];
         *peer = (struct job_takeover_peer){.id = peer->id,
                                            .is_overdue = peer->is_overdue && !peer->answered,
                                            .asked_ms = takeovers->self->now_ms};
@@ -315,11 +286,11 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
     if (job->ownership.role != OWNER_STATE_TAKING)
         return;
     add_executors(takeovers, job);
-    for (size_t i = 0; i < job->takeover.peer_count; i++)
-        if (owes_reply(takeovers, &job->takeover.peers[i]) && !job->takeover.peers[i].is_overdue)
+    for (size_t i = 0; i < jobs_takeover(job)->peer_count; i++)
+        if (owes_reply(takeovers, &jobs_takeover(job)->peers[i]) && !jobs_takeover(job)->peers[i].is_overdue)
             return;
-    if (job->takeover.round < TAKEOVER_ROUND_MAX &&
-        (job->takeover.has_new_ranges || has_new_open(takeovers, job)))
+    if (jobs_takeover(job)->round < TAKEOVER_ROUND_MAX &&
+        (jobs_takeover(job)->has_new_ranges || has_new_open(takeovers, job)))
         next_round(takeovers, job);
     else
         complete(takeovers, job);
@@ -328,9 +299,9 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
 void takeover_drop(struct takeovers *takeovers, struct job *job)
 {
     coalesce_write_job(takeovers->runs, job->name);
-    owner_state_end(&job->ownership);
+    owner_state_end(job);
     attempts_clear_running(&job->attempts);
-    job->takeover.round = job->takeover.repeat_reason = 0;
+    edit(job)->round = edit(job)->repeat_reason = 0;
     clear_peers(job);
     jobs_clear_pending(takeovers->jobs, job); // attempts that have not started are abandoned for good
     schedule_job(takeovers->schedule, job);
@@ -338,7 +309,8 @@ void takeover_drop(struct takeovers *takeovers, struct job *job)
 
 void takeover_cancel_repeat(struct job *job)
 {
-    job->takeover.repeat_reason = TAKEOVER_REPEAT_NONE;
+    if (job->takeover)
+        edit(job)->repeat_reason = TAKEOVER_REPEAT_NONE;
 }
 
 void takeover_drop_all(struct takeovers *takeovers)
@@ -351,9 +323,9 @@ void takeover_drop_all(struct takeovers *takeovers)
 
 void takeover_reacquire(struct takeovers *takeovers, struct job *job)
 {
-    bool was_owner = job->ownership.role == OWNER_STATE_OWNER || job->takeover.repeat_reason;
+    bool was_owner = job->ownership.role == OWNER_STATE_OWNER || jobs_takeover(job)->repeat_reason;
     takeover_drop(takeovers, job);
-    job->takeover.repeat_reason = was_owner ? TAKEOVER_REPEAT_RETURN : TAKEOVER_REPEAT_NONE;
+    edit(job)->repeat_reason = was_owner ? TAKEOVER_REPEAT_RETURN : TAKEOVER_REPEAT_NONE;
     owner_enqueue(takeovers->jobs, job);
 }
 
@@ -371,8 +343,9 @@ void takeover_repeat_all(struct takeovers *takeovers)
 static struct job_takeover_peer *find_unsent(struct takeovers *takeovers, const struct job *job,
                                              const struct node_id *to)
 {
-    for (size_t i = 0; job && job->ownership.role != OWNER_STATE_NONE && i < job->takeover.peer_count; i++) {
-        struct job_takeover_peer *peer = &job->takeover.peers[i];
+    for (size_t i = 0; job && job->ownership.role != OWNER_STATE_NONE && i < jobs_takeover(job)->peer_count;
+         i++) {
+        struct job_takeover_peer *peer = &jobs_takeover(job)->peers[i];
         if (!peer->sent && (!to || node_id_equal(&peer->id, to)) && owes_reply(takeovers, peer))
             return peer;
     }
@@ -435,10 +408,10 @@ static void send_to_peer(struct takeovers *takeovers, size_t from, const struct 
 // Sends the unsent takeover requests for the job at queue index `at`. Returns false if some must still wait.
 static bool send_for_job(struct takeovers *takeovers, size_t at, const struct job *job)
 {
-    for (size_t i = 0; job && i < job->takeover.peer_count; i++)
-        if (find_unsent(takeovers, job, &job->takeover.peers[i].id) &&
-            window_for(takeovers, &job->takeover.peers[i].id))
-            send_to_peer(takeovers, at, &job->takeover.peers[i].id);
+    for (size_t i = 0; job && i < jobs_takeover(job)->peer_count; i++)
+        if (find_unsent(takeovers, job, &jobs_takeover(job)->peers[i].id) &&
+            window_for(takeovers, &jobs_takeover(job)->peers[i].id))
+            send_to_peer(takeovers, at, &jobs_takeover(job)->peers[i].id);
     return !find_unsent(takeovers, job, NULL);
 }
 
@@ -482,7 +455,7 @@ void takeover_flush(struct takeovers *takeovers)
         if (!send_for_job(takeovers, i, job))
             takeovers->unsent[kept++] = takeovers->unsent[i];
         else if (job)
-            job->takeover.has_unsent = false;
+            edit(job)->has_unsent = false;
     }
     takeovers->unsent_count = kept;
     takeovers->resume_ms = kept ? takeovers->self->now_ms + TAKEOVER_BATCH_MS : 0;
@@ -507,7 +480,7 @@ void takeover_repeat(struct takeovers *takeovers, struct job *job)
         owner_enqueue(takeovers->jobs, job);
         return;
     }
-    job->takeover.repeat_reason = TAKEOVER_REPEAT_RECORDS;
+    edit(job)->repeat_reason = TAKEOVER_REPEAT_RECORDS;
     takeover_start(takeovers, job);
 }
 
@@ -534,22 +507,35 @@ static void recheck_job(struct takeovers *takeovers, struct job *job)
         owner_enqueue(takeovers->jobs, job);
 }
 
+// Frees the state of a takeover that has ended and left nothing to remember.
+static void free_if_empty(struct job *job)
+{
+    const struct job_takeover *takeover = jobs_takeover(job);
+    if (takeover->peers || takeover->early || takeover->round || takeover->repeat_reason ||
+        takeover->has_unsent || takeover->was_owned_elsewhere)
+        return;
+    free(OWN(job, takeover));
+    OWN(job, takeover) = NULL;
+}
+
 uint64_t takeover_maintain(struct takeovers *takeovers, struct job *job)
 {
-    for (size_t k = 0; job->ownership.role != OWNER_STATE_NONE && k < job->takeover.peer_count; k++)
-        if (owes_reply(takeovers, &job->takeover.peers[k]))
-            resend(takeovers, job, &job->takeover.peers[k]);
+    for (size_t k = 0; job->ownership.role != OWNER_STATE_NONE && k < jobs_takeover(job)->peer_count; k++)
+        if (owes_reply(takeovers, &jobs_takeover(job)->peers[k]))
+            resend(takeovers, job, &jobs_takeover(job)->peers[k]);
     takeover_check(takeovers, job);
-    if (job->takeover.retry_ms && takeovers->self->now_ms >= job->takeover.retry_ms) {
-        job->takeover.retry_ms = 0;
+    if (jobs_takeover(job)->retry_ms && takeovers->self->now_ms >= jobs_takeover(job)->retry_ms) {
+        edit(job)->retry_ms = 0;
         owner_enqueue(takeovers->jobs, job);
     }
     if (job->ranking.recheck_ms && takeovers->self->now_ms >= job->ranking.recheck_ms) {
         owner_cancel_recheck(job);
         recheck_job(takeovers, job);
     }
-    if (job->ownership.role == OWNER_STATE_TAKING || job->takeover.peer_count || job->takeover.retry_ms)
+    if (job->ownership.role == OWNER_STATE_TAKING || jobs_takeover(job)->peer_count ||
+        jobs_takeover(job)->retry_ms)
         return 0;
+    free_if_empty(job);
     return job->ranking.recheck_ms ? job->ranking.recheck_ms : UINT64_MAX;
 }
 
@@ -564,7 +550,7 @@ static void handle_refusal(struct takeovers *takeovers, struct job *job,
     // large. If it is genuine, later refusals raise ours the rest of the way.
     if (higher.number - job->ownership.epoch.number > TAKEOVER_LEAP_MAX)
         higher = (struct ledger_epoch){.number = job->ownership.epoch.number + TAKEOVER_LEAP_MAX};
-    owner_state_observe(&job->ownership, &higher);
+    owner_state_observe(job, &higher);
     if (job->ownership.role == OWNER_STATE_OWNER) {
         takeover_reacquire(takeovers, job);
         return;
@@ -572,7 +558,7 @@ static void handle_refusal(struct takeovers *takeovers, struct job *job,
     takeover_drop(takeovers, job);
     // Try again in the next round, within a second. Rounds differ between nodes, which separates rival
     // candidates. After a partition several refusals in a row are common, and the job has no owner meanwhile.
-    job->takeover.retry_ms = takeovers->self->now_ms + 1;
+    edit(job)->retry_ms = takeovers->self->now_ms + 1;
 }
 
 // Returns true if the node is a worker that at most executes attempts of the job, and so knows of nothing
@@ -597,7 +583,7 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
         const struct message_cursor *cursor = &reply->cursors[i];
         if (cursor->trigger < job->trigger_count && cursor->schedule_version == job->spec.schedule_version &&
             cursor->decided_ms <= takeovers->self->wall_ms + CLOCK_HORIZON_MS) {
-            cursor_merge(&job->triggers[cursor->trigger].cursor,
+            cursor_merge(&job->triggers[cursor->trigger],
                          MIN_OF(cursor->decided_ms, takeovers->self->wall_ms));
             if (cursor->claimed_ms <= cursor->decided_ms)
                 local_due_note(&job->triggers[cursor->trigger], cursor->claimed_ms, cursor->local_ms);
@@ -607,7 +593,7 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
         note_previous(takeovers, job, &reply->previous_owner);
     evidence_on_reply(takeovers->jobs, job, &reply->evidence);
     low_water_adopt(takeovers->jobs, job, reply->low_water_ms);
-    job->takeover.has_new_ranges |= open_import(takeovers->jobs, job, reply->open, reply->open_count);
+    edit(job)->has_new_ranges |= open_import(takeovers->jobs, job, reply->open, reply->open_count);
 }
 
 // Prepares a takeover request with an intermediate epoch for a peer whose highest known epoch, `promised`, is

@@ -12,6 +12,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
@@ -121,7 +122,7 @@ static int64_t decided_ms(const struct takeovers *takeovers, const struct job *j
         const struct attempts_row *due = &job->attempts.items[i];
         if (due->key.trigger != state->trigger || due->key.schedule_version != job->spec.schedule_version)
             continue;
-        if (due->status != LEDGER_OPEN || takeover_is_running_here(takeovers, due))
+        if (run_status_so_far(due) != LEDGER_OPEN || takeover_is_running_here(takeovers, due))
             break;
         decided_ms = MIN_OF(decided_ms, due->key.due_ms - 1);
     }

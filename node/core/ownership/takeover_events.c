@@ -11,6 +11,7 @@
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/finished_causes.h"
+#include "node/ledger/run_outcome.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -36,14 +37,9 @@ static bool next_condensed(const struct takeovers *takeovers, const struct job *
                            struct attempts_row *ret_row)
 {
     const struct finished_causes *finished = job->attempts.finished;
-    const uint64_t version = job->spec.schedule_version;
     while (finished && *at < finished->count) {
         const struct finished_run *run = &finished->items[(*at)++];
-        *ret_row = (struct attempts_row){.key.schedule_version =
-                                             version - (version - run->version) % FINISHED_VERSION_COUNT,
-                                         .key.trigger = run->trigger,
-                                         .status = (enum ledger_status)run->status,
-                                         .settled_ms = (int64_t)run->at_ms};
+        *ret_row = finished_row(run, job->spec.schedule_version);
         bytes_store(run->prefix, ret_row->key.cause.b, TAG_SIZE);
         const struct event_set_item *event =
             tree_find_after(&takeovers->self->events.by_id, &ret_row->key.cause);
@@ -67,7 +63,7 @@ static void tag_of(const struct attempts_row *due, uint8_t out[TAG_SIZE])
 {
     uint64_t tag = bytes_load(due->key.cause.b, TAG_SIZE) ^ bytes_load(due->key.target.b, TAG_SIZE) ^
                    due->key.schedule_version << 24;
-    bytes_store(tag ^ (uint64_t)due->key.trigger << 8 ^ due->status, out, TAG_SIZE);
+    bytes_store(tag ^ (uint64_t)due->key.trigger << 8 ^ run_status_so_far(due), out, TAG_SIZE);
 }
 
 static int compare_tags(const void *a, const void *b)

@@ -42,7 +42,7 @@ static void promise(struct takeovers *takeovers, struct job *job, const struct l
     // requests from one node could postpone the recheck forever.
     if (!node_id_equal(&job->ownership.promised.node, &epoch->node))
         owner_cancel_recheck(job);
-    owner_state_promise(&job->ownership, epoch);
+    owner_state_promise(job, epoch);
     owner_recheck_later(takeovers->jobs, job);
     takeover_write_promise(takeovers, job);
 }

@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define MODULE takeover
+
 // --- persistence ---
 
 static void write_meta(struct takeovers *takeovers, const char *name, struct bytes value)
@@ -74,13 +76,14 @@ static void mark_arrived(struct takeovers *takeovers, const char *name)
 void takeover_restore(struct takeovers *takeovers, struct job *job)
 {
     size_t at;
-    owner_state_init(&job->ownership, &(struct ledger_epoch){0});
-    job->takeover.was_owned_elsewhere = false;
+    owner_state_init(job, &(struct ledger_epoch){0});
+    if (job->takeover)
+        OWN(job, takeover)->was_owned_elsewhere = false;
     mark_arrived(takeovers, job->name);
     if (!sorted_find(SORTED(takeovers->promises, takeovers->promise_count, compare), job->name, &at))
         return;
     if (takeovers->promises[at].incarnation == job->incarnation)
-        owner_state_init(&job->ownership, &takeovers->promises[at].epoch);
+        owner_state_init(job, &takeovers->promises[at].epoch);
     if (takeovers->promises[at].incarnation <= job->incarnation)
         SORTED_REMOVE(takeovers->promises, takeovers->promise_count, at);
 }
@@ -102,7 +105,7 @@ void takeover_load(struct takeovers *takeovers, const char *key, struct bytes va
     else if (!job || job->incarnation != promise.incarnation)
         hold_promise(takeovers, name, &promise);
     else
-        owner_state_observe(&job->ownership, &promise.epoch);
+        owner_state_observe(job, &promise.epoch);
 }
 
 // --- deciding whether a candidate may take over ---
@@ -131,10 +134,10 @@ static struct job_early_takeover *find_early(const struct takeovers *takeovers, 
                                              const struct node_id *candidate)
 {
     struct job_early_takeover *found = NULL;
-    if (!job->takeover.early)
-        job->takeover.early = base_alloc(JOBS_EARLY_MAX, sizeof *job->takeover.early);
+    if (!jobs_takeover(job)->early)
+        ON_DEMAND(OWN(job, takeover))->early = base_alloc(JOBS_EARLY_MAX, sizeof *found);
     for (size_t i = 0; i < JOBS_EARLY_MAX; i++) {
-        struct job_early_takeover *early = &job->takeover.early[i];
+        struct job_early_takeover *early = &jobs_takeover(job)->early[i];
         if (early->count && !has_expired(takeovers, early) && node_id_equal(&early->id, candidate))
             return early;
         if (!early->count || has_expired(takeovers, early))
@@ -175,7 +178,7 @@ void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const str
         return;
     if (is_same_owner || (takeovers->self->is_ready &&
                           (!is_alive(takeovers, owner) || ranks_first(takeovers, job, &epoch->node))))
-        owner_state_observe(&job->ownership, epoch);
+        owner_state_observe(job, epoch);
 }
 
 // Withdraws this node's acknowledgement of takeovers by nodes that have been expelled. The epoch number is
@@ -183,8 +186,8 @@ void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const str
 void takeover_recheck(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++) {
-        struct owner_state *ownership = &takeovers->jobs->items[i]->ownership;
-        if (fleet_is_expelled(takeovers->fleet, &ownership->promised.node))
-            owner_state_revoke(ownership);
+        struct job *job = takeovers->jobs->items[i];
+        if (fleet_is_expelled(takeovers->fleet, &job->ownership.promised.node))
+            owner_state_revoke(job);
     }
 }

@@ -88,7 +88,7 @@ static bool may_have_touched(const struct takeovers *takeovers, const struct job
     if (fleet_is_worker(takeovers->fleet, id)) // it is queried only for the attempts that it was handed
         return false;
     return jobs_may_own(takeovers->jobs, job, id) ||
-           (job->takeover.has_few_eligible && !jobs_definition(takeovers->jobs, job)->node[0]);
+           (job->has_few_eligible && !jobs_definition(takeovers->jobs, job)->node[0]);
 }
 
 bool takeover_is_overtaken(const struct takeovers *takeovers, const struct job *job)

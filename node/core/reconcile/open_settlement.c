@@ -223,7 +223,7 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
     }
     if (after_ms < item->last_ms && horizon_ms <= item->last_ms) {
         const int64_t known_after_ms = horizon_ms > after_ms ? horizon_ms - 1 : after_ms;
-        cursor_reset(&state.cursor, known_after_ms);
+        cursor_reset(&state, known_after_ms);
         if (catch_up(ingest, job, &state, item->last_ms))
             rest.last_ms = known_after_ms;
     }
@@ -232,7 +232,7 @@ static void settle_range(struct ingest *ingest, struct job *job, struct open_ite
         open_replace(job, item, NULL);
     } else if (evidence_judge(ingest->jobs, job, horizon_ms, rest.last_ms) == EVIDENCE_ABANDONED) {
         const struct reason reason = evidence_why_unknown(ingest->jobs, job);
-        cursor_reset(&state.cursor, after_ms);
+        cursor_reset(&state, after_ms);
         (void)schedule_skip_until(ingest->schedule, job, &state, rest.last_ms,
                                   &(struct ledger_skip){.status = LEDGER_LOST, .reason = reason.packed});
         open_replace(job, item, NULL);

@@ -46,7 +46,7 @@ int retired_view_init(struct retired_view *view, struct ingest *ingest, const st
     const struct table_record *record =
         item ? table_find_record(&ingest->self->table, &item->definition) : NULL;
     const char *problem;
-    *view = (struct retired_view){.item = item};
+    view->item = item;
     if (!record || record->kind != TABLE_RECORD_DEFINITION ||
         quarantine_level_of(quarantine_find(&ingest->self->quarantine, &record->id.hash)) ||
         item->until_ms < clock_aging_ms(ingest->self) - RETIRED_DAYS * DAY_MS)
@@ -54,14 +54,15 @@ int retired_view_init(struct retired_view *view, struct ingest *ingest, const st
     view->scope = quarantine_enter(&ingest->self->quarantine, QUARANTINE_IN_JOB, &record->id.hash,
                                    record->stamp, item->job);
     table_record_definition(record, &view->arena, &view->definition);
-    view->job = (struct job){.name = item->job,
-                             .incarnation = item->incarnation,
-                             .former = &view->definition,
-                             .spec.definition_id = record->id.hash,
-                             .spec.signer = table_record_signer(record),
-                             .spec.schedule_version = item->schedule_version,
-                             .spec.zone_tag = jobs_zone_tag(&view->definition),
-                             .spec.is_per_node = view->definition.spread == DEFINITION_SPREAD_ALL};
+    const struct job stand_in = {.name = item->job,
+                                 .incarnation = item->incarnation,
+                                 .former = &view->definition,
+                                 .spec.definition_id = record->id.hash,
+                                 .spec.signer = table_record_signer(record),
+                                 .spec.schedule_version = item->schedule_version,
+                                 .spec.zone_tag = jobs_zone_tag(&view->definition),
+                                 .spec.is_per_node = view->definition.spread == DEFINITION_SPREAD_ALL};
+    memcpy(&view->job, &stand_in, sizeof stand_in);
     const struct zone *zone = zones_find(ingest->self, view->definition.zone, &problem);
     if (!zone && !due_needs_zone(&view->definition))
         zone = zone_utc();

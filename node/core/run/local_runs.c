@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE local_runs
+
 static void run_free(struct run *run)
 {
     log_deinit(&run->log);
@@ -77,7 +79,7 @@ struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job
     const struct definition *definition = jobs_definition(runs->jobs, job);
     log_init(&run->log, id, job->name, definition ? definition->output_limit_bytes : 0);
     *SORTED_INSERT(runs->items, runs->count, runs->capacity, at) = run;
-    job->run_count++;
+    OWN(job, run_count)++;
     return run;
 }
 
@@ -98,14 +100,14 @@ struct jobs_pending runs_hold(const struct runs *runs, const struct job *job, co
 void runs_uncount(struct job *job)
 {
     assert(job->run_count > 0);
-    job->run_count--;
+    OWN(job, run_count)--;
 }
 
 void runs_recount(const struct runs *runs, struct job *job)
 {
-    job->run_count = 0;
+    OWN(job, run_count) = 0;
     for (size_t i = 0; i < runs->count; i++)
-        job->run_count +=
+        OWN(job, run_count) +=
             runs->items[i]->incarnation == job->incarnation && strcmp(runs->items[i]->job, job->name) == 0;
 }
 

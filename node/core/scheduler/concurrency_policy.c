@@ -8,10 +8,13 @@
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/rollout_batches.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 
 #include <string.h>
+
+#define MODULE concurrency_policy
 
 // Counts the job's attempts that are waiting for an earlier run to end and are ahead of `pending` in line.
 static size_t count_before(const struct job *job, const struct jobs_pending *pending)
@@ -51,7 +54,8 @@ static bool has_delayed_run(const struct schedule *schedule, const struct job *j
 // Returns true if the run is being repeated because its last attempt was lost with a node.
 static bool has_open_rerun(const struct job *job, const struct attempts_row *due)
 {
-    if (due->status > LEDGER_LOST || due->skip != LEDGER_OPEN || jobs_is_task(job, &due->key.target))
+    if (run_status_so_far(due) > LEDGER_LOST || due->skip != LEDGER_OPEN ||
+        jobs_is_task(job, &due->key.target))
         return false;
     const struct attempt *ended = attempts_last_ended(due);
     const struct attempt *open = attempts_open_above(due, ended ? ended->number : 0);
@@ -61,7 +65,7 @@ static bool has_open_rerun(const struct job *job, const struct attempts_row *due
 // Returns true if the run was claimed after its due time, however briefly, instead of ahead of it.
 static bool is_open_and_claimed_late(const struct job *job, const struct attempts_row *due)
 {
-    return due->status == LEDGER_OPEN && due->attempt_count && due->key.due_ms &&
+    return run_status_so_far(due) == LEDGER_OPEN && due->attempt_count && due->key.due_ms &&
            !jobs_is_task(job, &due->key.target) && attempts_first_claimed_ms(due) > due->key.due_ms;
 }
 
@@ -85,7 +89,8 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
         return true;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        if (due->status == LEDGER_OPEN && due->attempt_count && !jobs_is_task(job, &due->key.target) &&
+        if (run_status_so_far(due) == LEDGER_OPEN && due->attempt_count &&
+            !jobs_is_task(job, &due->key.target) &&
             (start_time_is_caught_up(&due->key, attempts_first_claimed_ms(due)) ||
              (can_shrink && due->key.due_ms &&
               due->key.due_ms == job->triggers[pending->key.trigger].behind_ms)))
@@ -187,7 +192,7 @@ enum start_decision concurrency_decide(struct schedule *schedule, struct job *jo
     }
     if (pending->cause == FRAME_SCHEDULED && pending->key.trigger < job->trigger_count &&
         is_catching_up(schedule, job, pending))
-        job->triggers[pending->key.trigger].behind_ms = pending->key.due_ms;
+        OWN(&job->triggers[pending->key.trigger], behind_ms) = pending->key.due_ms;
     pending->cause = FRAME_QUEUED;
     return START_LATER;
 }

@@ -74,7 +74,7 @@ static void schedule_recheck(const struct schedule *schedule, struct job *job, c
 
 void condition_hold(struct schedule *schedule, struct job *job, const struct run *run, const char *reading)
 {
-    assert(job->row && owner_state_may_start(&job->ownership));
+    assert(job->row && owner_state_may_start(job));
     int64_t wall_ms = schedule->self->wall_ms;
     int64_t limit_ms = run->progress.ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
     int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_POLL_MS_MIN);

@@ -23,6 +23,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
 #include "node/ledger/rollout_batches.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
@@ -443,22 +444,19 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
 static void reopen_if_blocked_early(const struct schedule *schedule, struct job *job,
                                     const struct attempts_row *due)
 {
-    if (due->status != LEDGER_BLOCKED || due->firm_skip || due->key.due_ms <= schedule->self->wall_ms ||
-        attempts_last_ended(due) || jobs_is_task(job, &due->key.target))
-        return;
-    struct attempts_row *row = attempts_find(&job->attempts, &due->key);
-    row->status = row->skip = LEDGER_OPEN;
-    row->vote_skip = LEDGER_OPEN;
+    if (due->key.due_ms > schedule->self->wall_ms && !jobs_is_task(job, &due->key.target))
+        attempts_reopen_unvoted(attempts_find(&job->attempts, &due->key));
 }
 
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
 {
     reopen_if_blocked_early(schedule, job, due);
-    const struct attempt *open = attempts_open_attempt(due), *ended = attempts_last_ended(due);
+    const struct attempt *ended = attempts_last_ended(due);
     struct plan plan = {.key = due->key};
     bool has_time = due->key.due_ms && !attempts_is_backfill(&due->key);
-    struct retry retry;
-    if (retry_find(jobs_definition(schedule->jobs, job), due, &retry)) {
+    const struct run_task task = run_task_of_attempts(jobs_definition(schedule->jobs, job), due);
+    if (task.is_retrying) {
+        const struct retry retry = task.next;
         plan.open = retry.open;
         plan.attempt = retry.attempt;
         plan.since_ms = plausible_ms(schedule, retry.since_ms);
@@ -471,9 +469,9 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         if (plan.is_after_loss)
             plan.first_ms =
                 MIN_OF(plan.first_ms, start_time_first_ms(schedule->jobs, job, &due->key, due->key.due_ms));
-    } else if (due->status == LEDGER_OPEN && open) {
-        plan.open = open;
-        plan.attempt = open->number;
+    } else if (task.next.open) {
+        plan.open = task.next.open;
+        plan.attempt = plan.open->number;
         plan.since_ms = has_time ? due->key.due_ms : plausible_ms(schedule, attempts_first_claimed_ms(due));
         plan.start_ms = start_time_ms(schedule->jobs, job, &due->key,
                                       plausible_ms(schedule, attempts_first_claimed_ms(due)));
@@ -526,7 +524,7 @@ bool recovery_if_claimed(struct schedule *schedule, struct job *job, const struc
 void recovery_after_end(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
     const struct attempts_row *due = attempts_find(&job->attempts, key);
-    struct retry retry;
-    if (due && due->status != LEDGER_OK && retry_find(jobs_definition(schedule->jobs, job), due, &retry))
+    if (due && run_task_may_be_open(due) &&
+        run_task_of_attempts(jobs_definition(schedule->jobs, job), due).is_retrying)
         recovery_of_due(schedule, job, due);
 }

@@ -24,6 +24,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE fanout
+
 static struct attempt *open_of(const struct job *job, const struct attempts_key *key)
 {
     const struct attempts_row *due = attempts_find(&job->attempts, key);
@@ -38,7 +40,7 @@ void fanout_begin(struct job *job, const struct attempts_key *key)
         if (attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, &job->ownership.epoch.node) &&
             ledger_epoch_compare(&attempt->epoch, &job->ownership.epoch) >= 0) {
             attempt->running = job->ownership.epoch;
-            job->has_open_fanout = true;
+            OWN(job, has_open_fanout) = true;
             return;
         }
     }
@@ -522,7 +524,7 @@ void fanout_advance(struct schedule *schedule, struct job *job)
         has_fanouts = true;
         advance(schedule, job, due->key);
     }
-    job->has_open_fanout = has_fanouts;
+    OWN(job, has_open_fanout) = has_fanouts;
     schedule_job(schedule, job);
 }
 

@@ -18,11 +18,13 @@
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
 
+#define MODULE launch_request
+
 void launch_send_definition(struct schedule *schedule, struct job *job)
 {
     if (!job->is_sent_to_runner)
         runner_feed_record(schedule->self, &job->spec.definition_id);
-    job->is_sent_to_runner = true;
+    OWN(job, is_sent_to_runner) = true;
 }
 
 // Tells the runner where the run's local time lies by this node's zone rules. A run that is late only by
@@ -67,7 +69,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
 {
     JOBS_WORK_ON(schedule->jobs, job);
     QUARANTINE_TEST_POINT(&schedule->self->quarantine, "launch");
-    assert(job->row && owner_state_may_start(&job->ownership) && !job->spec.is_denied);
+    assert(job->row && owner_state_may_start(job) && !job->spec.is_denied);
     assert(pending->start_ms <= schedule->self->wall_ms);
     struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
     uint64_t generation = schedule_generation(schedule, job, &pending->key);

@@ -184,6 +184,6 @@ void misfire_catch_up_range(struct schedule *schedule, struct job *job, struct t
                                              .cause = FRAME_CATCH_UP};
         if (!attempts_find(&job->attempts, &key))
             schedule_attempt(schedule, job, &pending);
-        cursor_advance(&state->cursor, due_ms);
+        cursor_advance(state, due_ms);
     }
 }

@@ -13,6 +13,8 @@
 
 #include <stdlib.h>
 
+#define MODULE path_warning
+
 enum { RECENT_MS = 60 * 1000 }; // time in which a result that finds no path to its downstream job is noticed
 
 static struct reason explain_path(const struct schedule *schedule, const struct node_id *node)
@@ -51,7 +53,7 @@ static bool stays_unreachable(struct schedule *schedule, const struct node_id *n
 static bool find_blocked_alert(struct schedule *schedule, const struct job *job, struct reason *ret)
 {
     const struct health *health = &schedule->sources->health;
-    for (size_t i = 0; job->health.open_ms && i < health->recipient_count; i++)
+    for (size_t i = 0; jobs_health(job)->open_ms && i < health->recipient_count; i++)
         if (stays_unreachable(schedule, &health->recipients[i])) {
             *ret = reason_make(REASON_ALERTS_BLOCKED, explain_path(schedule, &health->recipients[i]).packed);
             return true;
@@ -106,7 +108,7 @@ uint64_t path_warning_maintain(struct schedule *schedule, struct job *job)
     if (is_held_up && !job->path_warning)
         event_log_write(schedule->self, job, NULL, warning.packed);
     free(job->path_warning);
-    job->path_warning = is_held_up ? base_copy_text(warning.packed) : NULL;
+    OWN(job, path_warning) = is_held_up ? base_copy_text(warning.packed) : NULL;
     const bool is_at_risk = (job->spec.fanout_kind && schedule->remote.unreachable_count) ||
                             outcomes_of(job)->progress_ms > schedule->self->wall_ms - RECENT_MS;
     return is_held_up || is_at_risk ? 0 : UINT64_MAX;

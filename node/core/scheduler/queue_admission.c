@@ -51,7 +51,7 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
 
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
-    assert(!pending->entry && owner_state_may_start(&job->ownership));
+    assert(!pending->entry && owner_state_may_start(job));
     jobs_enter_queue(job, pending, add_entry(schedule, job, &pending->key, pending->start_ms));
     permits_add(schedule->permits, job, pending->entry, pending->start_ms);
     schedule->dispatch.needs_forecast = true;

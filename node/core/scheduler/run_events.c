@@ -257,7 +257,7 @@ static void withdraw(struct schedule *schedule, struct run *run)
     struct job *job = job_of(schedule, run);
     // Only the job's owner may record an outcome. If another node owns the job now, that node will claim the
     // due time again, unless it takes the run to be in progress here.
-    bool may_close = job && owner_state_may_start(&job->ownership);
+    bool may_close = job && owner_state_may_start(job);
     if (may_close && start_time_is_expired(schedule->jobs, job, &run->key))
         schedule_close_expired(schedule, job, &run->key);
     else if (may_close && is_too_late(schedule, job, run))
@@ -276,7 +276,7 @@ static void withdraw(struct schedule *schedule, struct run *run)
 static bool renew_start(const struct schedule *schedule, struct run *run)
 {
     const struct job *job = job_of(schedule, run);
-    return job && job->row && !job->suspension && owner_state_may_start(&job->ownership) &&
+    return job && job->row && !job->suspension && owner_state_may_start(job) &&
            !is_too_late(schedule, job, run) &&
            run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition);
 }
@@ -297,7 +297,7 @@ static void handle_held(struct schedule *schedule, struct run *run, const struct
 {
     struct job *job = job_of(schedule, run);
     if (frame->rule == FRAME_RULE_PENDING || run->is_cancelled || !job || !job->row ||
-        !owner_state_may_start(&job->ownership))
+        !owner_state_may_start(job))
         return;
     condition_hold(schedule, job, run, frame->reason);
     discard_run(schedule, run, job);
@@ -514,7 +514,7 @@ static bool is_disowned(const struct job *job, const struct run *run)
     if (!job || !job->row)
         return false;
     if (!job->ownership.is_executor)
-        return !owner_state_may_start(&job->ownership);
+        return !owner_state_may_start(job);
     const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
     return !due || !attempts_find_assigned(due);
 }
@@ -557,8 +557,7 @@ static void check_votes(struct schedule *schedule, struct run *run)
 static void check_start(struct schedule *schedule, struct run *run)
 {
     struct job *job = jobs_find(schedule->jobs, run->job);
-    bool is_ours =
-        !job || !job->row || job->incarnation != run->incarnation || owner_state_may_start(&job->ownership);
+    bool is_ours = !job || !job->row || job->incarnation != run->incarnation || owner_state_may_start(job);
     // Do not resend START before the due time, which can be in the future again if the clock was set back.
     // For calendar jobs, compare with the uncorrected clock, as the runner does.
     int64_t correction_ms =

@@ -28,6 +28,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
 #include "node/ledger/rollout_batches.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 #include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
@@ -71,7 +72,7 @@ static void claim_block(struct schedule *schedule, struct job *job, struct trigg
     }
     // The cursor must advance, or the same due time would be claimed again and again
     assert(key.due_ms > state->cursor.decided_ms);
-    cursor_advance(&state->cursor, key.due_ms);
+    cursor_advance(state, key.due_ms);
 }
 
 // Returns how many due times, starting at `first_ms`, can share one claim record. They must be evenly spaced.
@@ -111,7 +112,7 @@ static void skip_interval(struct schedule *schedule, struct job *job, struct tri
     int64_t more = (end_ms - 1 - due_ms) / state->end_period_ms;
     const struct ledger_skip fields = {
         .status = LEDGER_SKIPPED, .reason = REASON_CONST(BLACKOUT), .count = (uint64_t)more + 1};
-    cursor_advance(&state->cursor, due_ms + more * state->end_period_ms);
+    cursor_advance(state, due_ms + more * state->end_period_ms);
     schedule_write_skip(schedule, job, &key, state->cursor.decided_ms, &fields);
 }
 
@@ -159,7 +160,7 @@ static void claim_trigger(struct schedule *schedule, struct job *job, struct tri
         uint32_t count = count_unclaimed(schedule, job, state, due_ms, block_count(state, due_ms));
         if (!count) { // already claimed
             const struct attempts_key key = schedule_key(schedule, job, state, due_ms);
-            cursor_advance(&state->cursor, due_ms);
+            cursor_advance(state, due_ms);
             (void)recovery_if_claimed(schedule, job, &key);
             continue;
         }
@@ -222,9 +223,8 @@ static bool is_unwanted_retry(const struct schedule *schedule, const struct job 
                                             : NULL;
     const struct attempt *failed = due ? attempts_last_ended(due) : NULL,
                          *stop = parent ? rollout_last_stop(parent) : NULL;
-    return failed && ledger_status_is(failed->status, LEDGER_IS_COMMAND_FAILURE) &&
-           !(stop && stop->ended_ms >= failed->ended_ms) &&
-           !retry_is_wanted(jobs_definition(schedule->jobs, job), failed->number, failed->status, INT64_MAX);
+    return failed && !(stop && stop->ended_ms >= failed->ended_ms) &&
+           run_retry_is_withdrawn(jobs_definition(schedule->jobs, job), failed);
 }
 
 // Records the outcome of an attempt that cannot start under any version of the job. It is `missed` unless it
@@ -257,8 +257,7 @@ static bool is_stranded(const struct schedule *schedule, const struct job *job,
 void schedule_expire(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0;
-    if (!job->row || !owner_state_may_start(&job->ownership) ||
-        schedule->self->storage == EVENT_STORAGE_FAILED)
+    if (!job->row || !owner_state_may_start(job) || schedule->self->storage == EVENT_STORAGE_FAILED)
         return;
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
@@ -275,7 +274,7 @@ void schedule_expire(struct schedule *schedule, struct job *job)
         }
         jobs_leave_queue(schedule->jobs, job, &pending);
     }
-    job->pending.count = kept;
+    jobs_truncate_pending(job, kept);
 }
 
 // Checks whether a pending attempt may still start. If not, records its outcome and returns true.
@@ -286,7 +285,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
     const char *blackout = cause_blackout_reason(schedule->sources, job, key);
     const struct attempts_row *due = attempts_find(&job->attempts, key);
     struct frame_start start;
-    if (due && due->status == LEDGER_OK) // another node's run succeeded while this attempt waited
+    if (due && run_status_so_far(due) == LEDGER_OK) // another node's run succeeded while this attempt waited
         return true;
     if (!job->suspension && vote_wait_expire(schedule, job, pending))
         return true;
@@ -386,21 +385,9 @@ static void admit_pending(struct schedule *schedule, struct job *job)
             job->pending.items[at] = job->pending.items[at - 1];
         job->pending.items[at] = pending;
     }
-    job->pending.count = kept;
+    jobs_truncate_pending(job, kept);
     if (!kept)
         jobs_clear_pending(schedule->jobs, job);
-}
-
-// Removes an attempt from the pending list but leaves its entry in the run queue.
-static struct jobs_pending pop_pending(struct schedule *schedule, struct job *job, size_t at)
-{
-    struct jobs_pending pending = job->pending.items[at];
-    pending.cause = jobs_pending_cause(schedule->jobs, &pending);
-    SORTED_REMOVE(job->pending.items, job->pending.count, at);
-    job->pending.queued_count--;
-    if (!job->pending.count)
-        jobs_clear_pending(schedule->jobs, job);
-    return pending;
 }
 
 struct run *schedule_start(struct schedule *schedule, struct job *job, struct queue_entry *entry)
@@ -416,7 +403,7 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
         jobs_leave_queue(schedule->jobs, job, &job->pending.items[at]);
     } else {
         bool is_over = close_if_obsolete(schedule, job, &job->pending.items[at], true);
-        const struct jobs_pending pending = pop_pending(schedule, job, at);
+        const struct jobs_pending pending = jobs_pop_pending(schedule->jobs, job, at);
         run = is_over ? NULL : launch_run(schedule, job, &pending);
         if (!run)
             queue_remove(&schedule->jobs->queue, entry);
@@ -497,7 +484,7 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
         schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
         jobs_leave_queue(schedule->jobs, job, &pending);
     }
-    job->pending.count = kept;
+    jobs_truncate_pending(job, kept);
     remote_dispatch_cancel(schedule, job, run);
     coalesce_write_job(schedule->runs, job->name);
     schedule_job(schedule, job);

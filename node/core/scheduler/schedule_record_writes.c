@@ -137,7 +137,7 @@ void schedule_write_range(struct schedule *schedule, struct job *job, struct tri
     record.count = range->count;
     skip_write(schedule->runs, job, record, (struct skip_options){.replaced_count = range->written_count});
     range->written_count = range->count;
-    cursor_merge(&state->cursor, range->last_ms);
+    cursor_merge(state, range->last_ms);
 }
 
 void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct attempts_row *due,
@@ -236,7 +236,7 @@ uint64_t schedule_skip_until(struct schedule *schedule, struct job *job, struct 
     struct attempts_key key = schedule_key(schedule, job, state, first_ms);
     schedule_write_skip(schedule, job, &key, last_ms, &record);
     assert(last_ms > state->cursor.decided_ms && last_ms <= until_ms);
-    cursor_advance(&state->cursor, last_ms);
+    cursor_advance(state, last_ms);
     return record.count;
 }
 

@@ -17,6 +17,8 @@
 
 #include <stdio.h>
 
+#define MODULE self_pause
+
 static void read_disk(struct schedule *schedule, struct job *job)
 {
     const struct effect_query query = {.query = query_id_new(schedule->self, QUERY_CIRCUIT_BREAKER),
@@ -34,11 +36,11 @@ void self_pause_update(struct schedule *schedule, struct job *job)
 {
     if (!job->row || !job->row->active || !job->spec.has_circuit_breaker) {
         breaker_free(job->breaker);
-        job->breaker = NULL;
+        OWN(job, breaker) = NULL;
         return;
     }
     if (!job->breaker)
-        job->breaker = base_alloc(1, sizeof *job->breaker);
+        OWN(job, breaker) = base_alloc(1, sizeof *job->breaker);
     job->breaker->since_ms = MAX_OF(stamp_wall_ms(job->row->active->stamp), jobs_resumed_ms(job));
     if (job->ownership.role != OWNER_STATE_OWNER || !schedule->self->is_ready)
         return;

@@ -24,6 +24,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE suspension_skips
+
 enum { NOTE_SIZE_MAX = 100 };  // bytes of a pause's note that are copied into the reason
 enum { REST_MS = 300 * 1000 }; // longest time between two looks at a paused job
 
@@ -129,7 +131,7 @@ bool suspension_may_settle(const struct schedule *schedule, const struct job *jo
 static void settle(struct schedule *schedule, struct job *job, struct trigger_state *state, int64_t until_ms)
 {
     const struct ledger_skip skip = {.status = job->suspension->status, .reason = job->suspension->reason};
-    struct skip_range *range = &job->suspension->ranges[state->trigger];
+    struct skip_range *range = &OWN(job, suspension)->ranges[state->trigger];
     int64_t first_ms;
     if (!state->compiled)
         return;
@@ -190,8 +192,8 @@ void suspension_skip_ended_pauses(struct schedule *schedule, struct job *job, st
 
 static void clear_suspension(struct job *job)
 {
-    free(job->suspension);
-    job->suspension = NULL;
+    free(OWN(job, suspension));
+    OWN(job, suspension) = NULL;
 }
 
 // Returns true if both reasons describe the same cause of suspension. Reasons that differ only in the clock's
@@ -213,8 +215,8 @@ void suspension_update(struct schedule *schedule, struct job *job)
     if (is_same_status && !job->suspension)
         return;
     if (is_same_status && is_same_cause(job->suspension->reason, cause.reason.packed)) {
-        reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
-        job->suspension->until_ms = pause_end_ms(job);
+        reason_copy(OWN(job, suspension)->reason, sizeof job->suspension->reason, cause.reason.packed);
+        OWN(job, suspension)->until_ms = pause_end_ms(job);
         return;
     }
     if (is_same_status) // only the reason has changed, so the suspension keeps its start time
@@ -224,13 +226,14 @@ void suspension_update(struct schedule *schedule, struct job *job)
     clear_suspension(job);
     if (cause.status == LEDGER_OPEN)
         return;
-    job->suspension = base_alloc(1, sizeof *job->suspension);
-    *job->suspension = (struct job_suspension){.status = cause.status,
-                                               .from_ms = cause.from_ms,
-                                               .since_ms = schedule->self->wall_ms,
-                                               .until_ms = pause_end_ms(job),
-                                               .write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS};
-    reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
+    OWN(job, suspension) = base_alloc(1, sizeof *job->suspension);
+    *OWN(job, suspension) =
+        (struct job_suspension){.status = cause.status,
+                                .from_ms = cause.from_ms,
+                                .since_ms = schedule->self->wall_ms,
+                                .until_ms = pause_end_ms(job),
+                                .write_ms = schedule->self->wall_ms + SUSPENSION_FIRST_MS};
+    reason_copy(OWN(job, suspension)->reason, sizeof job->suspension->reason, cause.reason.packed);
     if (reason_code(cause.reason.packed) == REASON_SELF_PAUSED)
         event_log_write(schedule->self, job, NULL, cause.reason.packed);
 }
@@ -264,7 +267,7 @@ static void close_pending(struct schedule *schedule, struct job *job)
         jobs_leave_queue(schedule->jobs, job, &pending);
         schedule_close(schedule, job, &pending.key, job->suspension->status, job->suspension->reason);
     }
-    job->pending.count = kept;
+    jobs_truncate_pending(job, kept);
 }
 
 int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms)
@@ -286,7 +289,7 @@ uint64_t suspension_maintain(struct schedule *schedule, struct job *job)
     if (job->ownership.role == OWNER_STATE_OWNER)
         close_pending(schedule, job);
     if (wall_ms >= job->suspension->write_ms) {
-        job->suspension->write_ms = suspension_next_write_ms(job->suspension->since_ms, wall_ms);
+        OWN(job, suspension)->write_ms = suspension_next_write_ms(job->suspension->since_ms, wall_ms);
         suspension_flush(schedule, job);
     }
     return MIN_OF(next_ms, schedule->self->now_ms + (uint64_t)(job->suspension->write_ms - wall_ms));

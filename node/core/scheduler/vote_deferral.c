@@ -6,6 +6,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/voting/vote_round.h"
+#include "node/ledger/run_outcome.h"
 
 static struct jobs_pending *find_pending(const struct job *job, const struct attempts_key *key)
 {
@@ -76,9 +77,9 @@ bool vote_deferral_holds(const struct job *job, const struct attempts_row *due, 
     bool has_tasks = false;
     for (const struct attempts_row *task = NULL;
          (task = attempts_next_task(&job->attempts, &due->key, task));) {
-        if (task->status == LEDGER_BLOCKED)
+        if (run_status_so_far(task) == LEDGER_BLOCKED)
             continue;
-        if (task->status != LEDGER_OPEN ||
+        if (run_status_so_far(task) != LEDGER_OPEN ||
             !holds_attempt(job, task, counts_untried && job->spec.is_at_most_once))
             return false;
         has_tasks = true;

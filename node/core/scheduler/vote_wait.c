@@ -16,6 +16,9 @@
 #include "node/core/voting/vote_round.h"
 #include "node/ledger/failure_receipts.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
+
+#define MODULE vote_wait
 
 enum {
     PAUSE_MS_MIN = 250, // between rounds; a random part of up to the same length separates contenders
@@ -106,7 +109,7 @@ bool vote_wait_on_reply(struct schedule *schedule, const struct node_id *from, s
         struct job *job = jobs_find(schedule->jobs, run->job);
         if (job && run->round->votes.count >= voter_list_majority(&run->round->list)) {
             free(job->vote_problem);
-            job->vote_problem = NULL;
+            OWN(job, vote_problem) = NULL;
         }
     }
     return true;
@@ -185,8 +188,8 @@ static bool is_covered(const struct schedule *schedule, const struct job *job, c
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (has_votes(job, &due->key, run->round))
-            return due->status >= LEDGER_LOST ||
-                   (due->status == LEDGER_OPEN &&
+            return run_status_so_far(due) >= LEDGER_LOST ||
+                   (run_status_so_far(due) == LEDGER_OPEN &&
                     !fleet_is_offline(schedule->fleet, &run->round->taken.node));
     }
     // An executor lacks the records of the other triggers, but the owner follows their runs.
@@ -214,7 +217,7 @@ void vote_wait_on_failure(struct schedule *schedule, struct job *job, const stru
             event_log_add(schedule->self, job, &run->key, REASON_LOG_VOTE_WAIT,
                           (limit_ms - schedule->self->wall_ms + 999) / 1000 * 1000, reason.packed);
         free(job->vote_problem);
-        job->vote_problem = base_copy_text(reason.packed);
+        OWN(job, vote_problem) = base_copy_text(reason.packed);
         try_again(schedule, job, run, limit_ms,
                   vote_round_lacks_voters(run->round) ? ATTEMPT_HOLD_VOTERS : ATTEMPT_HOLD_VOTES);
     }

@@ -15,6 +15,8 @@
 
 #include <string.h>
 
+#define MODULE triggers
+
 static bool is_pinned_here(const struct schedule *schedule, const struct job *job)
 {
     return job->row && (job->spec.is_per_node || jobs_definition(schedule->jobs, job)->node[0]) &&
@@ -27,8 +29,8 @@ void triggers_ready(struct schedule *schedule)
     check->is_boot_new = memcmp(check->boot, check->boot_done, sizeof check->boot) != 0;
     for (size_t i = 0; check->is_boot_new && i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
-        job->events.awaits_boot = job->spec.has_event_trigger && is_pinned_here(schedule, job) &&
-                                  due_count_kind(jobs_definition(schedule->jobs, job), DEFINITION_BOOT);
+        OWN(job, events).awaits_boot = job->spec.has_event_trigger && is_pinned_here(schedule, job) &&
+                                       due_count_kind(jobs_definition(schedule->jobs, job), DEFINITION_BOOT);
     }
     JOBS_FOR_EACH (i, schedule->jobs)
         triggers_watch_files(schedule, schedule->jobs->items[i]);
@@ -41,7 +43,7 @@ void triggers_scan_boot(struct schedule *schedule, struct job *job)
     const struct self *self = schedule->self;
     const struct hash cause = boot_cause(schedule->sources->check.boot, &self->id);
     const int64_t ready_ms = self->wall_ms - (int64_t)(self->now_ms - self->booted_ms);
-    job->events.awaits_boot = false;
+    OWN(job, events).awaits_boot = false;
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[i];
         const struct backlog_row row = {
@@ -54,7 +56,7 @@ void triggers_scan_boot(struct schedule *schedule, struct job *job)
             cause_ran_before_edit(job, &row.key))
             continue;
         const bool has_expired = self->wall_ms > row.expires_ms;
-        job->events.awaits_boot |= !has_expired;
+        OWN(job, events).awaits_boot |= !has_expired;
         // Listing it any earlier would fix its expiry by a clock that may not be set yet
         if (has_expired ||
             (self->boottime_ns / 1000000 >= trigger->delay_ms && schedule_can_claim(schedule, job)))

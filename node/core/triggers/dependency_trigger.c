@@ -25,6 +25,8 @@
 
 #include <string.h>
 
+#define MODULE triggers
+
 // Unlike CAUSE_HOUR_MS, exactly an hour, or a rate that equals the upstream schedule would fall behind
 enum { RATE_PERIOD_MS = 3600 * 1000 };
 
@@ -271,7 +273,7 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
         return;
     const bool is_owner = schedule_can_claim(schedule, job);
     const bool is_replica = !job->spec.is_per_node && job->evidence.replica_ms && !job->spec.is_quarantined;
-    uint64_t *seen = is_owner ? &job->events.upstream_serial : &job->events.copied_serial;
+    uint64_t *seen = is_owner ? &OWN(job, events).upstream_serial : &OWN(job, events).copied_serial;
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].join)
             joins_advance(schedule->sources, job, i, is_owner || is_replica ? list_join : NULL, schedule);
@@ -282,7 +284,7 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     for (size_t i = 0; i < view.count; i++)
         if (view.items[i]->serial > *seen && !view.items[i]->is_recalled)
             match_result(schedule, job, &view, i);
-    *seen = job->events.copied_serial = serial;
+    *seen = OWN(job, events).copied_serial = serial;
 }
 
 void dependency_trigger_tick(struct schedule *schedule)

@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MODULE dropped_causes
+
 // Events that a trigger dropped because of a throttle or rate limit.
 struct trigger_drops {
     uint64_t reported_ms; // monotonic time of the last report of drops, or 0 if none; limits the report rate
@@ -54,12 +56,12 @@ void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, i
     const int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)DROPPED_REWRITE_MS);
     if (at_ms < evidence_cause_horizon_ms(schedule->jobs, job))
         return;
-    if (!ON_DEMAND(state->drops)->range.count || at_ms - state->drops->range.last_ms > gap_ms ||
+    if (!ON_DEMAND(OWN(state, drops))->range.count || at_ms - state->drops->range.last_ms > gap_ms ||
         at_ms - state->drops->range.first_ms > DROPPED_RANGE_MS) {
         if (dropped_is_unwritten(state))
             write_range(schedule, job, trigger);
         // `reported_ms` becomes 0, so that the record of the new range is written immediately
-        *state->drops =
+        *OWN(state, drops) =
             (struct trigger_drops){.range.first_ms = at_ms, .limited_ms = state->drops->limited_ms};
     }
     state->drops->range.count++;
@@ -115,7 +117,7 @@ void dropped_warn_of_rate(struct schedule *schedule, struct job *job, const stru
                           row->origin ? reason_string(row->expired, "upstream").text : "", rate);
     if (row->kind == BACKLOG_UPSTREAM)
         reason_append(&reason, reason_make(REASON_SEE_RUNS, job->name).packed);
-    ON_DEMAND(state->drops)->limited_ms = schedule->self->now_ms;
+    ON_DEMAND(OWN(state, drops))->limited_ms = schedule->self->now_ms;
     if (!state->warning)
         set_warning(schedule, job, row->key.trigger, reason.packed);
 }
@@ -134,7 +136,7 @@ void dropped_tick(struct schedule *schedule, struct job *job, uint16_t trigger)
             set_warning(schedule, job, trigger, "");
     } else if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id)) {
         free(state->drops);
-        state->drops = NULL;
+        OWN(state, drops) = NULL;
         (void)jobs_set_warning(state, "");
     }
 }

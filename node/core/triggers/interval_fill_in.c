@@ -7,7 +7,10 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
+
+#define MODULE interval_fill_in
 
 int64_t fill_in_until_ms(const struct schedule *schedule, const struct trigger_state *state)
 {
@@ -26,7 +29,7 @@ static int64_t regular_ms(const struct schedule *schedule, const struct job *job
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (due->key.due_ms > schedule->self->wall_ms && due->key.trigger == state->trigger &&
-            due->key.schedule_version == job->spec.schedule_version && due->status == LEDGER_OPEN)
+            due->key.schedule_version == job->spec.schedule_version && run_status_so_far(due) == LEDGER_OPEN)
             return due->key.due_ms;
     }
     if (fixed_delay_is(state))
@@ -91,14 +94,14 @@ void fill_in_tick(struct schedule *schedule, struct job *job)
         int64_t left_ms = delay_ms(schedule, job, state);
         if (left_ms < 0 || job->suspension || !schedule_can_claim(schedule, job) ||
             (fixed_delay_is(state) && is_busy(schedule, job))) {
-            state->fill_in.next_ms = 0;
+            OWN(state, fill_in).next_ms = 0;
         } else if (left_ms > 0) {
-            state->fill_in.next_ms = now_ms + (uint64_t)left_ms;
+            OWN(state, fill_in).next_ms = now_ms + (uint64_t)left_ms;
         } else {
             // Count from the planned time, so that the delay of this tick does not add up.
             uint64_t period_ms = (uint64_t)period_of(schedule, job, state),
                      next_ms = state->fill_in.next_ms + period_ms;
-            state->fill_in.next_ms =
+            OWN(state, fill_in).next_ms =
                 next_ms > now_ms && !fixed_delay_is(state) ? next_ms : now_ms + period_ms;
             fire(schedule, job, state);
         }

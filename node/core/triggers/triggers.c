@@ -17,9 +17,11 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/record/definition.h"
 
+#define MODULE triggers
+
 void triggers_reset_job(struct job *job)
 {
-    job->events = (struct job_events){0};
+    OWN(job, events) = (struct job_events){0};
 }
 
 void triggers_init(struct schedule *schedule)
@@ -105,6 +107,6 @@ void triggers_recover(struct schedule *schedule, struct job *job)
 
 void triggers_reconsider(struct schedule *schedule, struct job *job)
 {
-    job->events.upstream_serial = 0;
+    OWN(job, events).upstream_serial = 0;
     resume(schedule, job);
 }

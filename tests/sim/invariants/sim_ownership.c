@@ -57,8 +57,8 @@ static void track_takeover(struct sim *sim, const struct job *job, struct sim_ow
         hold->asked = hold->answered = 0;
         hold->asked_ms = sim->now_ms;
     }
-    for (size_t i = 0; i < job->takeover.peer_count; i++) {
-        size_t node = index_of(sim, &job->takeover.peers[i].id);
+    for (size_t i = 0; i < jobs_takeover(job)->peer_count; i++) {
+        size_t node = index_of(sim, &jobs_takeover(job)->peers[i].id);
         if (node < 64)
             hold->asked |= UINT64_C(1) << node;
     }

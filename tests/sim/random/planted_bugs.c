@@ -40,6 +40,7 @@
 #include "proto/base/ids.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/signed_envelope.h"
+#include "tests/unit/support/support_force.h"
 
 #include <string.h>
 
@@ -246,10 +247,10 @@ void __wrap_takeover_start(struct takeovers *takeovers, struct job *job)
         __real_takeover_start(takeovers, job);
         return;
     }
-    job->ownership.role = OWNER_STATE_OWNER;
-    job->ownership.epoch =
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER;
+    FORCE(job->ownership.epoch) =
         (struct ledger_epoch){.number = job->ownership.promised.number + 1, .node = takeovers->self->id};
-    job->ownership.promised = job->ownership.epoch;
+    FORCE(job->ownership.promised) = job->ownership.epoch;
     triggers_recover(takeovers->schedule, job);
     schedule_job(takeovers->schedule, job);
 }
@@ -284,12 +285,12 @@ bool __wrap_takeover_on_request(struct takeovers *takeovers, const struct node_i
         kept[i] = (struct kept_role){takeovers->jobs->items[i]->ownership.role,
                                      takeovers->jobs->items[i]->ownership.epoch};
         if (is_planted(PROMISES_ARE_LOWERED))
-            takeovers->jobs->items[i]->ownership.promised = (struct ledger_epoch){0};
+            FORCE(takeovers->jobs->items[i]->ownership.promised) = (struct ledger_epoch){0};
     }
     bool outcome = __real_takeover_on_request(takeovers, from, body);
     for (size_t i = 0; i < count && is_planted(OWNERS_STAY); i++) {
-        takeovers->jobs->items[i]->ownership.role = kept[i].role;
-        takeovers->jobs->items[i]->ownership.epoch = kept[i].epoch;
+        FORCE(takeovers->jobs->items[i]->ownership.role) = kept[i].role;
+        FORCE(takeovers->jobs->items[i]->ownership.epoch) = kept[i].epoch;
         schedule_job(takeovers->schedule, takeovers->jobs->items[i]);
     }
     return outcome;
@@ -449,9 +450,9 @@ void __wrap_ledger_apply_row(struct ingest *ingest, const struct event_row *row)
     if (is_planted(FORGERS_ARE_TRUSTED) && job && job->ownership.role != OWNER_STATE_OWNER &&
         ingest->self->is_ready) {
         size_t trigger = row->is.claim.occurrence.trigger;
-        job->ownership.promised = row->is.claim.epoch;
+        FORCE(job->ownership.promised) = row->is.claim.epoch;
         if (trigger < job->trigger_count)
-            job->triggers[trigger].cursor.decided_ms =
+            FORCE(job->triggers[trigger].cursor.decided_ms) =
                 MAX_OF(job->triggers[trigger].cursor.decided_ms, row->is.claim.occurrence.due_ms);
     }
     if (!is_planted(HISTORY_IS_IGNORED) || node_id_equal(&row->signer, &ingest->self->id))

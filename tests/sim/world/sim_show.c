@@ -39,13 +39,14 @@ static void show_job(const struct sim *sim, struct sim_node *node, const struct 
             job->name, roles[job->ownership.role], (unsigned long long)job->ownership.epoch.number,
             name_of(sim, &job->ownership.epoch.node), (unsigned long long)job->ownership.promised.number,
             name_of(sim, &job->ownership.promised.node),
-            job->takeover.retry_ms ? (long long)(job->takeover.retry_ms - node->core->self.now_ms) : 0LL,
+            jobs_takeover(job)->retry_ms ? (long long)(jobs_takeover(job)->retry_ms - node->core->self.now_ms)
+                                         : 0LL,
             job->pending.count, job->run_count);
     for (size_t i = 0; i < rank.count; i++)
         fprintf(stderr, " %s", name_of(sim, &rank.nodes[i]));
-    for (size_t i = 0; job->ownership.role == OWNER_STATE_TAKING && i < job->takeover.peer_count; i++)
-        fprintf(stderr, ", asked %s%s", name_of(sim, &job->takeover.peers[i].id),
-                job->takeover.peers[i].answered ? " (answered)" : "");
+    for (size_t i = 0; job->ownership.role == OWNER_STATE_TAKING && i < jobs_takeover(job)->peer_count; i++)
+        fprintf(stderr, ", asked %s%s", name_of(sim, &jobs_takeover(job)->peers[i].id),
+                jobs_takeover(job)->peers[i].answered ? " (answered)" : "");
     fprintf(stderr, "%s%s\n", job->problem ? ", " : "", reason_text(job->problem).text);
 }
 

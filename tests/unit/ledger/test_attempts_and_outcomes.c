@@ -2,6 +2,7 @@
 // arrive in.
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -63,7 +64,7 @@ static void a_claim_covers_every_due_time_it_names(void **state)
         const struct attempts_row *due = due_at(&known, due_ms);
         assert_non_null(due);
         assert_non_null(attempts_open_attempt(due));
-        assert_int_equal(due->status, LEDGER_OPEN);
+        assert_int_equal(run_status_so_far(due), LEDGER_OPEN);
     }
     assert_null(due_at(&known, 15000));
     attempts_deinit(&known);
@@ -83,7 +84,7 @@ static void result_before_claim_gives_the_same_state(void **state)
             attempts_claim(&known, &claim);
         const struct attempts_row *due = due_at(&known, 10000);
         assert_int_equal(due->attempt_count, 1);
-        assert_int_equal(due->status, LEDGER_OK);
+        assert_int_equal(run_status_so_far(due), LEDGER_OK);
         assert_int_equal(due->attempts[0].status, LEDGER_OK);
         assert_int_equal(due->attempts[0].epoch.number, 3);
         assert_null(attempts_open_attempt(due));
@@ -99,7 +100,7 @@ static void status_never_regresses(void **state)
     struct ledger_result failed = result_of(&of_anna, LEDGER_FAILED), ok = result_of(&of_bert, LEDGER_OK);
     attempts_result(&known, &ok, &bert);
     attempts_result(&known, &failed, &anna);
-    assert_int_equal(due_at(&known, 10000)->status, LEDGER_OK);
+    assert_int_equal(run_status_so_far(due_at(&known, 10000)), LEDGER_OK);
     attempts_deinit(&known);
 }
 
@@ -130,8 +131,8 @@ static void skip_record_closes_claims_in_its_range(void **state)
                                      .at_ms = 21000};
     attempts_skip(&known, &skip);
     assert_int_equal(known.count, 2);
-    assert_int_equal(due_at(&known, 10000)->status, LEDGER_SKIPPED);
-    assert_int_equal(due_at(&known, 30000)->status, LEDGER_OPEN);
+    assert_int_equal(run_status_so_far(due_at(&known, 10000)), LEDGER_SKIPPED);
+    assert_int_equal(run_status_so_far(due_at(&known, 30000)), LEDGER_OPEN);
     attempts_deinit(&known);
 }
 
@@ -147,7 +148,7 @@ static void eviction_frees_the_memory_of_a_long_history(void **state)
     assert_int_equal(known.count, 2000);
     attempts_evict(&known, 3000000, 64);
     assert_in_range(known.capacity, 64, 4 * 64);
-    assert_int_equal(due_at(&known, 1999000)->status, LEDGER_OK);
+    assert_int_equal(run_status_so_far(due_at(&known, 1999000)), LEDGER_OK);
     attempts_deinit(&known);
 }
 
@@ -222,7 +223,7 @@ static void expect_all_ok(const struct attempt_table *known)
     assert_int_equal(known->count, 5);
     for (int64_t due_ms = 10000; due_ms < 15000; due_ms += 1000) {
         const struct attempts_row *due = due_at(known, due_ms);
-        assert_int_equal(due->status, LEDGER_OK);
+        assert_int_equal(run_status_so_far(due), LEDGER_OK);
         assert_null(attempts_open_attempt(due));
         assert_int_equal(due->attempt_count, due_ms == 12000 ? 2 : 1);
     }

@@ -7,6 +7,7 @@
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/history_display_rows.h"
 #include "node/ledger/history_node_runs.h"
+#include "node/ledger/run_outcome.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -417,7 +418,8 @@ static void history_status_matches_the_attempt_table(void **state)
                                                             .status = skip});
                 add_skip(&gather, &anna, skip, SECOND_MS, SECOND_MS);
                 assert_int_equal(gather.count, 1);
-                assert_int_equal(history_status(&gather.items[0]), attempts_find(&known, &key)->status);
+                assert_int_equal(history_status(&gather.items[0]),
+                                 run_status_so_far(attempts_find(&known, &key)));
                 history_deinit(&gather);
                 attempts_deinit(&known);
             }

@@ -3,6 +3,7 @@
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/crash_evidence.h"
 #include "node/ledger/retry_backoff.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_records.h"
 
@@ -15,6 +16,18 @@
 #define DUE_MS 1000000LL
 
 static const struct node_id anna = {{1}}, bert = {{2}}, carl = {{3}};
+
+static bool retry_find(const struct definition *definition, const struct attempts_row *row, struct retry *ret)
+{
+    const struct run_task task = run_task_of_attempts(definition, row);
+    *ret = task.next;
+    return task.is_retrying;
+}
+
+static bool is_retried(const struct definition *definition, uint32_t attempt, enum ledger_status status)
+{
+    return !run_result_is_final(definition, &(struct ledger_result){.attempt = attempt, .status = status});
+}
 
 static struct definition definition_with(uint32_t times, uint64_t delay_ms)
 {
@@ -107,12 +120,12 @@ static void lost_run_is_retried_at_once_and_at_most_twice(void **state)
     (void)state;
     struct definition definition = definition_with(0, 60000);
     assert_int_equal(retry_delay_ms(&definition, 1, LEDGER_LOST), 0);
-    assert_true(retry_is_wanted(&definition, 1, LEDGER_LOST, 0));
-    assert_true(retry_is_wanted(&definition, 2, LEDGER_LOST, 0));
-    assert_false(retry_is_wanted(&definition, 3, LEDGER_LOST, 0));
-    assert_false(retry_is_wanted(&definition, 1, LEDGER_FAILED, 0));
+    assert_true(is_retried(&definition, 1, LEDGER_LOST));
+    assert_true(is_retried(&definition, 2, LEDGER_LOST));
+    assert_false(is_retried(&definition, 3, LEDGER_LOST));
+    assert_false(is_retried(&definition, 1, LEDGER_FAILED));
     definition.on_lost = DEFINITION_ON_LOST_REPORT;
-    assert_false(retry_is_wanted(&definition, 1, LEDGER_LOST, 0));
+    assert_false(is_retried(&definition, 1, LEDGER_LOST));
 }
 
 static void delays_grow_up_to_a_day(void **state)

@@ -73,7 +73,7 @@ static void table_and_results_agree_on_what_is_retried(void **state)
         struct definition definition = {.retry_times = 1};
         struct attempt failed = {.number = 1, .status = LEDGER_FAILED, .ended_ms = 1000};
         const struct attempts_row row = {.key.target = {{(uint8_t)(i % 2)}},
-                                         .status = LEDGER_FAILED,
+                                         .status_of_attempts = LEDGER_FAILED,
                                          .attempts = &failed,
                                          .attempt_count = 1};
         const struct ledger_result result = {

@@ -13,6 +13,7 @@
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/peer/gossip_packet.h"
+#include "tests/unit/support/support_force.h"
 #include "tests/unit/support/support_nodes.h"
 
 #include <stdio.h>
@@ -347,14 +348,14 @@ static void compile(struct trigger_state *slot, const struct definition *definit
 {
     const struct definition_trigger *of = &definition->triggers[trigger];
     struct trigger_error error;
-    slot->trigger = (uint16_t)trigger;
-    slot->cursor.decided_ms = slot->cursor.written_ms = stamp_wall_ms(definition->since);
-    slot->end_period_ms = of->from_end ? (int64_t)of->period_ms : 0;
+    FORCE(slot->trigger) = (uint16_t)trigger;
+    FORCE(slot->cursor.decided_ms) = FORCE(slot->cursor.written_ms) = stamp_wall_ms(definition->since);
+    FORCE(slot->end_period_ms) = of->from_end ? (int64_t)of->period_ms : 0;
     if (of->kind == DEFINITION_EVERY && of->period_ms < COALESCE_PERIOD_MS)
-        slot->block_step_ms = (uint32_t)of->period_ms;
-    int outcome = due_open(definition, trigger, zone_utc(), &slot->compiled, &error);
+        FORCE(slot->block_step_ms) = (uint32_t)of->period_ms;
+    int outcome = due_open(definition, trigger, zone_utc(), &FORCE(slot->compiled), &error);
     if (outcome == DUE_NO_CALENDAR)
-        outcome = blackout_open(definition, zone_utc(), &slot->blackout, &error);
+        outcome = blackout_open(definition, zone_utc(), &FORCE(slot->blackout), &error);
     assert(outcome != DUE_REFUSED);
 }
 
@@ -369,27 +370,27 @@ struct job *support_core_job(struct support_core *core, const struct definition 
     support_core_add_record(core, record);
     name_join_job(made.namespace_name, made.name, name);
     struct job *job = jobs_get(&core->jobs, name);
-    jobs_free_triggers(job);
-    job->incarnation = made.incarnation;
-    job->row = jobs_row(&core->jobs, name);
-    job->spec.definition_id = id;
-    job->spec.signer = node_id_of(&core->keys.alice.key);
-    job->spec.schedule_version = made.schedule_version;
-    job->spec.since = job->spec.signed_since = made.since;
-    job->spec.max_clock_error_ms = made.max_clock_error_ms;
-    job->spec.is_per_node = made.spread == DEFINITION_SPREAD_ALL;
-    job->spec.fanout_kind = (uint8_t)made.fanout.kind;
-    job->spec.runs_anywhere = !definition_chooses_nodes(&made);
-    job->spec.zone_tag = jobs_zone_tag(&made);
-    job->trigger_count = made.trigger_count;
-    job->triggers = base_alloc(job->trigger_count, sizeof *job->triggers);
+    jobs_reset_triggers(job, 0);
+    FORCE(job->incarnation) = made.incarnation;
+    FORCE(job->row) = jobs_row(&core->jobs, name);
+    FORCE(job->spec.definition_id) = id;
+    FORCE(job->spec.signer) = node_id_of(&core->keys.alice.key);
+    FORCE(job->spec.schedule_version) = made.schedule_version;
+    FORCE(job->spec.since) = FORCE(job->spec.signed_since) = made.since;
+    FORCE(job->spec.max_clock_error_ms) = made.max_clock_error_ms;
+    FORCE(job->spec.is_per_node) = made.spread == DEFINITION_SPREAD_ALL;
+    FORCE(job->spec.fanout_kind) = (uint8_t)made.fanout.kind;
+    FORCE(job->spec.runs_anywhere) = !definition_chooses_nodes(&made);
+    FORCE(job->spec.zone_tag) = jobs_zone_tag(&made);
+    FORCE(job->trigger_count) = made.trigger_count;
+    FORCE(job->triggers) = base_alloc(job->trigger_count, sizeof *job->triggers);
     for (size_t i = 0; i < job->trigger_count; i++) {
         compile(&job->triggers[i], &made, i);
-        job->spec.needs_clock |= due_needs_clock(&made.triggers[i]);
-        job->spec.has_event_trigger |= !due_has_calendar(&made.triggers[i]);
+        FORCE(job->spec.needs_clock) |= due_needs_clock(&made.triggers[i]);
+        FORCE(job->spec.has_event_trigger) |= !due_has_calendar(&made.triggers[i]);
     }
-    job->ownership.role = OWNER_STATE_OWNER;
-    job->ownership.epoch = job->ownership.promised = (struct ledger_epoch){1, core->self.id};
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER;
+    FORCE(job->ownership.epoch) = FORCE(job->ownership.promised) = (struct ledger_epoch){1, core->self.id};
     return job;
 }
 

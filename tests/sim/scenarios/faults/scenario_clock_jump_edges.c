@@ -6,6 +6,7 @@
 #include "node/core/core_state.h"
 #include "node/core/effect.h"
 #include "node/io/store/row_writer.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
@@ -285,7 +286,7 @@ static void skip_five_due_times(enum definition_catch_up catch_up, bool is_aslee
     const struct job *state = jobs_find(&node->core->jobs, "main/tick");
     const struct attempts_key last =
         schedule_key(&node->core->schedule, state, &state->triggers[0], scenario_time("2026-09-22 12:01:50"));
-    assert_int_equal(attempts_find(&state->attempts, &last)->status, LEDGER_OK);
+    assert_int_equal(run_status_so_far(attempts_find(&state->attempts, &last)), LEDGER_OK);
     sim_run(sim, MINUTES(2));
     assert_int_equal(scenario_count(node, "tick", LEDGER_MISSED),
                      catch_up == DEFINITION_CATCH_UP_ALL ? 0 : 4);

@@ -6,6 +6,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
@@ -226,7 +227,7 @@ static enum ledger_status status_of(const struct sim_node *node, const char *job
     const struct job *found = jobs_find(&node->core->jobs, job);
     for (size_t i = 0; i < found->attempts.count; i++)
         if (found->attempts.items[i].key.due_ms == due_ms)
-            return found->attempts.items[i].status;
+            return run_status_so_far(&found->attempts.items[i]);
     return LEDGER_OPEN;
 }
 

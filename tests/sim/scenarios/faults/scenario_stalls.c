@@ -208,7 +208,7 @@ static void return_of_a_node_interrupts_no_owner(void **state)
         sim_run(sim, SECONDS(30));
         sim_node_switch_on(node);
         while (sim->now_ms < node->on_ms + SECONDS(30) && sim_step(sim))
-            assert_int_equal(job->takeover.peer_count, 0);
+            assert_int_equal(jobs_takeover(job)->peer_count, 0);
         assert_int_equal(epoch_of(sim, "tick"), epoch);
         assert_int_equal(epoch_of(sim, "pinned"), pinned_epoch);
         assert_int_equal(jobs_find(&node->core->jobs, "main/tick")->ownership.promised.number, epoch);

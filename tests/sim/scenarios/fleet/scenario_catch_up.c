@@ -6,6 +6,7 @@
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
 #include "node/core/transport/links.h"
+#include "node/ledger/run_outcome.h"
 #include "tests/sim/invariants/sim_replicas.h"
 #include "tests/sim/world/sim_clone.h"
 
@@ -105,7 +106,7 @@ static size_t count_open(const struct sim_node *node, uint64_t age_ms)
     for (size_t i = 0; i < node->core->jobs.count; i++) {
         const struct attempt_table *table = &node->core->jobs.items[i]->attempts;
         for (size_t k = 0; k < table->count; k++)
-            count += table->items[k].status == LEDGER_OPEN && table->items[k].key.due_ms &&
+            count += run_status_so_far(&table->items[k]) == LEDGER_OPEN && table->items[k].key.due_ms &&
                      table->items[k].key.due_ms < sim_wall_ms(node->sim) - (int64_t)age_ms;
     }
     return count;

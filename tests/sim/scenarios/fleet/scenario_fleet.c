@@ -267,7 +267,7 @@ static void owner_asks_a_restarted_peer_again(void **state)
         const struct job *job = jobs_find(&owner->core->jobs, "main/digest");
         struct job *copy = jobs_find(&other->core->jobs, "main/digest");
         const uint64_t promised = job->ownership.epoch.number + 5;
-        owner_state_observe(&copy->ownership, &(struct ledger_epoch){promised, other->identity->id});
+        owner_state_observe(copy, &(struct ledger_epoch){promised, other->identity->id});
         takeover_write_promise(&other->core->takeovers, copy);
         sim_run(sim, SECONDS(2));
         sim_node_kill_network(other);

@@ -5,6 +5,7 @@
 #include "proto/record/authority_records.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_fleet.h"
+#include "tests/unit/support/support_force.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -410,8 +411,8 @@ static void replicas_report_an_owner_that_does_nothing(void **state)
     scenario_until(sim, "2026-09-22 10:05:30");
     struct jobs *jobs = &sim->nodes[1]->core->jobs;
     struct job *job = jobs_find(jobs, "main/backup");
-    job->spec.expect_within_ms = DEFINITION_EXPECT_MS_NONE;
-    cursor_advance(&job->triggers[0].cursor, scenario_time("2026-09-22 11:00:00"));
+    FORCE(job->spec.expect_within_ms) = DEFINITION_EXPECT_MS_NONE;
+    cursor_advance(&job->triggers[0], scenario_time("2026-09-22 11:00:00"));
     sim_check_disturbed(sim);
     sim_run(sim, MINUTES(13));
     assert_health(sim, "backup", HEALTH_OVERDUE, REASON_OVERDUE_UNCLAIMED);

@@ -5,6 +5,7 @@
 #include "proto/peer/message.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -146,7 +147,7 @@ static void per_node_job_reports_a_failure_on_any_node(void **state)
     (void)state;
     (void)support_core_add_peer(core, OTHER, NULL);
     struct job *job = add_job("backup");
-    job->spec.is_per_node = true;
+    FORCE(job->spec.is_per_node) = true;
     outcomes_add(job, LEDGER_OK, SUPPORT_WALL_MS, "");
     query_all();
     report_latest(LEDGER_FAILED, 1000);

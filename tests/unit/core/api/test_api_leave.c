@@ -2,6 +2,7 @@
 #include "node/core/query/pending_answer.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -42,7 +43,7 @@ static void drain_ends_when_no_jobs_or_runs_remain(void **state)
     drain((struct control_request){0});
     assert_true(core->self.drained);
     assert_false(support_client_read(core)->is_over);
-    job->ownership.role = OWNER_STATE_NONE; // another node took over the job
+    FORCE(job->ownership.role) = OWNER_STATE_NONE; // another node took over the job
     const struct run_id id = {{1}};
     struct run *run = runs_add(&core->runs, &id, job);
     tick_after(POLL_MS);

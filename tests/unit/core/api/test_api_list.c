@@ -2,6 +2,7 @@
 #include "node/core/job/job_outcomes.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -81,7 +82,7 @@ static void failing_and_conflicting_jobs_are_found(void **state)
     outcomes_add(jobs[0], LEDGER_OK, SUPPORT_WALL_MS, "");
     outcomes_add(jobs[1], LEDGER_FAILED, SUPPORT_WALL_MS, "");
     outcomes_add(jobs[2], LEDGER_FAILED, SUPPORT_WALL_MS, "");
-    jobs[2]->spec.is_paused = true; // a paused job is not listed as failing
+    FORCE(jobs[2]->spec.is_paused) = true; // a paused job is not listed as failing
     jobs_set_problem(jobs[3], "trigger 1: never");
     assert_string_equal(LIST(.failed = true), "j001 j003");
     assert_string_equal(LIST(.conflicts = true), "");
@@ -94,7 +95,7 @@ static void jobs_are_sorted_by_due_time_across_steps(void **state)
 {
     (void)state;
     add_jobs(400);
-    core->jobs.items[398]->spec.is_paused = true;
+    FORCE(core->jobs.items[398]->spec.is_paused) = true;
     assert_string_equal(LIST(.at_ms = SUPPORT_WALL_MS + 100000, .limit = 3), "j399 j397 j396");
     assert_int_equal(tally.match_count, 99);
     assert_int_equal(tally.job_count, 400);

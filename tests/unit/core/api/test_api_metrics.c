@@ -5,6 +5,7 @@
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,8 +20,8 @@ static void query_metrics(void)
 {
     const struct definition definition = support_definition("backup");
     other = support_core_add_executor(core, SUPPORT_NODE + 1, 1);
-    support_core_job(core, &definition)->health =
-        (struct job_health){.metrics_queried = true, .metrics_read = true};
+    FORCE(support_core_job(core, &definition)->health) = base_copy(
+        &(struct job_health){.metrics_queried = true, .metrics_read = true}, sizeof(struct job_health));
     support_client_send(core, (struct control_request){.kind = CONTROL_METRICS});
     (void)timer_queue_run(&core->self.timers, core->self.now_ms);
 }

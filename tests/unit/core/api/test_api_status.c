@@ -2,6 +2,7 @@
 #include "node/core/clock/clock_jump.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -31,8 +32,8 @@ static void status_counts_jobs_runs_and_members(void **state)
     const struct run_id id = {{1}};
     struct job *job = add_job("a");
     (void)add_job("b");
-    add_job("c")->spec.is_paused = true;
-    jobs_find(&core->jobs, "main/b")->ownership.role = OWNER_STATE_NONE;
+    FORCE(add_job("c")->spec.is_paused) = true;
+    FORCE(jobs_find(&core->jobs, "main/b")->ownership.role) = OWNER_STATE_NONE;
     jobs_add_pending(job, &(struct jobs_pending){.attempt = 1, .cause = FRAME_QUEUED});
     jobs_add_pending(job, &(struct jobs_pending){.attempt = 1, .cause = FRAME_SCHEDULED});
     runs_add(&core->runs, &id, job)->progress.state = ATTEMPT_RUNNING;

@@ -5,6 +5,7 @@
 #include "node/core/job/job_outcomes.h"
 #include "node/core/ownership/takeover.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 #include "tests/unit/support/support_nodes.h"
 
 #include <setjmp.h>
@@ -106,12 +107,12 @@ static void failed_job_is_reported_until_it_succeeds(void **state)
     assert_one_problem("job backup: failed", "`katydid why backup`");
     assert_int_equal(find().findings[0].topic, CONTROL_OF_JOB);
     assert_string_equal(find().findings[0].subject, "main/backup");
-    job->spec.is_paused = true;
+    FORCE(job->spec.is_paused) = true;
     assert_no_problem();
-    job->spec.is_paused = false;
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->spec.is_paused) = false;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     assert_one_problem("job backup: failed", "`katydid why backup`"); // as a replica
-    job->ownership.promised.number = 0; // any other node's outcome may be out of date
+    FORCE(job->ownership.promised.number) = 0; // any other node's outcome may be out of date
     assert_no_problem();
     const struct message_health report = {.problem = "",
                                           .summary = {.state = HEALTH_FAILED,
@@ -130,11 +131,11 @@ static void longest_job_name_is_not_truncated_in_the_hint(void **state)
     char name[NAME_JOB_SIZE] = "", advice[2 * NAME_JOB_SIZE];
     struct job *job = job_called("backup");
     const char *own = job->name;
-    job->name = memset(name, 'x', sizeof name - 1);
+    FORCE(job->name) = memset(name, 'x', sizeof name - 1);
     snprintf(advice, sizeof advice, "`katydid why %s`", name);
     outcomes_add(job, LEDGER_FAILED, SUPPORT_WALL_MS, "");
     assert_one_problem("failed", advice);
-    job->name = own;
+    FORCE(job->name) = own;
 }
 
 static void jobs_that_share_a_problem_share_a_line(void **state)
@@ -240,13 +241,14 @@ static void node_ignoring_takeover_requests_is_reported(void **state)
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct job *job = job_called("backup");
     const struct job_takeover_peer asked = {.id = other, .sent = true};
-    job->takeover.peers = base_copy(&asked, sizeof asked);
-    job->takeover.peer_count = job->takeover.peer_capacity = 1;
-    job->ownership.role = OWNER_STATE_TAKING;
+    const struct job_takeover takeover = {
+        .peers = base_copy(&asked, sizeof asked), .peer_count = 1, .peer_capacity = 1};
+    FORCE(job->takeover) = base_copy(&takeover, sizeof takeover);
+    FORCE(job->ownership.role) = OWNER_STATE_TAKING;
     assert_no_problem();
-    job->takeover.peers[0].is_overdue = true;
+    jobs_takeover(job)->peers[0].is_overdue = true;
     assert_one_problem("node-101 does not answer takeover requests", "`katydid doctor` there");
-    job->takeover.peers[0].answered = true;
+    jobs_takeover(job)->peers[0].answered = true;
     assert_no_problem();
 }
 

@@ -4,6 +4,7 @@
 #include "node/core/ingest/ingest.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -222,7 +223,7 @@ static void writes_made_with_a_wrong_clock_are_undone(void **state)
     clock_handle_jump(&core->ingest);
     set_clock(SUPPORT_WALL_MS + 24 * HOUR_MS);
     clock_handle_jump(&core->ingest);
-    job->triggers[0].cursor.decided_ms = core->self.wall_ms;
+    FORCE(job->triggers[0].cursor.decided_ms) = core->self.wall_ms;
     assert_false(core->self.clock.must_restart);
     set_clock(SUPPORT_WALL_MS);
     clock_handle_jump(&core->ingest);

@@ -7,6 +7,7 @@
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -146,8 +147,8 @@ static void decades_of_short_blackouts_are_caught_up_within_the_budget(void **st
         definition.since = 1;
         core->self.effort.calendar_steps = 0;
         struct job *job = receive(&definition);
-        job->ownership.role = OWNER_STATE_OWNER;
-        job->ownership.epoch = (struct ledger_epoch){1, core->self.id};
+        FORCE(job->ownership.role) = OWNER_STATE_OWNER;
+        FORCE(job->ownership.epoch) = (struct ledger_epoch){1, core->self.id};
         schedule_wake(&core->schedule, job);
         assert_in_range(core->self.effort.calendar_steps, 1, 4 * DUE_SEARCH_STEPS);
         assert_true(job->triggers[0].cursor.decided_ms > SUPPORT_WALL_MS - 60000);

@@ -5,6 +5,7 @@
 #include "node/core/ownership/takeover.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -49,8 +50,8 @@ static struct job *defined_and_claimed(void)
 {
     const struct definition definition = version(1);
     struct job *job = define(&definition);
-    job->ownership.role = OWNER_STATE_OWNER;
-    job->ownership.epoch = job->ownership.promised = (struct ledger_epoch){1, core->self.id};
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER;
+    FORCE(job->ownership.epoch) = FORCE(job->ownership.promised) = (struct ledger_epoch){1, core->self.id};
     support_core_advance(core, MINUTE_MS - SCHEDULE_AHEAD_MS);
     schedule_wake(&core->schedule, job);
     assert_int_equal(job->pending.count, 1);

@@ -4,7 +4,9 @@
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/ownership/takeover.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -31,9 +33,9 @@ static int set_up(void **state)
     other = support_core_add_peer(core, OTHER, NULL);
     definition.triggers = &every_minute;
     job = support_core_job(core, &definition);
-    job->ownership.role = OWNER_STATE_NONE;
-    job->ownership.epoch = (struct ledger_epoch){0};
-    job->ownership.promised = (struct ledger_epoch){3, owner_id};
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
+    FORCE(job->ownership.epoch) = (struct ledger_epoch){0};
+    FORCE(job->ownership.promised) = (struct ledger_epoch){3, owner_id};
     support_core_advance(core, HOUR_MS);
     return 0;
 }
@@ -224,7 +226,7 @@ static void result_for_future_due_time_is_ignored(void **state)
     ledger_apply_row(&core->ingest, &later);
     assert_null(known_at(61));
     ledger_apply_row(&core->ingest, &now);
-    assert_int_equal(known_at(60)->status, LEDGER_OK);
+    assert_int_equal(run_status_so_far(known_at(60)), LEDGER_OK);
     assert_int_equal(outcomes_of(job)->last.due_ms, minute(60));
 }
 
@@ -234,11 +236,11 @@ static void owner_retries_after_a_remote_failure(void **state)
     struct definition definition = support_definition("retried");
     definition.retry_times = 1;
     job = support_core_job(core, &definition);
-    job->triggers[0].cursor.decided_ms = core->self.wall_ms;
+    FORCE(job->triggers[0].cursor.decided_ms) = core->self.wall_ms;
     int64_t due_ms = core->self.wall_ms - 20000; // on a minute boundary
     const struct ledger_claim claim = support_core_claim(core, job, due_ms, &other);
     // This node has since taken over the job and learned that the run is active on the other node
-    job->attempts.takeover++;
+    FORCE(job->attempts.takeover)++;
     attempts_mark_running(&job->attempts, &claim.run, &job->ownership.epoch);
     const struct event_row claimed = {.kind = EVENT_ROW_CLAIM, .signer = other, .is.claim = claim};
     const struct event_row failed = result_of(&claimed, LEDGER_FAILED);
@@ -271,7 +273,7 @@ static void cursor_is_accepted_from_owner_or_own_disk(void **state)
 static void per_node_runs_of_other_nodes_are_ignored(void **state)
 {
     (void)state;
-    job->spec.is_per_node = true;
+    FORCE(job->spec.is_per_node) = true;
     struct event_row row = claim_by(&other, 50);
     row.is.claim.occurrence.target = other;
     set_run_id(&row.is.claim);
@@ -312,7 +314,8 @@ static void late_record_does_not_advance_the_cursor(void **state)
     caught_up.is.claim.at_ms = minute(60); // seed 1080009481: the reading node's clock may be wrong too
     ledger_apply_row(&core->ingest, &caught_up);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
-    job->triggers[0].cursor.decided_ms = minute(19); // the claim counts if it directly follows the cursor
+    FORCE(job->triggers[0].cursor.decided_ms) =
+        minute(19); // the claim counts if it directly follows the cursor
     ledger_apply_row(&core->ingest, &caught_up);
     assert_int_equal(job->triggers[0].cursor.decided_ms, minute(20));
 }

@@ -3,7 +3,9 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/ownership/takeover.h"
+#include "node/ledger/run_outcome.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,8 +27,8 @@ static int set_up(void **state)
     support_core_set_up(state);
     other = support_core_add_peer(core, OTHER, NULL);
     job = support_core_job(core, &definition);
-    job->ownership.role = OWNER_STATE_NONE;
-    job->ownership.promised.node = other;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
+    FORCE(job->ownership.promised.node) = other;
     support_core_advance(core, HOUR_MS);
     support_core_drain(core);
     return 0;
@@ -80,7 +82,7 @@ static void a_record_is_acknowledged_when_it_is_durable(void **state)
     (void)state;
     const struct ledger_result result = result_at(SUPPORT_WALL_MS + 40000);
     receive(OTHER, &result);
-    assert_int_equal(job->attempts.items[0].status, LEDGER_OK);
+    assert_int_equal(run_status_so_far(&job->attempts.items[0]), LEDGER_OK);
     assert_int_equal(count_written(), 1);
     replication_settled(&core->ledger);
     assert_int_equal(support_core_count_sent(core, &other, MESSAGE_STORED), 0);
@@ -143,7 +145,7 @@ static void provisional_result_is_applied_but_not_written(void **state)
     assert_int_equal(core->ledger.provisional.count, 0);
     assert_true(ledger_receive_provisional(&core->ingest, &other, buffer_view(&by_other)));
     assert_int_equal(core->ledger.provisional.count, 1);
-    assert_int_equal(job->attempts.items[0].status, LEDGER_OK);
+    assert_int_equal(run_status_so_far(&job->attempts.items[0]), LEDGER_OK);
     assert_int_equal(count_written(), 0);
     // The durable record replaces the provisional one
     assert_true(ledger_receive(&core->ingest, &other, buffer_view(&by_other)));

@@ -6,6 +6,7 @@
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "proto/reason/reason.h"
+#include "tests/unit/support/support_force.h"
 #include "tests/unit/support/support_records.h"
 
 #include <setjmp.h>
@@ -100,7 +101,7 @@ static struct trigger_state limits_of(const struct definition *definition)
 {
     struct trigger_state slot = {0};
     struct trigger_error error;
-    assert_int_equal(blackout_open(definition, zone_utc(), &slot.blackout, &error), 0);
+    assert_int_equal(blackout_open(definition, zone_utc(), &FORCE(slot.blackout), &error), 0);
     return slot;
 }
 

@@ -1,6 +1,7 @@
 // test_fixed_delay.c - tests fixed-delay intervals, which count from the end of the previous run on any node.
 #include "node/core/job/fixed_delay.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -93,9 +94,9 @@ static void time_bounds_apply_to_fixed_delays(void **state)
     definition.not_after_ms = SUPPORT_WALL_MS + 6 * PERIOD_MS;
     struct job *job = job_of(definition);
     assert_due_at(job, definition.not_before_ms);
-    job->triggers[0].cursor.decided_ms = definition.not_before_ms;
+    FORCE(job->triggers[0].cursor.decided_ms) = definition.not_before_ms;
     assert_due_at(job, definition.not_after_ms);
-    job->triggers[0].cursor.decided_ms++;
+    FORCE(job->triggers[0].cursor.decided_ms)++;
     assert_not_due(job);
 }
 

@@ -1,6 +1,7 @@
 // test_jobs.c - tests the job table: eligible nodes, pending starts, warnings and removal of deleted jobs.
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -57,11 +58,11 @@ static void deleted_job_runs_nowhere_and_is_freed_after_last_run(void **state)
     assert_ptr_equal(jobs_find(&core->jobs, "main/a"), job); // kept, because the job is not deleted
     support_core_add_record(core, support_delete(&core->keys, &core->keys.alice, "a", 2, 1000));
     assert_false(jobs_runs_on(&core->jobs, job, &core->self.id));
-    job->row = NULL;
-    job->run_count = 1;
+    FORCE(job->row) = NULL;
+    FORCE(job->run_count) = 1;
     jobs_free_if_deleted(&core->jobs, job);
     assert_ptr_equal(jobs_find(&core->jobs, "main/a"), job);
-    job->run_count = 0;
+    FORCE(job->run_count) = 0;
     jobs_free_if_deleted(&core->jobs, job);
     assert_null(jobs_find(&core->jobs, "main/a"));
     assert_ptr_equal(jobs_find(&core->jobs, "main/b"), stays);
@@ -90,12 +91,12 @@ static void brief_time_zone_loading_raises_no_warning(void **state)
     struct job *job = support_core_job(core, &definition);
     assert_null(jobs_diagnostic(&core->jobs, job));
     jobs_set_problem(job, REASON_CONST(ZONE_LOADING));
-    job->spec.zone_requested_ms = core->self.now_ms;
+    FORCE(job->spec.zone_requested_ms) = core->self.now_ms;
     assert_null(jobs_diagnostic(&core->jobs, job));
     support_core_advance(core, JOBS_ZONE_MS);
     assert_non_null(jobs_diagnostic(&core->jobs, job));
     jobs_set_problem(job, "denied: signer revoked");
-    job->spec.zone_requested_ms = core->self.now_ms;
+    FORCE(job->spec.zone_requested_ms) = core->self.now_ms;
     assert_string_equal(jobs_diagnostic(&core->jobs, job), "denied: signer revoked");
 }
 
@@ -108,10 +109,10 @@ static void trigger_problem_is_reported_once_and_not_while_paused(void **state)
     assert_true(jobs_set_warning(&job->triggers[0], "cannot look at /spool"));
     assert_false(jobs_set_warning(&job->triggers[0], "cannot look at /spool"));
     assert_string_equal(jobs_diagnostic(&core->jobs, job), "cannot look at /spool");
-    job->spec.is_paused = true;
+    FORCE(job->spec.is_paused) = true;
     assert_null(jobs_diagnostic(&core->jobs, job));
     assert_true(jobs_set_warning(&job->triggers[0], ""));
-    job->spec.is_paused = false;
+    FORCE(job->spec.is_paused) = false;
     assert_null(jobs_diagnostic(&core->jobs, job));
 }
 

@@ -3,6 +3,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -41,11 +42,11 @@ static size_t count_owned(struct job *job, const struct node_id *id)
 {
     size_t count = 0;
     const uint64_t incarnation = job->incarnation;
-    for (job->incarnation = 1; job->incarnation < 2 * INCARNATIONS; job->incarnation += 2) {
+    for (FORCE(job->incarnation) = 1; job->incarnation < 2 * INCARNATIONS; FORCE(job->incarnation) += 2) {
         struct owner_rank rank = rank_of(job);
         count += node_id_equal(&rank.nodes[0], id);
     }
-    job->incarnation = incarnation;
+    FORCE(job->incarnation) = incarnation;
     return count;
 }
 
@@ -62,7 +63,7 @@ static void fast_owner_check_agrees_with_full_ranking(void **state)
         definition.where = selectors[i];
         struct job *job = job_of(&definition);
         size_t others = 0;
-        for (job->incarnation = 1; job->incarnation < 400; job->incarnation += 2) {
+        for (FORCE(job->incarnation) = 1; job->incarnation < 400; FORCE(job->incarnation) += 2) {
             const struct owner_rank rank = rank_of(job);
             bool is_another = !rank.none_eligible && !node_id_equal(&rank.nodes[0], &core->self.id);
             assert_int_equal(owner_is_another(&core->jobs, job), is_another);
@@ -105,7 +106,7 @@ static void removing_a_node_promotes_only_its_successors(void **state)
     struct job *job = any_job();
     for (uint8_t i = 1; i < 5; i++)
         (void)support_core_add_peer(core, (uint8_t)(SUPPORT_NODE + i), NULL);
-    for (job->incarnation = 1; job->incarnation < 2 * INCARNATIONS; job->incarnation += 2) {
+    for (FORCE(job->incarnation) = 1; job->incarnation < 2 * INCARNATIONS; FORCE(job->incarnation) += 2) {
         struct owner_rank before = rank_of(job), after;
         owner_rank(&core->jobs, job, &before.nodes[0], 1, &after);
         assert_memory_equal(&after.nodes[0], &before.nodes[1], sizeof after.nodes[0]);
@@ -151,7 +152,7 @@ static void job_can_require_a_bounded_clock_error(void **state)
     struct definition definition = support_definition("backup");
     definition.max_clock_error_ms = 100;
     struct job *job = job_of(&definition);
-    job->spec.needs_clock = true;
+    FORCE(job->spec.needs_clock) = true;
     assert_true(rank_of(job).none_eligible); // the clock error is unknown
     core->self.clock.error_ms = 101;
     assert_true(rank_of(job).none_eligible);
@@ -164,7 +165,7 @@ static void node_without_the_time_zone_is_not_the_owner(void **state)
     (void)state;
     struct job *job = any_job();
     struct member_alive lacking = willing;
-    job->spec.zone_tag = lacking.zones.unknown[0] = 42;
+    FORCE(job->spec.zone_tag) = lacking.zones.unknown[0] = 42;
     (void)support_core_add_peer(core, OTHER, NULL);
     (void)support_core_alive(core, OTHER, lacking);
     assert_int_equal(count_owned(job, &core->self.id), INCARNATIONS);
@@ -180,7 +181,7 @@ static void node_with_broken_disk_is_the_last_choice_as_replica(void **state)
     for (uint8_t i = 0; i < 3; i++)
         (void)support_core_add_peer(core, (uint8_t)(OTHER + i), NULL);
     const struct node_id forgetful = support_core_alive(core, OTHER, broken);
-    for (job->incarnation = 1; job->incarnation < 2 * INCARNATIONS; job->incarnation += 2) {
+    for (FORCE(job->incarnation) = 1; job->incarnation < 2 * INCARNATIONS; FORCE(job->incarnation) += 2) {
         struct owner_rank rank = rank_of(job);
         for (size_t i = 0; i < rank.count; i++)
             assert_memory_not_equal(&rank.nodes[i], &forgetful, sizeof forgetful);

@@ -3,6 +3,7 @@
 #include "node/core/ownership/takeover.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,8 +26,8 @@ static int set_up(void **state)
 static struct job *fresh(const struct definition *definition)
 {
     struct job *job = support_core_job(core, definition);
-    job->ownership.role = OWNER_STATE_NONE;
-    job->ownership.epoch = job->ownership.promised = (struct ledger_epoch){0};
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
+    FORCE(job->ownership.epoch) = FORCE(job->ownership.promised) = (struct ledger_epoch){0};
     return job;
 }
 
@@ -88,12 +89,12 @@ static void per_node_job_is_owned_without_takeover(void **state)
     definition.spread = DEFINITION_SPREAD_ALL;
     struct job *job = fresh(&definition);
     (void)support_core_add_peer(core, OTHER, NULL);
-    job->ownership.promised.number = 41;
+    FORCE(job->ownership.promised.number) = 41;
     update_owners();
     assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
     // The higher epoch shows that earlier claims were abandoned
     assert_int_equal(job->ownership.epoch.number, 42);
-    job->spec.needs_clock = true;
+    FORCE(job->spec.needs_clock) = true;
     core->self.clock.is_distrusted = true;
     update_owners();
     assert_int_equal(job->ownership.role, OWNER_STATE_NONE);
@@ -106,13 +107,13 @@ static void returning_node_delays_takeover_from_a_live_owner(void **state)
     struct job *job = fresh(&definition);
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct owner_rank rank;
-    for (job->incarnation = 1;;
-         job->incarnation += 2) { // find an incarnation for which this node ranks first
+    for (FORCE(job->incarnation) = 1;;
+         FORCE(job->incarnation) += 2) { // find an incarnation for which this node ranks first
         owner_rank(&core->jobs, job, NULL, 0, &rank);
         if (node_id_equal(&rank.nodes[0], &core->self.id))
             break;
     }
-    job->ownership.promised = (struct ledger_epoch){5, other};
+    FORCE(job->ownership.promised) = (struct ledger_epoch){5, other};
     core->fleet.returned_ms = core->self.now_ms;
     update_owners();
     assert_int_equal(job->ownership.role, OWNER_STATE_NONE);

@@ -28,7 +28,7 @@ static struct fixture make_fixture(void)
         schedule_key(&core->schedule, fixture.job, fixture.job->triggers, SUPPORT_WALL_MS);
     fixture.message.claim = schedule_claim_of(&core->schedule, fixture.job, &key, 1);
     fixture.message.claim.epoch = (struct ledger_epoch){2, fixture.owner};
-    owner_state_init(&fixture.job->ownership, &fixture.message.claim.epoch);
+    owner_state_init(fixture.job, &fixture.message.claim.epoch);
     support_core_advance(core, EXECUTOR_AWAKE_MS);
     return fixture;
 }

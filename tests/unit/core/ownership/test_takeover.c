@@ -7,6 +7,7 @@
 #include "node/core/state/query_id.h"
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -37,8 +38,8 @@ static int set_up(void **state)
 
 static void start_takeover(void)
 {
-    job->ownership.role = OWNER_STATE_NONE;
-    job->ownership.promised = (struct ledger_epoch){7, other};
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
+    FORCE(job->ownership.promised) = (struct ledger_epoch){7, other};
     takeover_start(&core->takeovers, job);
     takeover_flush(&core->takeovers);
 }
@@ -162,7 +163,7 @@ static void refused_takeover_is_retried_with_a_higher_epoch(void **state)
     receive_reply(&other, &refusal);
     assert_int_equal(job->ownership.role, OWNER_STATE_NONE);
     assert_int_equal(job->ownership.promised.number, 20);
-    assert_int_equal(job->takeover.retry_ms, core->self.now_ms + 1);
+    assert_int_equal(jobs_takeover(job)->retry_ms, core->self.now_ms + 1);
 }
 
 static void epoch_increase_from_a_malicious_reply_is_bounded(void **state)
@@ -183,9 +184,9 @@ static void previous_owner_named_in_a_reply_is_asked_too(void **state)
     struct message_promise_job answer = promise();
     start_takeover();
     // Remove the earlier owner, as if this node had not known of it
-    for (size_t i = job->takeover.peer_count; i-- > 0;)
-        if (node_id_equal(&job->takeover.peers[i].id, &before))
-            job->takeover.peers[i] = job->takeover.peers[--job->takeover.peer_count];
+    for (size_t i = jobs_takeover(job)->peer_count; i-- > 0;)
+        if (node_id_equal(&jobs_takeover(job)->peers[i].id, &before))
+            jobs_takeover(job)->peers[i] = jobs_takeover(job)->peers[--FORCE(job->takeover->peer_count)];
     answer.previous_owner = before;
     receive_reply(&other, &answer);
     assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
@@ -226,7 +227,7 @@ static void newly_learned_open_claims_cause_another_round(void **state)
     job->attempts.items[0].attempts[0].epoch.number = 7;
     receive_reply(&other, &answer);
     assert_int_equal(job->ownership.role, OWNER_STATE_TAKING);
-    assert_int_equal(job->takeover.round, 1);
+    assert_int_equal(jobs_takeover(job)->round, 1);
     assert_int_equal(job->ownership.epoch.number, 9);
     answer.request_epoch = answer.epoch_number = 9;
     takeover_flush(&core->takeovers);
@@ -314,12 +315,12 @@ static void reply_lists_local_runs(void **state)
 static void a_lower_epoch_is_refused_at_once(void **state)
 {
     (void)state;
-    job->ownership.promised = (struct ledger_epoch){5, core->self.id};
+    FORCE(job->ownership.promised) = (struct ledger_epoch){5, core->self.id};
     receive_request(4, 1);
     assert_int_equal(answer_to(1).epoch_number, 5);
     receive_request(5, 1); // an epoch number is promised only to the first requester, regardless of node id
     assert_int_equal(answer_to(2).epoch_number, 5);
-    job->ownership.promised.node = (struct node_id){{0, 1}};
+    FORCE(job->ownership.promised.node) = (struct node_id){{0, 1}};
     receive_request(5, 1);
     assert_int_equal(answer_to(3).epoch_number, 5);
     assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
@@ -336,8 +337,8 @@ static void request_for_unknown_incarnation_waits_for_the_definition(void **stat
     struct definition definition = support_definition("backup");
     definition.incarnation = 3;
     job = support_core_job(core, &definition);
-    job->ownership.role = OWNER_STATE_NONE;
-    job->ownership.promised = job->ownership.epoch = (struct ledger_epoch){0};
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
+    FORCE(job->ownership.promised) = FORCE(job->ownership.epoch) = (struct ledger_epoch){0};
     takeover_flush(&core->takeovers); // as at the end of a step
     settle();
     assert_int_equal(core->takeovers.waiting_count, 0);
@@ -378,7 +379,7 @@ static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
 static void per_node_jobs_are_never_taken_over(void **state)
 {
     (void)state;
-    job->spec.is_per_node = true;
+    FORCE(job->spec.is_per_node) = true;
     receive_request(2, 1);
     settle();
     assert_int_equal(support_core_count_sent(core, &other, MESSAGE_TAKEOVER_REPLY), 0);
@@ -390,7 +391,8 @@ static size_t count_asked(void)
 {
     size_t count = 0;
     for (size_t i = 0; i < core->jobs.count; i++)
-        count += core->jobs.items[i]->takeover.peer_count && core->jobs.items[i]->takeover.peers[0].sent;
+        count += jobs_takeover(core->jobs.items[i])->peer_count &&
+                 jobs_takeover(core->jobs.items[i])->peers[0].sent;
     return count;
 }
 
@@ -403,7 +405,7 @@ static void a_node_is_asked_about_more_jobs_as_it_answers(void **state)
         snprintf(name, sizeof name, "job-%d", i);
         const struct definition definition = support_definition(name);
         struct job *more = support_core_job(core, &definition);
-        more->ownership.role = OWNER_STATE_NONE;
+        FORCE(more->ownership.role) = OWNER_STATE_NONE;
         takeover_start(&core->takeovers, more);
     }
     takeover_flush(&core->takeovers);

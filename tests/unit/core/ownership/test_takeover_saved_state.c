@@ -2,6 +2,7 @@
 // promised a job.
 #include "node/core/ownership/takeover.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,9 +25,9 @@ static void write_and_load(struct job *job, uint64_t incarnation)
 {
     const uint64_t saved = job->incarnation;
     support_core_drain(core);
-    job->incarnation = incarnation;
+    FORCE(job->incarnation) = incarnation;
     takeover_write_promise(&core->takeovers, job);
-    job->incarnation = saved;
+    FORCE(job->incarnation) = saved;
     const struct effect_write *write = &support_core_next(core, EFFECT_STORE)->is.write;
     assert_string_equal(write->key, "epoch/main/backup");
     takeover_load(&core->takeovers, write->key, write->value);
@@ -37,14 +38,15 @@ static void promise_survives_a_restart(void **state)
     (void)state;
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct job *job = any_job();
-    const struct ledger_epoch promised = job->ownership.promised = (struct ledger_epoch){9, other};
+    const struct ledger_epoch promised = FORCE(job->ownership.promised) = (struct ledger_epoch){9, other};
     support_core_drain(core);
     takeover_write_promise(&core->takeovers, job);
     const struct effect_write *write = &support_core_next(core, EFFECT_STORE)->is.write;
-    job->ownership.promised = (struct ledger_epoch){8, other}; // a lower epoch, as learned from a claim
+    FORCE(job->ownership.promised) =
+        (struct ledger_epoch){8, other}; // a lower epoch, as learned from a claim
     takeover_load(&core->takeovers, write->key, write->value);
     assert_int_equal(ledger_epoch_compare(&job->ownership.promised, &promised), 0);
-    job->ownership.promised.number = 10;
+    FORCE(job->ownership.promised.number) = 10;
     takeover_load(&core->takeovers, write->key, write->value);
     assert_int_equal(job->ownership.promised.number, 10);
     takeover_load(&core->takeovers, write->key, bytes_of(write->value.data, write->value.size - 1));
@@ -54,12 +56,12 @@ static void promise_loaded_before_its_job_is_kept(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    job->ownership.promised.number = 9;
+    FORCE(job->ownership.promised.number) = 9;
     write_and_load(job, 3); // incarnation 3 has not been loaded into the table yet
     assert_int_equal(core->takeovers.promise_count, 1);
     takeover_restore(&core->takeovers, job);
     assert_int_equal(job->ownership.promised.number, 0);
-    job->incarnation = 3;
+    FORCE(job->incarnation) = 3;
     takeover_restore(&core->takeovers, job);
     assert_int_equal(job->ownership.promised.number, 9);
     assert_int_equal(core->takeovers.promise_count, 0);
@@ -81,7 +83,7 @@ static void promise_for_old_incarnation_is_deleted(void **state)
 static void find_incarnation(struct job *job, const struct node_id *first)
 {
     struct owner_rank rank;
-    for (job->incarnation = 1; job->incarnation < 2 * INCARNATIONS; job->incarnation += 2) {
+    for (FORCE(job->incarnation) = 1; job->incarnation < 2 * INCARNATIONS; FORCE(job->incarnation) += 2) {
         owner_rank(&core->jobs, job, NULL, 0, &rank);
         if (node_id_equal(&rank.nodes[0], first))
             return;
@@ -97,7 +99,7 @@ static void first_ranked_node_has_priority_while_the_owner_is_up(void **state)
     struct job *job = any_job();
     find_incarnation(job, &first);
     assert_true(takeover_is_allowed(&core->takeovers, job, &first));
-    assert_null(job->takeover.early);
+    assert_null(jobs_takeover(job)->early);
     // Tolerated briefly, because the requester's view of the fleet may differ
     assert_true(takeover_is_allowed(&core->takeovers, job, &second));
     assert_int_equal(job->ownership.promised.number, 1);
@@ -129,7 +131,7 @@ static void any_live_node_may_take_over_from_a_departed_owner(void **state)
     const struct node_id requester = support_core_add_peer(core, OTHER + 1, NULL);
     const struct member_alive drained = {.incarnation = 2, .slots = 4, .clock_trusted = true};
     struct job *job = any_job();
-    job->ownership.promised.node = owner;
+    FORCE(job->ownership.promised.node) = owner;
     (void)support_core_alive(core, OTHER + 1, drained);
     assert_false(takeover_is_allowed(&core->takeovers, job, &requester));
     support_core_lose(core, &owner);
@@ -145,8 +147,8 @@ static void claim_raises_the_known_epoch_by_a_bounded_amount(void **state)
     const struct node_id forger = support_core_add_peer(core, OTHER + 1, NULL);
     struct job *job = any_job();
     find_incarnation(job, &owner);
-    job->ownership.role = OWNER_STATE_NONE;
-    job->ownership.promised = (struct ledger_epoch){5, owner};
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
+    FORCE(job->ownership.promised) = (struct ledger_epoch){5, owner};
     takeover_note_epoch(&core->takeovers, job, &(struct ledger_epoch){6, forger});
     // ignored: the owner is alive and the other node does not rank first
     assert_int_equal(job->ownership.promised.number, 5);
@@ -155,7 +157,8 @@ static void claim_raises_the_known_epoch_by_a_bounded_amount(void **state)
     assert_int_equal(job->ownership.promised.number, 5);
     takeover_note_epoch(&core->takeovers, job, &(struct ledger_epoch){5 + TAKEOVER_CLAIM_LEAP_MAX, owner});
     assert_int_equal(job->ownership.promised.number, 5 + TAKEOVER_CLAIM_LEAP_MAX);
-    job->ownership.role = OWNER_STATE_OWNER; // an owner accepts a higher epoch only from a takeover request
+    FORCE(job->ownership.role) =
+        OWNER_STATE_OWNER; // an owner accepts a higher epoch only from a takeover request
     takeover_note_epoch(&core->takeovers, job, &(struct ledger_epoch){6 + TAKEOVER_CLAIM_LEAP_MAX, owner});
     assert_int_equal(job->ownership.promised.number, 5 + TAKEOVER_CLAIM_LEAP_MAX);
 }
@@ -165,7 +168,7 @@ static void expelled_owner_is_cleared_and_its_epoch_not_reused(void **state)
     (void)state;
     const struct node_id owner = support_core_add_peer(core, OTHER, NULL);
     struct job *job = any_job();
-    job->ownership.promised = (struct ledger_epoch){5, owner};
+    FORCE(job->ownership.promised) = (struct ledger_epoch){5, owner};
     takeover_recheck(&core->takeovers);
     assert_memory_equal(&job->ownership.promised.node, &owner, sizeof owner);
     support_core_expel(core, OTHER);

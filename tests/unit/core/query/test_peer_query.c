@@ -8,6 +8,7 @@
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -244,11 +245,11 @@ static void only_the_owner_and_replicas_report_a_failure(void **state)
     assert_int_equal(reply.latest_count, 1);
     assert_int_equal(reply.latest[0].summary.status, LEDGER_FAILED);
     arena_deinit(&arena);
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     receive_query(MESSAGE_QUERY_STATUS);
     assert_int_equal(last_reply(&arena).latest_count, 1);
     arena_deinit(&arena);
-    job->ownership.promised.number = 0; // not a replica either
+    FORCE(job->ownership.promised.number) = 0; // not a replica either
     receive_query(MESSAGE_QUERY_STATUS);
     assert_int_equal(last_reply(&arena).latest_count, 0);
     arena_deinit(&arena);
@@ -262,7 +263,7 @@ static void an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it(void **
     struct arena arena = {0};
     definition.needs = needs;
     definition.need_count = 1;
-    support_core_job(core, &definition)->spec.is_denied = true;
+    FORCE(support_core_job(core, &definition)->spec.is_denied) = true;
     receive_query_for(MESSAGE_QUERY_STATUS, "main/newer");
     struct message_reply reply;
     assert_int_equal(message_reply_decode(support_core_sent(core, &other, MESSAGE_REPLY, 0), &arena, &reply),
@@ -273,7 +274,7 @@ static void an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it(void **
 
     // The requester's side: the same report arrives for a job that this node could run.
     struct job *job = jobs_find(&core->jobs, "main/backup");
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     strcpy(reply.latest[0].job, job->name);
     support_client_send(core, (struct control_request){.kind = CONTROL_JOBS});
     api_latest(&core->api, core->answers.items[0]->query, &reply.latest[0]);

@@ -4,6 +4,7 @@
 #include "node/core/reconcile/retired_schedules.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -291,7 +292,7 @@ static void cursor_from_a_wrong_clock_settles_nothing(void **state)
     row.is.cursor = (struct ledger_cursor){
         .job = "main/backup", .incarnation = 1, .schedule_version = 1, .decided_ms = minute(OVER + 660)};
     job = support_core_job(core, &definition);
-    job->triggers[0].cursor.decided_ms = row.is.cursor.decided_ms;
+    FORCE(job->triggers[0].cursor.decided_ms) = row.is.cursor.decided_ms;
     support_core_add_record(core,
                             support_delete(&core->keys, &core->keys.alice, "backup", 2, OVER * MINUTE_MS));
     follow();

@@ -3,6 +3,7 @@
 #include "node/core/replication/replication.h"
 #include "node/core/transport/links.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -138,7 +139,7 @@ static void node_taking_over_the_job_also_gets_the_record(void **state)
     }
     write_record(&record);
     assert_int_equal(count_sent(&new_owner), 0);
-    job->ownership.promised = (struct ledger_epoch){2, new_owner};
+    FORCE(job->ownership.promised) = (struct ledger_epoch){2, new_owner};
     write_record(&second_record);
     assert_int_equal(count_sent(&new_owner), 1);
 }

@@ -3,6 +3,7 @@
 #include "node/core/run/coalesce_results.h"
 #include "node/core/scheduler/launch_request.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -131,11 +132,11 @@ static void only_owners_buffer_and_only_short_periods(void **state)
     (void)state;
     struct job *job = job_every(SECOND_MS);
     const struct ledger_result result = run_at(job, 1);
-    job->ownership.role = OWNER_STATE_NONE; // another node took over the job during the run
+    FORCE(job->ownership.role) = OWNER_STATE_NONE; // another node took over the job during the run
     assert_false(coalesce_result(&core->runs, job, &result));
-    job->ownership.role = OWNER_STATE_OWNER;
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER;
     assert_true(end_at(job, 2));
-    jobs_free_triggers(job);
+    jobs_reset_triggers(job, 0);
     struct definition definition = support_definition("slow");
     assert_false(end_at(support_core_job(core, &definition), 60));
 }

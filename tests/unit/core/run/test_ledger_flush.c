@@ -4,6 +4,7 @@
 #include "node/core/scheduler/launch_request.h"
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -223,7 +224,7 @@ static void needed_results_are_not_delayed(void **state)
     coalesce_write_all(&core->runs); // as at agent shutdown
     ledger_flush_step(&core->runs);
     assert_non_null(next_write(ENVELOPE_RESULT));
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     assert_true(end_run(job, 3));
 }
 

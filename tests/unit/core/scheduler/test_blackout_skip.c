@@ -4,6 +4,7 @@
 #include "node/core/scheduler/suspension_skips.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -98,7 +99,7 @@ static void skips_of_previous_owner_are_not_recounted(void **state)
 {
     (void)state;
     struct job *job = add_job();
-    job->triggers[0].cursor.decided_ms = SUPPORT_WALL_MS + 25 * MINUTE_MS;
+    FORCE(job->triggers[0].cursor.decided_ms) = SUPPORT_WALL_MS + 25 * MINUTE_MS;
     assert_true(is_skipped_at(job, 25));
     support_core_advance(core, HOUR_MS);
     blackout_skip_maintain(&core->schedule, job);
@@ -110,10 +111,10 @@ static void former_owner_writes_no_skip_record(void **state)
     (void)state;
     struct job *job = add_job();
     assert_true(is_skipped_at(job, 25));
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     support_core_advance(core, HOUR_MS);
     blackout_skip_maintain(&core->schedule, job);
-    job->ownership.role = OWNER_STATE_OWNER;
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER;
     blackout_skip_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
 }

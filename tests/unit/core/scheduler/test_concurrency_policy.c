@@ -3,6 +3,7 @@
 #include "node/core/scheduler/concurrency_policy.h"
 #include "node/core/scheduler/launch_request.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -119,9 +120,9 @@ static void parallel_runs_are_allowed_up_to_a_limit(void **state)
     struct job *job = add_job(DEFINITION_BUSY_ALLOW);
     start_first(job);
     assert_int_equal(decide(job, FRAME_SCHEDULED), START_NOW);
-    job->run_count = LIMIT_ATTEMPT_MAX;
+    FORCE(job->run_count) = LIMIT_ATTEMPT_MAX;
     assert_int_equal(decide(job, FRAME_SCHEDULED), START_LATER);
-    job->run_count = 1;
+    FORCE(job->run_count) = 1;
 }
 
 static void full_queue_rejects_runs(void **state)
@@ -143,7 +144,7 @@ static void remote_run_counts_while_its_node_is_alive(void **state)
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
     struct job *job = add_job(DEFINITION_BUSY_DEFAULT);
     const struct ledger_claim claim = support_core_claim(core, job, SUPPORT_WALL_MS + MINUTE_MS, &other);
-    job->ownership.epoch.number++;
+    FORCE(job->ownership.epoch.number)++;
     // The other node did not report the run as active at takeover
     assert_int_equal(decide(job, FRAME_CATCH_UP), START_NOW);
     attempts_mark_running(&job->attempts, &claim.run, &job->ownership.epoch);

@@ -4,6 +4,7 @@
 #include "node/core/scheduler/launch_request.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -32,9 +33,9 @@ static struct scenario scenario_of(struct definition definition)
     definition.triggers = &every_hour;
     scenario.job = support_core_job(core, &definition);
     scenario.claim = support_core_claim(core, scenario.job, due_ms, &scenario.other);
-    scenario.job->triggers[0].cursor.decided_ms = due_ms;
-    scenario.job->attempts.takeover++;
-    scenario.job->ownership.epoch.number++;
+    FORCE(scenario.job->triggers[0].cursor.decided_ms) = due_ms;
+    FORCE(scenario.job->attempts.takeover)++;
+    FORCE(scenario.job->ownership.epoch.number)++;
     return scenario;
 }
 
@@ -203,8 +204,8 @@ static void run_is_not_retried_after_two_nodes_died(void **state)
     second.executor = third;
     second.epoch = (struct ledger_epoch){2, third};
     attempts_claim(&scenario.job->attempts, &second);
-    scenario.job->ownership.epoch.number = 3;
-    scenario.job->attempts.takeover++;
+    FORCE(scenario.job->ownership.epoch.number) = 3;
+    FORCE(scenario.job->attempts.takeover)++;
     support_core_lose(core, &scenario.other);
     support_core_lose(core, &third);
     recover_at(&scenario, 10000);
@@ -233,10 +234,10 @@ static void paused_job_is_not_retried(void **state)
     const struct scenario scenario = scenario_of(definition);
     support_core_advance(core, due_ms + 1000 - core->self.wall_ms);
     support_core_end(core, scenario.job, &scenario.claim, LEDGER_FAILED);
-    scenario.job->spec.is_paused = true;
+    FORCE(scenario.job->spec.is_paused) = true;
     recover_at(&scenario, 2000);
     assert_int_equal(core->ledger.writer.claim_count, 0);
-    scenario.job->spec.is_paused = false;
+    FORCE(scenario.job->spec.is_paused) = false;
     recover_at(&scenario, 3000);
     assert_reclaimed(&scenario, 2, FRAME_RETRY);
 }
@@ -278,9 +279,9 @@ static void run_for_changed_files_awaits_no_offline_node(void **state)
     jobs_clear_pending(&core->jobs, job); // as after a restart
     support_core_advance(core, 1000);
     support_core_lose(core, &other);
-    job->evidence.takeover_ms = core->self.now_ms;
-    job->evidence.known.horizon_ms = job->evidence.known.lost_ms = (int64_t)core->self.now_ms;
-    job->evidence.replica_ms = core->self.now_ms;
+    FORCE(job->evidence.takeover_ms) = core->self.now_ms;
+    FORCE(job->evidence.known.horizon_ms) = FORCE(job->evidence.known.lost_ms) = (int64_t)core->self.now_ms;
+    FORCE(job->evidence.replica_ms) = core->self.now_ms;
     assert_int_equal(evidence_at(&core->jobs, job, core->self.wall_ms - 1000), EVIDENCE_AWAITED);
     assert_true(recovery_if_claimed(&core->schedule, job, &key));
     assert_int_equal(job->pending.count, 1);

@@ -3,6 +3,7 @@
 #include "node/core/run/ledger_flush.h"
 #include "node/core/scheduler/remote_dispatch.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -103,7 +104,7 @@ static void takeovers_after_refusals_are_rate_limited(void **state)
     const struct fixture fixture = make_fixture();
     dispatch_task(&fixture);
     assert_true(refuse(&fixture));
-    fixture.job->ownership.epoch.number++;
+    FORCE(fixture.job->ownership.epoch.number)++;
     dispatch_task(&fixture);
     for (int i = 0; i < REMOTE_DISPATCH_TRIES - 1; i++) {
         assert_false(refuse(&fixture));

@@ -1,8 +1,10 @@
 // test_run_events.c - tests how the core handles the runner's reports about runs.
 #include "node/core/scheduler/run_events.h"
 #include "node/ledger/crash_evidence.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -100,7 +102,7 @@ static void start_denied_after_its_window_is_missed(void **state)
     support_core_advance(core, MINUTE_MS + 1);
     report(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "beyond its window"});
     assert_int_equal(core->ledger.writer.result_count, 0);
-    assert_int_equal(job->attempts.items[0].status, LEDGER_MISSED);
+    assert_int_equal(run_status_so_far(&job->attempts.items[0]), LEDGER_MISSED);
 }
 
 static void waiting_runner_is_resumed_and_the_start_resent(void **state)
@@ -141,8 +143,8 @@ static void refused_start_of_paused_job_is_not_resent(void **state)
 {
     (void)state;
     report(start(support_definition("backup")), (struct frame){.kind = FRAME_DENIED, .rule = 0});
-    job->suspension = base_alloc(1, sizeof *job->suspension);
-    *job->suspension = (struct job_suspension){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
+    FORCE(job->suspension) = base_alloc(1, sizeof *job->suspension);
+    FORCE(*job->suspension) = (struct job_suspension){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
     support_core_advance(core, 30000);
     support_core_run_timers(core);
     assert_null(support_core_next_frame(core, FRAME_START));
@@ -156,7 +158,7 @@ static void silence_is_no_proof_that_a_run_did_not_start(void **state)
 {
     (void)state;
     struct run *run = start(support_definition("backup"));
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     support_core_advance(core, 30000);
     support_core_run_timers(core);
     assert_int_equal(core->ledger.writer.result_count, 0);
@@ -169,7 +171,7 @@ static void refused_start_is_reported_lost_after_takeover(void **state)
 {
     (void)state;
     struct run *run = start(support_definition("backup"));
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     run->is_reported = true;
     report(run, (struct frame){.kind = FRAME_DENIED, .rule = 0});
     assert_int_equal(result()->status, LEDGER_LOST);
@@ -260,8 +262,8 @@ static void late_result_survives_an_edit_of_the_schedule(void **state)
     struct frame frame = running(job);
     frame.start.generation = core->self.generation;
     const uint64_t version = job->spec.schedule_version;
-    job->spec.schedule_version += 2;
-    job->spec.definition_id.b[0] ^= 1;
+    FORCE(job->spec.schedule_version) += 2;
+    FORCE(job->spec.definition_id.b[0]) ^= 1;
     support_core_advance(core, 2 * MINUTE_MS);
     run_events_frame(&core->schedule, &frame);
     assert_int_equal(core->runs.count, 1);
@@ -339,7 +341,7 @@ static void calendar_start_is_not_resent_during_a_clock_jump(void **state)
 {
     (void)state;
     report(start(support_definition("backup")), (struct frame){.kind = FRAME_DENIED, .rule = 0});
-    job->spec.needs_clock = true;
+    FORCE(job->spec.needs_clock) = true;
     support_core_advance(core, 10000);
     core->self.clock.correction_ms = 3600000;
     support_core_run_timers(core);

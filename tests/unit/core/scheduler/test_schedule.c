@@ -3,6 +3,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -73,20 +74,20 @@ static void only_an_owner_that_can_run_the_job_claims(void **state)
 {
     (void)state;
     struct job *job = job_at(&every_minute);
-    job->ownership.role = OWNER_STATE_TAKING;
+    FORCE(job->ownership.role) = OWNER_STATE_TAKING;
     wake_at(job, MINUTE_MS);
-    job->ownership.role = OWNER_STATE_OWNER;
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER;
     core->self.storage = EVENT_STORAGE_FAILED;
     wake_at(job, MINUTE_MS);
     core->self.storage = EVENT_STORAGE_OK;
     core->self.slots = 0;
     wake_at(job, MINUTE_MS);
     core->self.slots = 4;
-    job->spec.is_denied = true;
+    FORCE(job->spec.is_denied) = true;
     wake_at(job, MINUTE_MS);
     assert_int_equal(core->ledger.writer.claim_count, 0);
     assert_int_equal(next_wake_ms(), INT64_MAX);
-    job->spec.is_denied = false;
+    FORCE(job->spec.is_denied) = false;
     wake_at(job, MINUTE_MS);
     assert_int_equal(core->ledger.writer.claim_count, 1);
 }
@@ -227,8 +228,8 @@ static void claim_for_an_old_schedule_is_skipped(void **state)
     (void)state;
     struct job *job = job_at(&every_minute);
     wake_at(job, MINUTE_MS - SCHEDULE_AHEAD_MS);
-    job->spec.schedule_version++;
-    job->triggers[0].cursor.decided_ms = SUPPORT_WALL_MS + MINUTE_MS;
+    FORCE(job->spec.schedule_version)++;
+    FORCE(job->triggers[0].cursor.decided_ms) = SUPPORT_WALL_MS + MINUTE_MS;
     wake_at(job, MINUTE_MS);
     assert_int_equal(core->runs.count, 0);
     assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_SKIPPED);

@@ -3,6 +3,7 @@
 #include "node/core/scheduler/suspension_skips.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -35,13 +36,13 @@ static void pause(struct job *job)
     struct support_record record = {0};
     record.id = support_sign_pause(&core->keys.alice, &pause, &record.envelope);
     support_core_add_record(core, record);
-    job->spec.is_paused = true;
+    FORCE(job->spec.is_paused) = true;
     suspension_update(&core->schedule, job);
 }
 
 static void resume(struct job *job)
 {
-    job->spec.is_paused = false;
+    FORCE(job->spec.is_paused) = false;
     suspension_update(&core->schedule, job);
 }
 
@@ -177,13 +178,13 @@ static void only_first_replica_records_skips_of_ownerless_job(void **state)
 {
     (void)state;
     struct job *job = any_job();
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     jobs_set_problem(job, "no node has role=storage");
     suspension_update(&core->schedule, job);
     support_core_advance(core, HOUR_MS);
     suspension_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
-    job->ranking.records_skips = true;
+    FORCE(job->ranking.records_skips) = true;
     suspension_maintain(&core->schedule, job);
     assert_skip_range(LEDGER_BLOCKED, 1, 59);
 }
@@ -193,12 +194,12 @@ static void node_with_wrong_clock_records_no_calendar_skips(void **state)
     (void)state;
     struct job *job = any_job();
     pause(job);
-    job->spec.needs_clock = true;
+    FORCE(job->spec.needs_clock) = true;
     core->self.clock.is_distrusted = true;
     support_core_advance(core, HOUR_MS);
     suspension_maintain(&core->schedule, job);
     assert_int_equal(core->ledger.writer.skip_count, 0);
-    job->spec.needs_clock = false;
+    FORCE(job->spec.needs_clock) = false;
     suspension_maintain(&core->schedule, job);
     assert_skip_range(LEDGER_SKIPPED, 1, 60);
 }

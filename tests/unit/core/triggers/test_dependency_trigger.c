@@ -6,6 +6,7 @@
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/finished_causes.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -28,7 +29,7 @@ static struct job *job_with(struct definition definition, const struct definitio
     definition.triggers = trigger;
     support_core_advance(core, 1000);
     struct job *job = support_core_job(core, &definition);
-    job->spec.has_dependencies = true;
+    FORCE(job->spec.has_dependencies) = true;
     core->sources.completions.is_stale = true;
     return job;
 }
@@ -74,7 +75,7 @@ static void each_result_makes_the_job_due_once(void **state)
     assert_int_equal(job->pending.items[0].cause, FRAME_UPSTREAM);
     add_result("main/backup", 2, 0);
     assert_int_equal(count_due(job), 2);
-    job->events.upstream_serial = 0; // simulate a new owner, which rescans all results
+    FORCE(job->events.upstream_serial) = 0; // simulate a new owner, which rescans all results
     dependency_trigger_scan(&core->schedule, job);
     support_core_run_timers(core);
     assert_int_equal(job->pending.count, 2);
@@ -95,7 +96,7 @@ static void fan_in_needs_results_of_the_same_due_time(void **state)
     const struct definition_trigger after_both = {
         .kind = DEFINITION_AFTER, .jobs = both, .job_count = 2, .all = true};
     struct job *job = job_with(support_definition("report"), &after_both);
-    job->triggers[0].join = base_alloc(1, sizeof *job->triggers[0].join);
+    FORCE(job->triggers[0].join) = base_alloc(1, sizeof *job->triggers[0].join);
     add_result("main/backup", 1, 0);
     add_result("main/scrub", 2, 0);
     assert_int_equal(count_joined(job), 0);
@@ -151,7 +152,7 @@ static void results_beyond_the_rate_wait_and_expire_in_one_record(void **state)
     assert_int_equal(job->pending.count, 4);
     for (int i = 0; i < 120; i++) {
         support_core_advance(core, MINUTE_MS / 2);
-        job->events.upstream_serial = 0;
+        FORCE(job->events.upstream_serial) = 0;
         dependency_trigger_scan(&core->schedule, job);
         support_core_run_timers(core);
         triggers_scan(&core->schedule, job);
@@ -167,10 +168,10 @@ static void result_that_expires_without_an_owner_is_missed(void **state)
 {
     (void)state;
     struct job *job = job_with(support_definition("report"), &after_backup);
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     add_result("main/backup", 1, 0);
     support_core_advance(core, 2 * HOUR_MS);
-    job->ownership.role = OWNER_STATE_OWNER;
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER;
     assert_int_equal(count_due(job), 0);
     assert_int_equal(core->ledger.writer.skip_count, 1);
     assert_int_equal(reason_code(core->ledger.writer.skips[0].reason), REASON_UPSTREAM_EXPIRED);
@@ -181,8 +182,8 @@ static void result_whose_run_was_evicted_is_not_repeated(void **state)
     (void)state;
     struct job *job = job_with(support_definition("report"), &after_backup);
     add_result("main/backup", 1, 0);
-    job->attempts.finished = base_copy(&(struct finished_causes){.forgotten_ms = core->self.wall_ms},
-                                       sizeof(struct finished_causes));
+    FORCE(job->attempts.finished) = base_copy(&(struct finished_causes){.forgotten_ms = core->self.wall_ms},
+                                              sizeof(struct finished_causes));
     assert_int_equal(count_due(job), 0);
 }
 
@@ -205,8 +206,8 @@ static void waiting_result_runs_although_later_runs_were_evicted(void **state)
     (void)state;
     struct job *job = job_with_waiting_result();
     support_core_advance(core, HOUR_MS + 1000);
-    job->attempts.finished = base_copy(&(struct finished_causes){.forgotten_ms = core->self.wall_ms},
-                                       sizeof(struct finished_causes));
+    FORCE(job->attempts.finished) = base_copy(&(struct finished_causes){.forgotten_ms = core->self.wall_ms},
+                                              sizeof(struct finished_causes));
     dependency_trigger_scan(&core->schedule, job);
     support_core_run_timers(core);
     assert_int_equal(job->pending.count, 2);
@@ -234,7 +235,7 @@ static void new_owner_starts_a_waiting_result_after_many_other_runs(void **state
     (void)state;
     struct job *job = job_with(support_definition("report"), &after_backup);
     const struct node_id owner = {{7}};
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     support_core_advance(core, 1000);
     add_result("main/backup", 1, 0);
     support_core_advance(core, 1000);
@@ -250,7 +251,7 @@ static void new_owner_starts_a_waiting_result_after_many_other_runs(void **state
         attempts_evict_oldest(&job->attempts, &owner, 1);
     }
     assert_int_equal(job->attempts.count, 0);
-    job->ownership.role = OWNER_STATE_OWNER;
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER;
     assert_int_equal(count_due(job), 1);
 }
 
@@ -258,10 +259,10 @@ static void only_owner_triggers_and_new_owner_catches_up(void **state)
 {
     (void)state;
     struct job *job = job_with(support_definition("report"), &after_backup);
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     add_result("main/backup", 1, 0);
     assert_int_equal(count_due(job), 0);
-    job->ownership.role = OWNER_STATE_OWNER;
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER;
     dependency_trigger_scan(&core->schedule, job);
     support_core_run_timers(core);
     assert_int_equal(job->pending.count, 1);

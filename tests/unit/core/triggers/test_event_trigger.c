@@ -6,6 +6,7 @@
 #include "node/core/triggers/triggers.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -172,10 +173,10 @@ static void only_the_owner_starts_runs_for_events(void **state)
     (void)state;
     const struct definition_trigger trigger = on("main/*");
     struct job *job = job_with(&trigger);
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     (void)emit(&core->keys.alice, "usb", MINUTE_MS);
     assert_int_equal(evaluate(job), 0);
-    job->ownership.role = OWNER_STATE_OWNER; // the next owner still finds the event
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER; // the next owner still finds the event
     assert_int_equal(evaluate(job), 1);
 }
 

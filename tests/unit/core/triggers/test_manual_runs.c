@@ -4,6 +4,7 @@
 #include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/triggers.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -87,9 +88,9 @@ static void request_for_other_node_or_incarnation_is_ignored(void **state)
     for_incarnation.incarnation = 3;
     for_incarnation.random[0] = 2;
     submit(&for_incarnation);
-    job->spec.is_per_node = true; // otherwise the owner would dispatch the run to the target
+    FORCE(job->spec.is_per_node) = true; // otherwise the owner would dispatch the run to the target
     submit(&for_other);
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     const struct run_request request = request_of(RUN_REQUEST_RUN);
     submit(&request);
     assert_int_equal(job->pending.count, 0);
@@ -99,9 +100,9 @@ static void expired_request_is_recorded_as_missed(void **state)
 {
     (void)state;
     const struct run_request request = request_of(RUN_REQUEST_RUN);
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     submit(&request);
-    job->ownership.role = OWNER_STATE_OWNER;
+    FORCE(job->ownership.role) = OWNER_STATE_OWNER;
     support_core_advance(core, 10 * MINUTE_MS + 1999);
     manual_runs_resume(&core->schedule, "main/backup");
     support_core_run_timers(core);
@@ -119,7 +120,7 @@ static void backfill_runs_the_requested_due_times(void **state)
 {
     (void)state;
     support_core_advance(core, 60 * MINUTE_MS);
-    job->triggers[0].cursor.decided_ms = core->self.wall_ms;
+    FORCE(job->triggers[0].cursor.decided_ms) = core->self.wall_ms;
     struct run_request request = request_of(RUN_REQUEST_RUN);
     request.from_ms = SUPPORT_WALL_MS + 10 * MINUTE_MS;
     request.until_ms = SUPPORT_WALL_MS + 12 * MINUTE_MS;

@@ -3,6 +3,7 @@
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/boot_cause.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -72,9 +73,9 @@ static void boot_job_that_cannot_run_waits_an_hour(void **state)
 {
     (void)state;
     struct job *job = job_with(&after_boot, DEFINITION_SPREAD_ALL);
-    job->ownership.role = OWNER_STATE_NONE;
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
     core->sources.check.boot[0] = 7;
-    job->ranking.records_skips = true;
+    FORCE(job->ranking.records_skips) = true;
     triggers_ready(&core->schedule);
     support_core_advance(core, 5 * MINUTE_MS + CAUSE_BOOT_MS - 1);
     tick(job);

@@ -4,6 +4,7 @@
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
+#include "tests/unit/support/support_force.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -32,8 +33,8 @@ static struct job *add_downstream(const char *name, const char *after, enum defi
     struct definition definition = support_definition(name);
     definition.triggers = &trigger;
     struct job *job = support_core_job(core, &definition);
-    job->spec.has_dependencies = true;
-    job->spec.is_hook = upstream_is_hook(&definition);
+    FORCE(job->spec.has_dependencies) = true;
+    FORCE(job->spec.is_hook) = upstream_is_hook(&definition);
     core->sources.completions.is_stale = true;
     return job;
 }
@@ -126,8 +127,8 @@ static void only_results_that_a_join_needs_are_kept_past_a_day(void **state)
     join.triggers = &trigger;
     join.trigger_count = 1;
     struct job *prune = support_core_job(core, &join);
-    prune->spec.has_dependencies = true;
-    prune->triggers[0].join = base_alloc(1, sizeof *prune->triggers[0].join);
+    FORCE(prune->spec.has_dependencies) = true;
+    FORCE(prune->triggers[0].join) = base_alloc(1, sizeof *prune->triggers[0].join);
     (void)add_downstream("report", "main/*", DEFINITION_OUTCOME_ANY);
     add_result("main/backup", 1, 1, LEDGER_FAILED);
     add_result("main/backup", 2, 1, LEDGER_OK);
@@ -208,7 +209,7 @@ static void first_position_of_a_proof_is_sent_last(void **state)
     (void)add_job("build");
     (void)add_job("test");
     struct job *ship = support_core_job(core, &definition);
-    ship->spec.has_dependencies = true;
+    FORCE(ship->spec.has_dependencies) = true;
     core->sources.completions.is_stale = true;
     support_core_advance(core, MINUTE_MS);
     add_result("main/build", 1, 1, LEDGER_OK);
