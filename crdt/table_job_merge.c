@@ -300,6 +300,13 @@ bool table_job_is_paused(const struct table_job *job, int64_t wall_ms)
     return false;
 }
 
+enum table_job_state table_job_state_of(const struct table_job *job)
+{
+    if (!job || !job->incarnation)
+        return TABLE_JOB_UNKNOWN;
+    return job->incarnation % 2 ? TABLE_JOB_EXISTS : TABLE_JOB_DELETED;
+}
+
 int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation)
 {
     int64_t end_ms = INT64_MAX;

@@ -78,6 +78,10 @@ bool table_job_is_paused(const struct table_job *job, int64_t wall_ms);
 // superseded record is kept.
 const struct table_record *table_job_find_ended_pause(const struct table_job *job, int64_t after_ms,
                                                       int64_t wall_ms, int64_t *ret_end_ms);
+enum table_job_state { TABLE_JOB_UNKNOWN, TABLE_JOB_EXISTS, TABLE_JOB_DELETED };
+
+// Decodes the job's incarnation. `job` may be NULL.
+enum table_job_state table_job_state_of(const struct table_job *job);
 // Returns the wall time at which the job was deleted, or INT64_MAX if no deletion is on record. A job can be
 // deleted and created again, so `incarnation` selects which of its lifetimes is meant.
 int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation);

@@ -266,7 +266,7 @@ void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip)
     const bool is_provisional = attempts_is_provisional(skip->reason);
     if (is_provisional && attempts_is_known(table, &one))
         return;
-    if (!hash_is_zero(&first->cause))
+    if (run_kind_of(first) != RUN_CALENDAR)
         find_or_add(table, first, first->due_ms)->is_provisional = is_provisional;
     for (size_t i = 0; i < table->count; i++) {
         struct attempts_row *due = &table->items[i];
@@ -322,13 +322,14 @@ struct attempts_row *attempts_next_task(const struct attempt_table *table, const
     if (!last)
         (void)find(table, parent, &at);
     // Rows are ordered by target before cause, so this is a skip scan over the targets
-    while (at < table->count && node_id_is_zero(&parent->target)) {
+    while (at < table->count && run_target_of(&parent->target) == RUN_ANY_NODE) {
         struct attempts_key key = table->items[at].key;
         if (key.due_ms != parent->due_ms || key.schedule_version != parent->schedule_version ||
             key.trigger != parent->trigger)
             break;
-        const int order =
-            node_id_is_zero(&key.target) ? 1 : memcmp(&key.cause, &parent->cause, sizeof key.cause);
+        const int order = run_target_of(&key.target) == RUN_ANY_NODE
+                              ? 1
+                              : memcmp(&key.cause, &parent->cause, sizeof key.cause);
         if (order == 0)
             return &table->items[at];
         key.cause = parent->cause;
@@ -508,7 +509,7 @@ static int64_t causes_before_ms(const struct attempt_table *table, int64_t befor
         return expired_ms;
     AUTO_FREE int64_t *times_ms = base_alloc(table->count, sizeof *times_ms);
     for (size_t i = 0; i < table->count; i++)
-        if (!hash_is_zero(&table->items[i].key.cause))
+        if (run_kind_of_key(&table->items[i].key) != RUN_CALENDAR)
             times_ms[count++] = table->items[i].settled_ms;
     if (count <= ATTEMPTS_CAUSE_COUNT)
         return expired_ms;
@@ -520,7 +521,7 @@ static const struct attempts_row *find_parent(const struct attempt_table *table,
                                               const struct attempts_row *due)
 {
     const struct attempts_key parent = attempts_parent_of(&due->key);
-    return node_id_is_zero(&due->key.target) ? NULL : attempts_find(table, &parent);
+    return run_target_of(&due->key.target) == RUN_ANY_NODE ? NULL : attempts_find(table, &parent);
 }
 
 const struct attempt *attempts_find_assigned(const struct attempts_row *due)
@@ -577,8 +578,9 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
         settled += is_settled(&table->items[i], before_ms);
     for (size_t i = 0; i < table->count; i++) {
         struct attempts_row *due = &table->items[i];
-        const bool is_old = due->settled_ms < (hash_is_zero(&due->key.cause) ? before_ms : causes_ms) &&
-                            (!due->needed_ms || due->needed_ms < before_ms);
+        const bool is_old =
+            due->settled_ms < (run_kind_of_key(&due->key) == RUN_CALENDAR ? before_ms : causes_ms) &&
+            (!due->needed_ms || due->needed_ms < before_ms);
         if (is_settled(due, before_ms) && is_old && settled > keep &&
             !find_parent(&(struct attempt_table){.items = table->items, .count = kept}, due)) {
             finished_add(&OWN(table, finished), due);
@@ -657,21 +659,11 @@ void attempts_condense(struct attempt_table *table, uint32_t triggers, int64_t b
     size_t found_count = 0;
     for (size_t i = 0; i < table->count; i++) {
         const struct attempts_row *due = &table->items[i];
-        if (attempts_is_event(&due->key) && due->key.trigger < LIMIT_TRIGGER_COUNT_MAX &&
+        if (run_kind_of_key(&due->key) == RUN_EVENT && due->key.trigger < LIMIT_TRIGGER_COUNT_MAX &&
             triggers >> due->key.trigger & 1 && may_condense(table, due, before_ms))
             found[found_count++] = (struct finished){due->settled_ms, i};
     }
     evict_first(table, found, found_count, found_count - MIN_OF(found_count, keep));
-}
-
-bool attempts_is_backfill(const struct attempts_key *key)
-{
-    return key->due_ms != 0 && !hash_is_zero(&key->cause);
-}
-
-bool attempts_is_event(const struct attempts_key *key)
-{
-    return key->trigger != OCCURRENCE_RUN_REQUEST && key->due_ms == 0 && !hash_is_zero(&key->cause);
 }
 
 bool attempts_was_busy(const struct attempt_table *table, const struct attempts_key *except, int64_t at_ms)

@@ -15,6 +15,7 @@
 #ifndef NODE_LEDGER_ATTEMPTS_AND_OUTCOMES_H
 #define NODE_LEDGER_ATTEMPTS_AND_OUTCOMES_H
 
+#include "node/ledger/run_kind.h"
 #include "proto/base/ids.h"
 #include "proto/base/member_access.h"
 #include "proto/record/ledger_records.h"
@@ -116,10 +117,6 @@ int attempts_series_compare(const struct ledger_occurrence *a,
 // triggering event or request.
 bool attempts_series_overlap(const struct ledger_occurrence *a, int64_t a_last_ms,
                              const struct ledger_occurrence *b, int64_t b_last_ms);
-// Returns true if the occurrence was created by a backfill request (triggers/backfill.h).
-bool attempts_is_backfill(const struct attempts_key *key);
-// Returns true if the occurrence was triggered by an event, rather than by the calendar or a run request.
-bool attempts_is_event(const struct attempts_key *key);
 
 void attempts_deinit(struct attempt_table *table);
 // Returns the occurrence, or NULL if it is unknown or was evicted. The pointer is valid until the table

@@ -20,7 +20,7 @@ void finished_free(struct finished_causes *finished)
 
 static bool is_cached(const struct attempts_key *key)
 {
-    return attempts_is_event(key) && key->trigger < LIMIT_TRIGGER_COUNT_MAX;
+    return run_kind_of_key(key) == RUN_EVENT && key->trigger < LIMIT_TRIGGER_COUNT_MAX;
 }
 
 static struct finished_run run_of(const struct attempts_key *key)
@@ -29,7 +29,7 @@ static struct finished_run run_of(const struct attempts_key *key)
                                            bytes_load(key->target.b + NODE_ID_SIZE - 8, 8),
                                  .version = key->schedule_version & (FINISHED_VERSION_COUNT - 1),
                                  .trigger = key->trigger & 15U,
-                                 .has_target = !node_id_is_zero(&key->target)};
+                                 .has_target = run_target_of(&key->target) != RUN_ANY_NODE};
 }
 
 static int series_of(const struct finished_run *run)

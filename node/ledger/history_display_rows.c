@@ -293,7 +293,7 @@ void history_sort_by_run(struct history *history)
     hash_index_deinit(&history->index);
     qsort(history->items, history->count, sizeof *history->items, by_parent);
     for (struct history_item *due = history->items; due < history->items + history->count; due++) {
-        bool has_target = !node_id_is_zero(&due->key.target);
+        bool has_target = run_target_of(&due->key.target) != RUN_ANY_NODE;
         due->task_count = 0;
         due->is_task = has_target && parent && due->count == 1 && compare_parent(parent, due) == 0;
         if (due->is_task) {
@@ -309,7 +309,7 @@ void history_sort_by_run(struct history *history)
 // all get the same key, so they sort by target.
 static int64_t task_rank(const struct history_item *due)
 {
-    if (!due->is_task || spread_task_of(&due->key.target).number)
+    if (!due->is_task || run_target_of(&due->key.target) == RUN_NUMBERED)
         return due->task_count ? -1 : 0;
     return due->run_count ? due->runs[0].claimed_ms : due->at_ms;
 }
@@ -405,7 +405,8 @@ uint32_t history_copy_count(const struct history_item *due)
 static bool was_due_after_death(const struct history_item *due, const struct history_run *rerun)
 {
     enum { SILENCE_MIN_MS = 2000 }; // no node is declared dead after a shorter silence
-    return hash_is_zero(&due->key.cause) && rerun->first_claimed_ms < due->key.due_ms + SILENCE_MIN_MS;
+    return run_kind_of_key(&due->key) == RUN_CALENDAR &&
+           rerun->first_claimed_ms < due->key.due_ms + SILENCE_MIN_MS;
 }
 
 bool history_may_have_executed(const struct history_item *due, const struct history_run *run)

@@ -94,7 +94,7 @@ static void link_across_edits(struct history *history, const struct history_node
     size_t count = 0;
     for (size_t i = 0; i < history->count; i++) {
         struct history_item *row = &history->items[i];
-        if (attempts_is_event(&row->key) && !node_id_is_zero(&row->key.target) &&
+        if (run_kind_of_key(&row->key) == RUN_EVENT && run_target_of(&row->key.target) != RUN_ANY_NODE &&
             nodes->is_per_node(nodes->context, row))
             tasks[count++] = row;
     }
@@ -116,7 +116,7 @@ static void add_runs(struct history *history, const struct history_nodes *nodes)
         bool has_begun = false, has_row = false;
         for (; end < count && history_is_same_run(&rows[first], &rows[end]); end++) {
             const struct history_item *row = &rows[end];
-            has_row |= node_id_is_zero(&row->key.target) || spread_task_of(&row->key.target).number;
+            has_row |= run_target_of(&row->key.target) != RUN_ONE_NODE;
             has_begun |= !history_never_ran(row) && !attempts_is_provisional(row->reason);
             if (!earliest || history_time_ms(row) < history_time_ms(earliest))
                 earliest = row;

@@ -246,7 +246,7 @@ static struct span *find_isolated(const struct history_item *first, const struct
     *ret_count = 0;
     for (const struct history_item *row = first; row < end; row++) {
         range.key.target = row->key.target;
-        if (hash_is_zero(&row->key.cause) && overlap(row, &range))
+        if (run_kind_of_key(&row->key) == RUN_CALENDAR && overlap(row, &range))
             *APPEND(spans, *ret_count, capacity) = (struct span){row->key.due_ms, row->key.due_ms};
     }
     if (*ret_count)
@@ -324,7 +324,7 @@ void history_keep(struct history *history, history_filter *is_kept, const void *
 
 bool history_never_ran(const struct history_item *due)
 {
-    bool ran = due->skip == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause) ||
+    bool ran = due->skip == LEDGER_OPEN || due->count == 0 || run_kind_of_key(&due->key) != RUN_CALENDAR ||
                due->is_task || due->task_count;
     for (size_t i = 0; i < due->run_count; i++)
         ran |= due->runs[i].status != LEDGER_OPEN || history_may_have_executed(due, &due->runs[i]);

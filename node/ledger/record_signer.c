@@ -3,6 +3,7 @@
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "node/ledger/row_accessors.h"
+#include "node/ledger/run_kind.h"
 #include "proto/base/limits.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
@@ -13,7 +14,7 @@ struct signer_statement signer_statement_of(const struct event_row *row)
     const struct ledger_occurrence *of = row_occurrence(row);
     const bool is_result = row->kind == EVENT_ROW_RESULT;
     const bool is_attempt_result = is_result && !row_is_summary(row);
-    const bool is_bound = !node_id_is_zero(&of->target) && !spread_task_of(&of->target).count;
+    const bool is_bound = run_target_of(&of->target) == RUN_ONE_NODE;
     const int64_t written_ms = row_written_ms(row);
     const int64_t started_ms =
         is_result && row->is.result.started_ms ? row->is.result.started_ms : written_ms;
@@ -22,7 +23,7 @@ struct signer_statement signer_statement_of(const struct event_row *row)
         .written_ms = written_ms,
         .is_for_other_node = is_result && is_bound && !node_id_equal(&of->target, &row->signer),
         .is_summary = row_is_summary(row),
-        .is_for_task = !node_id_is_zero(&of->target),
+        .is_for_task = run_target_of(&of->target) != RUN_ANY_NODE,
         .is_attempt_result = is_attempt_result,
         .is_attempt_success =
             is_attempt_result && (row_status(row) == LEDGER_OK || row->is.result.values.size),

@@ -1,6 +1,7 @@
 #include "node/ledger/row_accessors.h"
 
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_kind.h"
 #include "proto/record/signed_envelope.h"
 
 #include <string.h>
@@ -64,7 +65,7 @@ struct occurrence_id row_upstream_id(const struct event_row *row, const struct l
 {
     struct ledger_occurrence run = *occurrence;
     const struct ledger_root root = row_root(row);
-    const bool is_per_node = row_is_summary(row) || !node_id_is_zero(&run.target);
+    const bool is_per_node = row_is_summary(row) || run_target_of(&run.target) != RUN_ANY_NODE;
     if (is_per_node && !run.due_ms && !hash_equal(&root.cause, &run.cause))
         run.schedule_version = 0;
     return occurrence_id_of_run(&run);

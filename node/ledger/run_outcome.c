@@ -18,7 +18,7 @@ enum { RETRY_CLAIM_MS = 5000 };
 // task. `target` is that of the occurrence.
 static bool retry_applies(const struct definition *definition, const struct node_id *target)
 {
-    return !node_id_is_zero(target) ||
+    return run_target_of(target) != RUN_ANY_NODE ||
            !(definition->fanout.kind || definition->spread == DEFINITION_SPREAD_ALL);
 }
 

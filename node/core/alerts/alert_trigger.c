@@ -86,7 +86,7 @@ static void add_sent_alerts(struct scan *scan)
     for (size_t i = 0; i < scan->job->attempts.count; i++) {
         const struct attempts_row *due = &scan->job->attempts.items[i];
         struct alert alert;
-        if (!attempts_is_event(&due->key) || jobs_is_task(scan->job, &due->key.target) ||
+        if (run_kind_of_key(&due->key) != RUN_EVENT || jobs_is_task(scan->job, &due->key.target) ||
             !alert_decode(&due->key.cause, &alert) || alert.at_ms > wall_ms + ALERT_RETRY_MS ||
             alert.at_ms < wall_ms - 2 * ALERT_REMINDER_MS)
             continue;

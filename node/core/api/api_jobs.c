@@ -197,7 +197,7 @@ static struct job *find_or_refuse(struct api *api, uint64_t client, const char *
     if (job && job->row)
         return job;
     const struct table_job *row = jobs_row(api->jobs, name);
-    if (row && row->incarnation && row->incarnation % 2 == 0)
+    if (table_job_state_of(row) == TABLE_JOB_DELETED)
         answer_last(api->answers, client, 4, "%s was deleted; `katydid runs %s` shows its history",
                     name_short_job(name), name_short_job(name));
     else
@@ -210,7 +210,7 @@ static struct job *find_or_refuse(struct api *api, uint64_t client, const char *
 static void reply_deleted(struct api *api, uint64_t client, const char *name)
 {
     const struct table_job *row = jobs_row(api->jobs, name);
-    if (!row || row->incarnation == 0 || row->incarnation % 2)
+    if (table_job_state_of(row) != TABLE_JOB_DELETED)
         return;
     struct control_reply reply = {.kind = CONTROL_REPLY_JOB,
                                   .is.job = {.job = name, .incarnation = row->incarnation}};

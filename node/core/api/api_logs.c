@@ -189,7 +189,7 @@ static void lookup_done(struct api *api, struct answer *answer)
     const bool has_ended = due && run->status != LEDGER_OPEN && run->status != LEDGER_LOST;
     if (!has_ended && output_sources_query_run(api->ingest, answer, run))
         return;
-    const bool is_task = due && !node_id_is_zero(&due->key.target);
+    const bool is_task = due && run_target_of(&due->key.target) != RUN_ANY_NODE;
     if (due && (answer->has_run || run->output_bytes || is_task))
         read_output(api, answer, due, run);
     else

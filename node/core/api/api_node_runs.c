@@ -60,7 +60,7 @@ static struct firing firing_of(const struct api *api, const struct history_item 
     const struct firing separate = {at_ms, at_ms + DEFAULT_WINDOW_MS, false};
     if (!job)
         return separate;
-    if (key->trigger == OCCURRENCE_RUN_REQUEST || attempts_is_backfill(key)) {
+    if (key->trigger == OCCURRENCE_RUN_REQUEST || run_kind_of_key(key) == RUN_BACKFILL) {
         const struct table_run_request *request =
             table_find_run_request(&api->self->table, &(struct record_id){key->cause});
         if (request)

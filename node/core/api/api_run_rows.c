@@ -420,8 +420,9 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
 static bool is_plausible(const void *api, const struct history_item *due)
 {
     const struct job *job = due->key.trigger != OCCURRENCE_RUN_REQUEST ? find_job(api, due) : NULL;
-    bool is_for_any = node_id_is_zero(&due->key.target) || jobs_is_task(job, &due->key.target);
-    return !job || due->is_derived || !hash_is_zero(&due->key.cause) || job->spec.is_per_node != is_for_any;
+    bool is_for_any = run_target_of(&due->key.target) == RUN_ANY_NODE || jobs_is_task(job, &due->key.target);
+    return !job || due->is_derived || run_kind_of_key(&due->key) != RUN_CALENDAR ||
+           job->spec.is_per_node != is_for_any;
 }
 
 void api_split_history(const struct api *api, struct answer *answer)

@@ -141,7 +141,7 @@ static bool may_be_on_disk_only(const struct self *self, const struct job *job, 
 
 void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row row)
 {
-    assert(job->row && !row.key.due_ms && !hash_is_zero(&row.key.cause));
+    assert(job->row && !row.key.due_ms && run_kind_of_key(&row.key) != RUN_CALENDAR);
     if (attempts_is_handled(&job->attempts, &row.key) || !(backlog_is_responsible(job) || row.proof.size))
         return;
     // A row that the pause skips gets its own lane, so that it does not wait behind those that the pause

@@ -69,7 +69,8 @@ bool late_claims_defer(struct ingest *ingest, struct job *job, const struct even
     if (is_own)
         return true;
     // The claim of an event or a request is needed for as long as it keeps that from starting a second run.
-    int64_t after_ms = hash_is_zero(&claim->occurrence.cause) ? LATE_CLAIMS_LATE_MS : ATTEMPTS_CAUSE_KEEP_MS;
+    int64_t after_ms =
+        run_kind_of(&claim->occurrence) == RUN_CALENDAR ? LATE_CLAIMS_LATE_MS : ATTEMPTS_CAUSE_KEEP_MS;
     if (source == LATE_CLAIMS_LIVE || claim->at_ms > wall_ms - after_ms || row_last_due_ms(row) > wall_ms) {
         edit(job)->needs_outcomes = true;
         return false;
@@ -94,7 +95,7 @@ static void read_outcomes(struct ingest *ingest, struct job *job)
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         bool is_open = takeover_is_unsettled(ingest->takeovers, job, due);
-        if (!hash_is_zero(&due->key.cause)) {
+        if (run_kind_of_key(&due->key) != RUN_CALENDAR) {
             struct effect_query query = {
                 .kind = EFFECT_QUERY_CAUSE, .job = job->name, .cause = due->key.cause};
             if (is_open && !(i && hash_equal(&due[-1].key.cause, &due->key.cause)))
@@ -130,7 +131,8 @@ static bool is_stale(const struct ingest *ingest, const struct job *job, const s
     int64_t before_ms = ingest->self->wall_ms - LATE_CLAIMS_FOREIGN_MS;
     if (run_status_so_far(due) != LEDGER_OPEN || !due->attempt_count || due->key.due_ms > before_ms)
         return false;
-    if (!hash_is_zero(&due->key.cause) && attempts_first_claimed_ms(due) > before_ms - ATTEMPTS_CAUSE_KEEP_MS)
+    if (run_kind_of_key(&due->key) != RUN_CALENDAR &&
+        attempts_first_claimed_ms(due) > before_ms - ATTEMPTS_CAUSE_KEEP_MS)
         return false;
     return !takeover_is_running_here(ingest->takeovers, due) && !attempts_find_assigned(due) &&
            !schedule_is_waiting(job, &due->key);

@@ -45,7 +45,7 @@ static bool is_tracked(const struct ingest *ingest, const struct job *job,
         subject->schedule_version == job->spec.schedule_version || subject->trigger == OCCURRENCE_RUN_REQUEST;
     bool is_per_node =
         node_id_equal(&subject->target, &ingest->self->id) && node_id_equal(signer, &ingest->self->id);
-    bool is_shared = node_id_is_zero(&subject->target) || jobs_is_task(job, &subject->target);
+    bool is_shared = run_target_of(&subject->target) == RUN_ANY_NODE || jobs_is_task(job, &subject->target);
     return is_current ? (job->spec.is_per_node ? is_per_node : is_shared) : is_per_node || is_shared;
 }
 
@@ -91,7 +91,7 @@ static bool is_near(const struct ingest *ingest, int64_t due_ms)
 bool ledger_apply_is_from_future(const struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_occurrence *subject = row_occurrence(row);
-    bool has_cause = subject && !hash_is_zero(&subject->cause);
+    bool has_cause = subject && run_kind_of(subject) != RUN_CALENDAR;
     // A row counts as dated in the future only if the local clock is known to be right. Otherwise our clock,
     // not the writer's, may be wrong.
     return clock_is_sure(ingest->self) && !has_cause &&
@@ -110,7 +110,7 @@ static int64_t clamp_to_now(const struct ingest *ingest, int64_t due_ms)
 static bool is_due(const struct job *job, const struct ledger_claim *claim)
 {
     const struct ledger_occurrence *subject = &claim->occurrence;
-    if (!hash_is_zero(&subject->cause) || subject->schedule_version != job->spec.schedule_version ||
+    if (run_kind_of(subject) != RUN_CALENDAR || subject->schedule_version != job->spec.schedule_version ||
         subject->trigger >= job->trigger_count || !job->triggers[subject->trigger].compiled)
         return claim->count == 1 || subject->schedule_version != job->spec.schedule_version;
     const struct trigger_state *state = &job->triggers[subject->trigger];
@@ -127,7 +127,7 @@ static bool is_due(const struct job *job, const struct ledger_claim *claim)
 static bool is_in_time(const struct ledger_claim *claim)
 {
     int64_t due_ms = claim->occurrence.due_ms, more_ms = (int64_t)((claim->count - 1) * claim->step_ms);
-    return !hash_is_zero(&claim->occurrence.cause) ||
+    return run_kind_of(&claim->occurrence) != RUN_CALENDAR ||
            due_ms + more_ms <= claim->at_ms + SCHEDULE_AHEAD_MS + COALESCE_BLOCK_MS;
 }
 
@@ -275,7 +275,7 @@ static struct trigger_state *trigger_of(struct job *job, const struct ledger_occ
 {
     bool is_current =
         subject->trigger < job->trigger_count && subject->schedule_version == job->spec.schedule_version;
-    return is_current && hash_is_zero(&subject->cause) && !jobs_is_task(job, &subject->target)
+    return is_current && run_kind_of(subject) == RUN_CALENDAR && !jobs_is_task(job, &subject->target)
                ? &job->triggers[subject->trigger]
                : NULL;
 }
@@ -472,7 +472,7 @@ static void note_whole_run(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_occurrence *subject = row_occurrence(row);
     struct job *job = jobs_find(ingest->jobs, subject->job);
-    if (!job || job->incarnation != subject->incarnation || !node_id_is_zero(&subject->target) ||
+    if (!job || job->incarnation != subject->incarnation || run_target_of(&subject->target) != RUN_ANY_NODE ||
         subject->due_ms)
         return;
     if (row->kind == EVENT_ROW_RESULT)

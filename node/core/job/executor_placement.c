@@ -15,7 +15,7 @@
 
 const struct run_request *placement_find_request(const struct jobs *jobs, const struct attempts_key *key)
 {
-    bool is_requested = key->trigger == OCCURRENCE_RUN_REQUEST || attempts_is_backfill(key);
+    bool is_requested = key->trigger == OCCURRENCE_RUN_REQUEST || run_kind_of_key(key) == RUN_BACKFILL;
     const struct table_run_request *row =
         is_requested ? table_find_run_request(&jobs->self->table, &(struct record_id){key->cause}) : NULL;
     return row && row->body.target_count ? &row->body : NULL;
@@ -45,14 +45,14 @@ bool placement_is_task_done(const struct jobs *jobs, const struct attempts_key *
 
 static bool is_pinned(const struct attempts_key *key)
 {
-    return !node_id_is_zero(&key->target) && !spread_task_of(&key->target).number;
+    return run_target_of(&key->target) == RUN_ONE_NODE;
 }
 
 // Returns true if the attempt may be sent to another node to run. An attempt triggered by a membership event
 // may not: each node observes those events for itself, so another node's runner could not verify the event.
 static bool can_dispatch(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
-    return !attempts_is_event(key) || run_version_trigger_kind(jobs, job, key) != DEFINITION_MEMBER;
+    return run_kind_of_key(key) != RUN_EVENT || run_version_trigger_kind(jobs, job, key) != DEFINITION_MEMBER;
 }
 
 // Returns true if this node owns a job of workers that it cannot run itself, or that prefers some node.
@@ -146,12 +146,12 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
         .is_suspect =
             !is_self && (fleet_state_of(fleet, id) != FLEET_ALIVE ||
                          node_id_is_among(id, choice->request->declined, choice->request->declined_count)),
-        .must_wait = hash_is_zero(&choice->request->key->cause) &&
+        .must_wait = run_kind_of_key(choice->request->key) == RUN_CALENDAR &&
                      zone_agreement_is_later(choice->jobs, choice->job, node->zones),
         .profile = is_preferred ? PROFILE_LAN : node->profile,
         .is_full = !fleet_free_slots(fleet, id) && !is_worth_waiting,
         .is_second_choice = !is_preferred,
-        .is_other = !is_self && node_id_is_zero(&choice->request->key->target),
+        .is_other = !is_self && run_target_of(&choice->request->key->target) == RUN_ANY_NODE,
         .place = rendezvous_draw(&choice->key, &node->rank)};
     candidate.task_count = is_done(choice->jobs, choice->request->key, id);
     for (size_t i = 0; i < choice->executor_count; i++)
@@ -197,7 +197,7 @@ static bool qualifies(const struct choice *choice, const struct candidate *candi
 static struct hash key_of(const struct job *job, const struct attempts_key *key)
 {
     struct hash hash = job_hash_of(job->name, job->incarnation);
-    return node_id_is_zero(&key->target)
+    return run_target_of(&key->target) == RUN_ANY_NODE
                ? hash
                : jobs_occurrence_id(job, &(struct attempts_key){.target = key->target}).hash;
 }
@@ -224,7 +224,7 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
     if (request->is_offload && view->own && jobs_prefers(&reach, view->own->entry) &&
         !jobs_is_task(job, &request->key->target))
         return false;
-    if (spread_task_of(&request->key->target).number)
+    if (run_target_of(&request->key->target) == RUN_NUMBERED)
         find_tasks(&choice);
     size_t first = 0, end = view->count;
     if (is_pinned(request->key))

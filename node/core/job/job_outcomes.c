@@ -192,7 +192,7 @@ static void add_skipped(struct job_outcomes *outcomes, int64_t first_ms, int64_t
 // whole run counts for a per-node job too, which it may have become since.
 static bool is_of_run(const struct jobs *jobs, const struct job *job, const struct ledger_occurrence *of)
 {
-    return node_id_is_zero(&of->target) ||
+    return run_target_of(&of->target) == RUN_ANY_NODE ||
            (job->spec.is_per_node && node_id_equal(&of->target, &jobs->self->id));
 }
 
@@ -200,7 +200,7 @@ static bool is_of_run(const struct jobs *jobs, const struct job *job, const stru
 // recorded only after later ones have run.
 static int64_t skip_time_ms(const struct ledger_skip *skip)
 {
-    if (hash_is_zero(&skip->occurrence.cause))
+    if (run_kind_of(&skip->occurrence) == RUN_CALENDAR)
         return skip->last_due_ms;
     return reason_code(skip->reason) == REASON_EXPIRED_WHILE_OFFLINE && skip->triggered_ms
                ? skip->triggered_ms
@@ -273,7 +273,7 @@ static enum ledger_status end_run(const struct jobs *jobs, struct job *job, stru
 // Returns the time by which the last run of the result is ordered.
 static int64_t result_time_ms(const struct ledger_result *result)
 {
-    if (hash_is_zero(&result->occurrence.cause))
+    if (run_kind_of(&result->occurrence) == RUN_CALENDAR)
         return ledger_result_due_ms(result, result->count - 1);
     return result->started_ms ? result->started_ms : result->ended_ms;
 }
@@ -317,7 +317,8 @@ void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct 
 void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip)
 {
     const int64_t last_ms = skip_time_ms(skip);
-    const int64_t first_ms = hash_is_zero(&skip->occurrence.cause) ? skip->occurrence.due_ms : last_ms;
+    const int64_t first_ms =
+        run_kind_of(&skip->occurrence) == RUN_CALENDAR ? skip->occurrence.due_ms : last_ms;
     if (!job->row || !is_of_run(jobs, job, &skip->occurrence) ||
         (last_ms > jobs->self->wall_ms + AHEAD_MS && jobs->self->is_ready))
         return;

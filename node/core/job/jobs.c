@@ -150,13 +150,13 @@ int64_t jobs_labelled_ms(const struct jobs *jobs, const struct job *job)
 
 bool jobs_is_task(const struct job *job, const struct node_id *target)
 {
-    return !node_id_is_zero(target) &&
-           ((job && job->spec.fanout_kind == SPREAD_ROLLING) || spread_task_of(target).number);
+    const enum run_target kind = run_target_of(target);
+    return kind == RUN_NUMBERED || (kind == RUN_ONE_NODE && job && job->spec.fanout_kind == SPREAD_ROLLING);
 }
 
 bool jobs_is_fanout(const struct job *job, const struct node_id *target)
 {
-    return job && job->spec.fanout_kind && node_id_is_zero(target);
+    return job && job->spec.fanout_kind && run_target_of(target) == RUN_ANY_NODE;
 }
 
 size_t jobs_decoded_count(const struct jobs *jobs)
@@ -195,8 +195,8 @@ static struct jobs_retention history_of_deleted(const struct jobs *jobs, const s
 {
     int64_t since_ms = clock_aging_ms(jobs->self) -
                        (int64_t)at_most(DEFINITION_KEEP_MS_DEFAULT, jobs->self->retention.keep_ms);
-    bool is_old =
-        row && row->incarnation % 2 == 0 && table_job_deleted_ms(row, row->incarnation - 1) < since_ms;
+    bool is_old = table_job_state_of(row) == TABLE_JOB_DELETED &&
+                  table_job_deleted_ms(row, row->incarnation - 1) < since_ms;
     return (struct jobs_retention){.since_ms = is_old ? since_ms : 0};
 }
 

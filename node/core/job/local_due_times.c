@@ -5,7 +5,7 @@
 
 static bool is_scheduled(const struct job *job, const struct attempts_key *key)
 {
-    return job->spec.zone_tag && key->trigger < job->trigger_count && hash_is_zero(&key->cause) &&
+    return job->spec.zone_tag && key->trigger < job->trigger_count && run_kind_of_key(key) == RUN_CALENDAR &&
            key->schedule_version == job->spec.schedule_version;
 }
 

@@ -85,7 +85,7 @@ static bool is_shared_with(const struct job *job, const struct attempts_key *key
     const struct attempts_row *due = attempts_find(&job->attempts, key);
     const int64_t since_ms = stamp_wall_ms(job->spec.since);
     struct definition current, other;
-    if (hash_is_zero(&key->cause)) {
+    if (run_kind_of_key(key) == RUN_CALENDAR) {
         const bool is_due = state->compiled
                                 ? due_is(state->compiled, key->due_ms) || local_due_shift_ms(job, key)
                                 : state->end_period_ms && key->due_ms >= since_ms + state->end_period_ms;
@@ -117,7 +117,7 @@ bool run_version_is_of_schedule(const struct job *job, const struct attempts_key
 static bool has_tasks(const struct job *job, const struct attempts_key *key)
 {
     return jobs_is_task(job, &key->target) ||
-           (node_id_is_zero(&key->target) && attempts_next_task(&job->attempts, key, NULL));
+           (run_target_of(&key->target) == RUN_ANY_NODE && attempts_next_task(&job->attempts, key, NULL));
 }
 
 static bool watches_path(const struct definition *definition, const char *path)
@@ -147,7 +147,7 @@ static struct definition_due find_due(const struct subject *of, const struct def
     const struct self *self = of->jobs->self;
     const struct attempts_key *key = of->key;
     const struct definition_due never = {.at_ms = INT64_MAX};
-    if (!attempts_is_event(key) && !hash_is_zero(&key->cause)) {
+    if (run_kind_of_key(key) == RUN_MANUAL || run_kind_of_key(key) == RUN_BACKFILL) {
         const struct table_record *request = table_find_record(&self->table, &(struct record_id){key->cause});
         return request ? (struct definition_due){stamp_wall_ms(request->stamp), true} : never;
     }
@@ -178,9 +178,9 @@ static bool allows_self(const struct subject *of, const struct definition *repla
 {
     const struct self *self = of->jobs->self;
     const struct node_id *target = &of->key->target;
-    bool is_local = node_id_is_zero(target)
+    bool is_local = run_target_of(target) == RUN_ANY_NODE
                         ? !replaced->fanout.kind
-                        : spread_task_of(target).number || node_id_equal(target, &self->id);
+                        : run_target_of(target) == RUN_NUMBERED || node_id_equal(target, &self->id);
     const struct directory_node *node = directory_find(&self->directory, &self->id);
     if (definition_lets_any_peer_own(replaced) && !jobs_runs_on(of->jobs, of->job, &self->id))
         is_local = false; // this node only hands the attempt over
@@ -266,11 +266,11 @@ static bool may_switch(const struct subject *of)
 {
     // A run of the whole fleet has no owner once the job is per-node. Every node that knows it would repeat
     // it.
-    if (of->job->spec.is_per_node && node_id_is_zero(&of->key->target))
+    if (of->job->spec.is_per_node && run_target_of(&of->key->target) == RUN_ANY_NODE)
         return false;
     if (!has_tasks(of->job, of->key))
         return true;
-    const struct attempts_key *task = node_id_is_zero(&of->key->target)
+    const struct attempts_key *task = run_target_of(&of->key->target) == RUN_ANY_NODE
                                           ? &attempts_next_task(&of->job->attempts, of->key, NULL)->key
                                           : of->key;
     return of->current->fanout.count && spread_task_of(&task->target).count == of->current->fanout.count;
@@ -344,7 +344,8 @@ struct hash run_version_to_claim(const struct jobs *jobs, const struct job *job,
         // edit that is dated in the future cannot be ordered against the cause.
         if (triggered_ms < replaced->until_ms && replaced->until_ms <= jobs->self->wall_ms &&
             jobs_resumed_ms(job) < replaced->until_ms && load_replaced(&version, &of, &replaced->id) &&
-            (attempts_is_event(key) || version.replaced.schedule_version == job->spec.schedule_version) &&
+            (run_kind_of_key(key) == RUN_EVENT ||
+             version.replaced.schedule_version == job->spec.schedule_version) &&
             !is_enabled_by_edit(&of, &version.replaced))
             return replaced->id;
     }

@@ -150,7 +150,7 @@ static enum signer_verdict check_worker_row(const struct jobs *jobs, const struc
     const bool is_per_node =
         job && job->row && job->spec.is_per_node && incarnation == job->incarnation &&
         (of ? of->schedule_version : cursor->schedule_version) == job->spec.schedule_version;
-    const bool is_bound = is_per_node || (!node_id_is_zero(target) && !spread_task_of(target).count);
+    const bool is_bound = is_per_node || run_target_of(target) == RUN_ONE_NODE;
     if (is_bound && !node_id_equal(target, &row->signer))
         return SIGNER_REFUSED;
     const struct signer_statement statement =

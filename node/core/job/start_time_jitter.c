@@ -15,7 +15,8 @@
 
 bool start_time_is_caught_up(const struct attempts_key *key, int64_t claimed_ms)
 {
-    return key->due_ms && hash_is_zero(&key->cause) && key->due_ms + START_TIME_LATE_MS < claimed_ms;
+    return key->due_ms && run_kind_of_key(key) == RUN_CALENDAR &&
+           key->due_ms + START_TIME_LATE_MS < claimed_ms;
 }
 
 // Returns the earliest start time of a run request, or 0 if the request is so old that the table has dropped
@@ -34,7 +35,7 @@ static int64_t requested_ms(const struct jobs *jobs, const struct attempts_key *
 // Returns the wall time at which the occurrence became due, or INT64_MAX if the occurrence is unknown.
 static int64_t became_due_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
-    if (hash_is_zero(&key->cause))
+    if (run_kind_of_key(key) == RUN_CALENDAR)
         return key->due_ms;
     const struct attempts_row *due = attempts_find(&job->attempts, key);
     int64_t first_ms = INT64_MAX;
@@ -58,7 +59,7 @@ int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, cons
 int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
-    bool has_trigger = key->due_ms && hash_is_zero(&key->cause) &&
+    bool has_trigger = key->due_ms && run_kind_of_key(key) == RUN_CALENDAR &&
                        run_version_init(&version, jobs, job, key, 1) &&
                        key->trigger < version.definition->trigger_count;
     uint64_t expires_ms = has_trigger ? version.definition->triggers[key->trigger].expires_ms : 0;
@@ -92,7 +93,7 @@ static uint64_t bounded_ms(const struct jobs *jobs, const struct job *job, const
 int64_t start_time_first_ms(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                             int64_t claimed_ms)
 {
-    if (!key->due_ms || !hash_is_zero(&key->cause))
+    if (!key->due_ms || run_kind_of_key(key) != RUN_CALENDAR)
         return claimed_ms;
     uint64_t jitter_ms = bounded_ms(jobs, job, key, key->due_ms, jobs_definition(jobs, job)->jitter_ms);
     return key->due_ms + due_offset_ms(jitter_ms, job->name, &key->target);

@@ -64,7 +64,7 @@ static bool is_needed(const struct jobs *jobs, const struct node_id *worker, con
     const bool is_pinned = is_pinned_to(jobs, of->job, worker);
     if (row->kind == EVENT_ROW_SKIP)
         return is_pinned || node_id_equal(&of->target, worker);
-    const bool is_inherited = is_pinned && node_id_is_zero(&of->target);
+    const bool is_inherited = is_pinned && run_target_of(&of->target) == RUN_ANY_NODE;
     if (row->kind == EVENT_ROW_RESULT)
         return is_inherited;
     const struct directory_node *node = directory_find(&jobs->self->directory, signer);

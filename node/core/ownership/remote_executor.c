@@ -38,8 +38,7 @@ static bool is_valid_claim(const struct job *job, const struct ledger_claim *cla
     const struct occurrence_id occurrence = occurrence_id_of(&claim->occurrence);
     const struct run_id run =
         run_id_of(&occurrence, &claim->executor, claim->executor_generation, claim->attempt);
-    bool is_for_executor =
-        node_id_is_zero(target) || spread_task_of(target).number || node_id_equal(target, &claim->executor);
+    bool is_for_executor = run_target_of(target) != RUN_ONE_NODE || node_id_equal(target, &claim->executor);
     return run_id_equal(&run, &claim->run) && is_for_executor && !job->spec.is_per_node &&
            claim->epoch.number;
 }
@@ -69,11 +68,15 @@ static bool has_cause(struct takeovers *takeovers, const struct job *job, const 
 {
     struct trigger_sources *sources = takeovers->schedule->sources;
     struct frame_start start;
-    if (!attempts_is_event(key))
-        return hash_is_zero(&key->cause) ||
-               table_find_run_request(&takeovers->self->table, &(struct record_id){key->cause});
-    return cause_kind(sources, job, key) == FRAME_UPSTREAM ? completions_send(sources, job, key, NULL)
-                                                           : cause_describe(sources, job, key, &start);
+    switch (run_kind_of_key(key)) {
+    case RUN_CALENDAR:
+        return true;
+    case RUN_EVENT:
+        return cause_kind(sources, job, key) == FRAME_UPSTREAM ? completions_send(sources, job, key, NULL)
+                                                               : cause_describe(sources, job, key, &start);
+    default:
+        return table_find_run_request(&takeovers->self->table, &(struct record_id){key->cause});
+    }
 }
 
 // Returns why this node cannot run the attempt now, or NULL if it can.

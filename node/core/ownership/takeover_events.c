@@ -23,7 +23,7 @@ enum { TAG_SIZE = 8 };
 static bool is_recent_event(const struct takeovers *takeovers, const struct job *job,
                             const struct attempts_row *due)
 {
-    if (!attempts_is_event(&due->key) || !job->row)
+    if (run_kind_of_key(&due->key) != RUN_EVENT || !job->row)
         return false;
     int64_t window_ms =
         MAX_OF(definition_catch_up_ms(jobs_definition(takeovers->jobs, job), 0), CAUSE_HOUR_MS);
@@ -96,7 +96,7 @@ void takeover_events_list(const struct takeovers *takeovers, const struct job *j
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         uint8_t tag[TAG_SIZE];
-        if (hash_is_zero(&due->key.cause) || has_parent(job, due))
+        if (run_kind_of_key(&due->key) == RUN_CALENDAR || has_parent(job, due))
             continue;
         if (takeover_is_unsettled(takeovers, job, due)) {
             buffer_add(&open, due->key.cause.b, HASH_SIZE);
@@ -140,7 +140,7 @@ void takeover_events_select(const struct takeovers *takeovers, const struct job 
     buffer_add(out, request->open_causes.data, request->open_causes.size);
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        if (hash_is_zero(&due->key.cause) || has_parent(job, due))
+        if (run_kind_of_key(&due->key) == RUN_CALENDAR || has_parent(job, due))
             continue;
         if (takeover_is_unsettled(takeovers, job, due) ||
             (is_recent_event(takeovers, job, due) && !is_listed(request, due)))

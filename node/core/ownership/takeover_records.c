@@ -240,7 +240,7 @@ static bool candidate_has(const struct takeovers *takeovers, const struct takeov
     const struct message_range claimed = {.first_ms = row->is.claim.occurrence.due_ms,
                                           .last_ms = row_last_due_ms(row)};
     return candidate && candidate->generation == row->is.claim.executor_generation &&
-           hash_is_zero(&row->is.claim.occurrence.cause) &&
+           run_kind_of(&row->is.claim.occurrence) == RUN_CALENDAR &&
            is_within(&claimed, request->open, request->open_count);
 }
 

@@ -27,7 +27,7 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
     bool is_adjacent = false; // true if the previous due time was unfinished too, so that its range continues
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        if (!hash_is_zero(&due->key.cause))
+        if (run_kind_of_key(&due->key) != RUN_CALENDAR)
             continue;
         bool is_open = takeover_is_unsettled(takeovers, job, due);
         if (is_open && !is_adjacent && count < MESSAGE_RANGE_MAX)

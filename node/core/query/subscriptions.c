@@ -60,7 +60,7 @@ static void add_run(struct subscriptions *watch, const struct job *job,
     run.trigger = occurrence->trigger;
     run.cause = occurrence->cause;
     run.target = occurrence->target;
-    run.is_task = !node_id_is_zero(&run.target);
+    run.is_task = run_target_of(&run.target) != RUN_ANY_NODE;
     run.is_per_node = run.is_task && !jobs_is_task(job, &run.target);
     add_update(watch, &(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = run});
 }

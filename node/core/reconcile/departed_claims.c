@@ -80,8 +80,9 @@ static const struct directory_node *find_departed(const struct api *api, const s
         if (!has_departed(api, directory_find(&api->self->directory, &due->runs[i].executor)))
             return NULL;
     const struct job *job = jobs_find(api->jobs, due->job);
-    const bool has_owner = job && job->row && job->incarnation == due->incarnation &&
-                           (node_id_is_zero(&due->key.target) || jobs_is_task(job, &due->key.target));
+    const bool has_owner =
+        job && job->row && job->incarnation == due->incarnation &&
+        (run_target_of(&due->key.target) == RUN_ANY_NODE || jobs_is_task(job, &due->key.target));
     return has_owner ? NULL : directory_find(&api->self->directory, &due->runs[due->run_count - 1].executor);
 }
 

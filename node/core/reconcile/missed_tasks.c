@@ -69,10 +69,11 @@ void missed_tasks_survey(struct api *api)
 static bool has_expired(const struct api *api, const struct job *job, const struct history_item *task)
 {
     const struct attempts_key *key = &task->key;
-    if (key->trigger == OCCURRENCE_RUN_REQUEST && !key->due_ms)
+    if (run_kind_of_key(key) == RUN_MANUAL)
         return !table_find_run_request(&api->self->table, &(struct record_id){key->cause}) ||
                api->self->wall_ms > api_run_deadline_ms(api, task);
-    if (!attempts_is_event(key) || run_version_trigger_kind(api->jobs, job, key) != DEFINITION_EVENT)
+    if (run_kind_of_key(key) != RUN_EVENT ||
+        run_version_trigger_kind(api->jobs, job, key) != DEFINITION_EVENT)
         return false;
     const struct event_set_item *event = event_set_find(&api->self->events, &key->cause);
     return !event || (event->expires_ms <= api->self->wall_ms && run_version_is_of_schedule(job, key));
@@ -96,7 +97,8 @@ static void note_missed(struct api *api, const struct job *job, const struct his
 // and lacks a task that this node owed.
 static bool lacks_own_task(const struct api *api, const struct job *job, const struct history_item *run)
 {
-    return node_id_is_zero(&run->key.target) && reason_code(run->reason) == REASON_EXPIRED_WHILE_OFFLINE &&
+    return run_target_of(&run->key.target) == RUN_ANY_NODE &&
+           reason_code(run->reason) == REASON_EXPIRED_WHILE_OFFLINE &&
            !FIND_BY(run + 1, run->task_count, key.target, &api->self->id) &&
            cause_earliest_ms(api->jobs, job) <= run->root.time_ms &&
            placement_allows(api->jobs, &run->key, &api->self->id);

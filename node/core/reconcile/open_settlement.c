@@ -143,7 +143,7 @@ static const struct history_item *find_newest(const struct ingest *ingest, const
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *due = &answer->history.items[i];
         if (due->incarnation == job->incarnation && due->key.schedule_version == item->schedule_version &&
-            due->key.trigger == item->trigger && hash_is_zero(&due->key.cause) &&
+            due->key.trigger == item->trigger && run_kind_of_key(&due->key) == RUN_CALENDAR &&
             due->key.due_ms <= item->last_ms && !is_premature(ingest, due) &&
             !is_foreign_task(ingest, job, due) && (!newest || due->last_due_ms > newest->last_due_ms))
             newest = due;

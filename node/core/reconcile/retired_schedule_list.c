@@ -190,7 +190,7 @@ static bool has_gap(struct ingest *ingest, struct table_job *row, const struct j
     if (version > 1)
         return !has_definition(row, row->incarnation, version - 1);
     // An incarnation number is odd while the job exists and even while it is deleted
-    uint64_t back = row->incarnation % 2 ? 2 : 1;
+    uint64_t back = table_job_state_of(row) == TABLE_JOB_EXISTS ? 2 : 1;
     return row->incarnation > back && !has_definition(row, row->incarnation - back, ANY_VERSION);
 }
 
@@ -272,7 +272,7 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
 
 bool retired_concerns(const struct ingest *ingest, const struct node_id *target)
 {
-    return node_id_is_zero(target) || node_id_equal(target, &ingest->self->id);
+    return run_target_of(target) == RUN_ANY_NODE || node_id_equal(target, &ingest->self->id);
 }
 
 // Returns true if a ledger record with this `target` belongs to the retired schedule. If the schedule ran on
@@ -280,7 +280,7 @@ bool retired_concerns(const struct ingest *ingest, const struct node_id *target)
 bool retired_matches_target(const struct ingest *ingest, const struct retired_item *item,
                             const struct node_id *target)
 {
-    return retired_concerns(ingest, target) && node_id_is_zero(target) != item->is_per_node;
+    return retired_concerns(ingest, target) && (run_target_of(target) == RUN_ANY_NODE) != item->is_per_node;
 }
 
 // Updates how far a replaced or deleted schedule has been handled, if `row` is a cursor record for it. This

@@ -138,7 +138,7 @@ static bool belongs_to(const struct retired_item *item, const struct history_ite
 {
     return due->incarnation == item->incarnation && strcmp(due->job, item->job) == 0 &&
            due->key.schedule_version == item->schedule_version && due->key.trigger < item->trigger_count &&
-           hash_is_zero(&due->key.cause);
+           run_kind_of_key(&due->key) == RUN_CALENDAR;
 }
 
 // Returns true if the history item covers several due times and ends so far in the future that its writer's
@@ -415,7 +415,8 @@ static bool may_be_waiting(const struct ingest *ingest, const struct retired_ite
          !item->is_per_node && job->ownership.role != OWNER_STATE_OWNER && i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
-        if (open && attempts_is_event(&due->key) && due->key.schedule_version == item->schedule_version &&
+        if (open && run_kind_of_key(&due->key) == RUN_EVENT &&
+            due->key.schedule_version == item->schedule_version &&
             (fleet_is_offline(ingest->fleet, &open->epoch.node) ||
              evidence_is_delivering(ingest->jobs, &open->epoch.node)))
             return true;

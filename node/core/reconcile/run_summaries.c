@@ -234,7 +234,7 @@ static enum inquiry_next_step judge_page(struct api *api, struct inquiry *inquir
     struct summaries_search *search = inquiry->detail;
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *task = &answer->history.items[i];
-        if (!node_id_is_zero(&task->key.target) && !attempts_is_provisional(task->reason))
+        if (run_target_of(&task->key.target) != RUN_ANY_NODE && !attempts_is_provisional(task->reason))
             summaries_open(api->self, attempts_occurrence(task->job, task->incarnation, &task->key));
     }
     search->until_ms = inquiry_turn_page(inquiry, &answer->history) ? inquiry->page_ms : 0;

@@ -61,7 +61,7 @@ static bool is_about(const struct history_item *row, const struct ledger_occurre
     if (row->incarnation != run->incarnation ||
         (row->key.trigger != run->trigger && run->trigger != OCCURRENCE_RUN_REQUEST))
         return false;
-    if (hash_is_zero(&row->key.cause))
+    if (run_kind_of_key(&row->key) == RUN_CALENDAR)
         return is_same_schedule && row->key.due_ms <= cause->at_ms && cause->at_ms <= row->last_due_ms;
     if (!row->run_count && attempts_is_provisional(row->reason) &&
         (!is_same_schedule || cause->origin == INQUIRY_GIVEN_UP))
@@ -99,7 +99,7 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
         const struct history_item *row = &answer->history.items[i];
         if (!is_about(row, run, cause))
             continue;
-        if (node_id_is_zero(&run->target) || node_id_equal(&run->target, &row->key.target))
+        if (run_target_of(&run->target) == RUN_ANY_NODE || node_id_equal(&run->target, &row->key.target))
             return INQUIRY_SETTLED;
         has_other_task = true;
     }

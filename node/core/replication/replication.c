@@ -65,8 +65,10 @@ bool replication_find_replicas(struct ledger *ledger, const char *name, struct o
     struct table_job *row = jobs_row(ledger->jobs, name);
     if (!row)
         return false;
-    const struct job deleted = {
-        .name = name, .row = row, .incarnation = row->incarnation - (row->incarnation % 2 == 0)};
+    const struct job deleted = {.name = name,
+                                .row = row,
+                                .incarnation =
+                                    row->incarnation - (table_job_state_of(row) != TABLE_JOB_EXISTS)};
     owner_rank(ledger->jobs, &deleted, NULL, 0, ret_rank);
     return true;
 }

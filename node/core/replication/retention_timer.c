@@ -22,8 +22,9 @@ static void forget(struct ledger *ledger, const char *name)
 
 static bool is_long_deleted(const struct ledger *ledger, const struct table_job *row)
 {
-    return row->incarnation % 2 == 0 && table_job_deleted_ms(row, row->incarnation - 1) <
-                                            clock_aging_ms(ledger->self) - RETENTION_DELETED_MS;
+    return table_job_state_of(row) == TABLE_JOB_DELETED &&
+           table_job_deleted_ms(row, row->incarnation - 1) <
+               clock_aging_ms(ledger->self) - RETENTION_DELETED_MS;
 }
 
 // Returns the time under which the job's oldest run with a pending retry is filed, or 0. Only the record of

@@ -30,7 +30,7 @@ void coalesce_deinit(struct coalesce *held)
 uint64_t coalesce_step_ms(const struct job *job, const struct attempts_key *key)
 {
     bool is_of_schedule = key->schedule_version == job->spec.schedule_version &&
-                          key->trigger < job->trigger_count && hash_is_zero(&key->cause) &&
+                          key->trigger < job->trigger_count && run_kind_of_key(key) == RUN_CALENDAR &&
                           !jobs_is_task(job, &key->target);
     return is_of_schedule ? job->triggers[key->trigger].block_step_ms : 0;
 }

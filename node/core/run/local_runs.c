@@ -146,7 +146,7 @@ void runs_signal(struct runs *runs, const struct run *run, enum frame_signal act
 
 bool runs_is_future(const struct runs *runs, const struct attempts_key *key)
 {
-    return key->due_ms > runs->self->wall_ms + CLOCK_BACK_MS && hash_is_zero(&key->cause);
+    return key->due_ms > runs->self->wall_ms + CLOCK_BACK_MS && run_kind_of_key(key) == RUN_CALENDAR;
 }
 
 void runs_acknowledge(struct runs *runs, const struct run_id *ids, size_t count)

@@ -32,11 +32,11 @@ static bool runs_backfill_only(const struct schedule *schedule, const struct job
     size_t count = 0;
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
-        count += run->incarnation == job->incarnation && attempts_is_backfill(&run->key) &&
+        count += run->incarnation == job->incarnation && run_kind_of_key(&run->key) == RUN_BACKFILL &&
                  strcmp(run->job, job->name) == 0;
     }
     for (size_t i = 0; job->pending.queued_count && i < job->pending.count; i++)
-        count += job->pending.items[i].entry && attempts_is_backfill(&job->pending.items[i].key);
+        count += job->pending.items[i].entry && run_kind_of_key(&job->pending.items[i].key) == RUN_BACKFILL;
     return count > 0 && count >= job->run_count + job->pending.queued_count;
 }
 
@@ -110,7 +110,7 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
                                       const struct jobs_pending *pending)
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
-    if (attempts_is_backfill(&pending->key) || schedule_is_admitted(job, pending))
+    if (run_kind_of_key(&pending->key) == RUN_BACKFILL || schedule_is_admitted(job, pending))
         return DEFINITION_BUSY_QUEUE;
     if (pending->progress.caused_ms && busy == DEFINITION_BUSY_DEFAULT && !job->spec.is_service)
         return DEFINITION_BUSY_QUEUE;
@@ -118,7 +118,7 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
         return DEFINITION_BUSY_SKIP;
     bool waits =
         pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
-        (pending->attempt > 1 && attempts_is_event(&pending->key)) ||
+        (pending->attempt > 1 && run_kind_of_key(&pending->key) == RUN_EVENT) ||
         (pending->progress.caused_ms && !schedule_count_active(schedule, job)) || // it follows a retry
         runs_backfill_only(schedule, job) || vote_wait_is_behind(schedule, job) ||
         is_catching_up(schedule, job, pending);
@@ -156,7 +156,7 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
     for (size_t i = 0; pending->entry && i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
         due_count += other->start_ms <= schedule->self->wall_ms && !other->entry &&
-                     other->start_ms > pending->start_ms && !attempts_is_backfill(&other->key);
+                     other->start_ms > pending->start_ms && run_kind_of_key(&other->key) != RUN_BACKFILL;
     }
     return due_count &&
            job->run_count + job->pending.queued_count >=

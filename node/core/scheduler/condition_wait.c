@@ -15,7 +15,7 @@ int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pe
 {
     if (pending->progress.hold)
         return pending->progress.ready_ms;
-    return attempts_is_backfill(&pending->key) ? schedule->self->wall_ms : pending->start_ms;
+    return run_kind_of_key(&pending->key) == RUN_BACKFILL ? schedule->self->wall_ms : pending->start_ms;
 }
 
 // Returns the trigger's next due time, at which this attempt stops waiting for its start conditions so that
@@ -24,7 +24,8 @@ static int64_t replaced_ms(const struct schedule *schedule, const struct job *jo
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
     struct attempts_key next = run->key;
-    bool is_of_calendar = hash_is_zero(&next.cause) && next.schedule_version == job->spec.schedule_version &&
+    bool is_of_calendar = run_kind_of_key(&next) == RUN_CALENDAR &&
+                          next.schedule_version == job->spec.schedule_version &&
                           next.trigger < job->trigger_count && job->triggers[next.trigger].compiled;
     if (!is_of_calendar || busy == DEFINITION_BUSY_QUEUE || busy == DEFINITION_BUSY_ALLOW ||
         !due_next(job->triggers[next.trigger].compiled, run->key.due_ms, &next.due_ms))

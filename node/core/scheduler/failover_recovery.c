@@ -143,9 +143,9 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
         return DEFINITION_WAIT_LIMIT_MS_MAX;
     // A run triggered by a boot may start later than one triggered by another event, because the agent may
     // start long after the machine boots.
-    if (attempts_is_event(key))
+    if (run_kind_of_key(key) == RUN_EVENT)
         return cause_kind(schedule->sources, job, key) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
-    if (attempts_is_backfill(key))
+    if (run_kind_of_key(key) == RUN_BACKFILL)
         return LIMIT_RUN_REQUEST_MS_MAX;
     const int64_t late_ms = misfire_late_ms(jobs_definition(schedule->jobs, job),
                                             may_be_missed ? &job->triggers[key->trigger] : NULL, key->due_ms);
@@ -164,9 +164,9 @@ static bool has_later(const struct schedule *schedule, const struct job *job, co
 {
     const struct due *due = key->trigger < job->trigger_count ? job->triggers[key->trigger].compiled : NULL;
     int64_t later_ms, end_ms;
-    return due && hash_is_zero(&key->cause) && key->schedule_version == job->spec.schedule_version &&
-           due_next(due, key->due_ms, &later_ms) && later_ms <= schedule->self->wall_ms &&
-           !due_is_blacked_out(due, later_ms, &end_ms);
+    return due && run_kind_of_key(key) == RUN_CALENDAR &&
+           key->schedule_version == job->spec.schedule_version && due_next(due, key->due_ms, &later_ms) &&
+           later_ms <= schedule->self->wall_ms && !due_is_blacked_out(due, later_ms, &end_ms);
 }
 
 bool recovery_is_superseded(const struct schedule *schedule, const struct job *job,
@@ -179,7 +179,7 @@ bool recovery_is_superseded(const struct schedule *schedule, const struct job *j
         const struct attempts_key *other = &job->attempts.items[i].key;
         if (other->trigger == key->trigger && other->schedule_version == key->schedule_version &&
             other->due_ms > key->due_ms && other->due_ms <= schedule->self->wall_ms &&
-            hash_is_zero(&other->cause) && hash_is_zero(&key->cause))
+            run_kind_of_key(other) == RUN_CALENDAR && run_kind_of_key(key) == RUN_CALENDAR)
             return true;
     }
     return has_later(schedule, job, key);
@@ -220,7 +220,7 @@ static bool may_repeat(const struct schedule *schedule, const struct job *job, c
 // when it came, or a run that its claimant did not know of has restarted its fixed delay.
 static const char *why_not_due(const struct job *job, const struct attempts_key *key)
 {
-    if (!hash_is_zero(&key->cause) || jobs_is_task(job, &key->target))
+    if (run_kind_of_key(key) != RUN_CALENDAR || jobs_is_task(job, &key->target))
         return NULL;
     if (!run_version_is_of_schedule(job, key))
         return key->due_ms > stamp_wall_ms(job->spec.since) ? REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM)
@@ -306,8 +306,9 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
 {
     uint32_t attempt = next_attempt(plan);
     enum frame_cause cause = plan->key.trigger == OCCURRENCE_RUN_REQUEST ? FRAME_MANUAL
-                             : attempts_is_event(&plan->key) ? cause_kind(schedule->sources, job, &plan->key)
-                             : attempt > 1                   ? FRAME_RETRY
+                             : run_kind_of_key(&plan->key) == RUN_EVENT
+                                 ? cause_kind(schedule->sources, job, &plan->key)
+                             : attempt > 1                              ? FRAME_RETRY
                              : plan->start_ms < schedule->self->wall_ms ? FRAME_CATCH_UP
                                                                         : FRAME_SCHEDULED;
     struct jobs_pending pending = {.key = plan->key,
@@ -417,8 +418,9 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
     else if (!plan->open && ended && ended->status == LEDGER_LOST && ended->claimed_ms)
         at_ms = MIN_OF(at_ms, MAX_OF(ended->claimed_ms, due->key.due_ms));
     // Only the runner that saw a file change can start its run.
-    if (attempts_is_event(&due->key) && cause_kind(schedule->sources, job, &due->key) == FRAME_FILE &&
-        due->attempt_count && node_id_equal(&due->attempts[0].executor, &schedule->self->id))
+    if (run_kind_of_key(&due->key) == RUN_EVENT &&
+        cause_kind(schedule->sources, job, &due->key) == FRAME_FILE && due->attempt_count &&
+        node_id_equal(&due->attempts[0].executor, &schedule->self->id))
         return false;
     if (is_below_low_water(schedule, job, due, ended ? at_ms : 0)) {
         schedule_close(schedule, job, &due->key,
@@ -453,7 +455,7 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
     reopen_if_blocked_early(schedule, job, due);
     const struct attempt *ended = attempts_last_ended(due);
     struct plan plan = {.key = due->key};
-    bool has_time = due->key.due_ms && !attempts_is_backfill(&due->key);
+    bool has_time = due->key.due_ms && run_kind_of_key(&due->key) != RUN_BACKFILL;
     const struct run_task task = run_task_of_attempts(jobs_definition(schedule->jobs, job), due);
     if (task.is_retrying) {
         const struct retry retry = task.next;

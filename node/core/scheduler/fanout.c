@@ -58,7 +58,7 @@ bool fanout_resume(struct schedule *schedule, struct job *job, const struct atte
                    uint32_t attempt)
 {
     bool has_begun =
-        node_id_is_zero(&due->key.target) && !job->spec.is_per_node &&
+        run_target_of(&due->key.target) == RUN_ANY_NODE && !job->spec.is_per_node &&
         (attempts_next_task(&job->attempts, &due->key, NULL) || job->spec.fanout_kind == SPREAD_TASKS ||
          (job->spec.fanout_kind && attempts_last_ended(due)));
     if (has_begun)
@@ -279,7 +279,7 @@ static bool is_superseded(const struct fanout *fanout)
         if (!rollout_awaits_nodes(own)) {
             if (attempts_find_fanout(due) && !rollout_is_idle(due, resumed_ms))
                 return true;
-        } else if (node_id_is_zero(&due->key.target) &&
+        } else if (run_target_of(&due->key.target) == RUN_ANY_NODE &&
                    attempts_first_claimed_ms(due) > attempts_first_claimed_ms(own) &&
                    (attempts_find_fanout(due) || attempts_last_ended(due))) {
             bool covers = true;
@@ -300,7 +300,7 @@ static int64_t deadline_ms(const struct fanout *fanout)
     const struct self *self = fanout->schedule->self;
     const struct job *job = fanout->job;
     const struct attempts_key *key = &fanout->key;
-    const bool has_time = hash_is_zero(&key->cause);
+    const bool has_time = run_kind_of_key(key) == RUN_CALENDAR;
     const int64_t begun_ms = fanout->rollout.started_ms            ? fanout->rollout.started_ms
                              : attempts_last_ended(row_of(fanout)) ? attempts_first_claimed_ms(row_of(fanout))
                                                                    : self->wall_ms;
@@ -321,7 +321,7 @@ static int64_t deadline_ms(const struct fanout *fanout)
         return request->body.not_after_ms;
     if (request)
         return request->body.not_after_ms + DEFINITION_WAIT_LIMIT_MS_MAX;
-    if (attempts_is_event(key) && key->trigger < fanout->version->trigger_count &&
+    if (run_kind_of_key(key) == RUN_EVENT && key->trigger < fanout->version->trigger_count &&
         fanout->version->triggers[key->trigger].kind == DEFINITION_EVENT)
         return MIN_OF(until_ms, self->wall_ms - 1); // the event has expired
     if (has_time && key->trigger < job->trigger_count && run_version_is_of_schedule(job, key) &&

@@ -90,9 +90,9 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
                                       .attempt = (uint16_t)pending->attempt,
                                       .generation = generation};
     (void)run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition);
-    if (attempts_is_backfill(&run->key))
+    if (run_kind_of_key(&run->key) == RUN_BACKFILL)
         run->start.cause = FRAME_BACKFILL;
-    if (attempts_is_event(&run->key))
+    if (run_kind_of_key(&run->key) == RUN_EVENT)
         (void)cause_describe(schedule->sources, job, &run->key, &run->start);
     launch_send_definition(schedule, job);
     launch_resend(schedule, run);

@@ -41,7 +41,8 @@ int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job
                           const struct attempts_key *key)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    bool is_of_calendar = key->due_ms && hash_is_zero(&key->cause) && key->trigger < job->trigger_count &&
+    bool is_of_calendar = key->due_ms && run_kind_of_key(key) == RUN_CALENDAR &&
+                          key->trigger < job->trigger_count &&
                           key->schedule_version == job->spec.schedule_version;
     if (!definition || !is_of_calendar || !job->triggers[key->trigger].compiled)
         return INT64_MAX;

@@ -53,7 +53,7 @@ bool poison_guard_skip(struct schedule *schedule, struct job *job, const struct 
 {
     struct crash_evidence evidence = poison_guard_evidence(schedule);
     if (schedule_is_admitted(job, pending) || pending->key.trigger == OCCURRENCE_RUN_REQUEST ||
-        attempts_is_backfill(&pending->key) || !is_suspect(schedule, job, &evidence))
+        run_kind_of_key(&pending->key) == RUN_BACKFILL || !is_suspect(schedule, job, &evidence))
         return false;
     if (pending->progress.caused_ms && !pending->entry && !schedule_is_unblocked(schedule, job, pending))
         return false; // a run ahead of it may still succeed, which lifts the guard

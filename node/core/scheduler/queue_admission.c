@@ -101,7 +101,7 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
         return MAX_OF(pending->progress.ready_ms + limit_ms, pending->start_ms + CONDITION_LATE_MS);
     if (job->spec.fanout_kind == SPREAD_TASKS && request_expiry_ms(schedule, pending) != INT64_MAX)
         return request_expiry_ms(schedule, pending);
-    if (!attempts_is_backfill(&pending->key))
+    if (run_kind_of_key(&pending->key) != RUN_BACKFILL)
         return MIN_OF(pending->start_ms + limit_ms, request_expiry_ms(schedule, pending));
     if (!pending->entry)
         return INT64_MAX;

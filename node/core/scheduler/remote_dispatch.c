@@ -94,7 +94,7 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
     const struct message_dispatch message = {kind, item->tries >= REMOTE_DISPATCH_TRIES, item->since_ms,
                                              item->claim, item->tries};
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    if (attempts_is_event(&key) && item->tries <= REMOTE_DISPATCH_TRIES)
+    if (run_kind_of_key(&key) == RUN_EVENT && item->tries <= REMOTE_DISPATCH_TRIES)
         (void)completions_send(schedule->sources, job, &key, &item->claim.executor);
     if (!hash_equal(&item->claim.definition, &job->spec.definition_id) &&
         item->tries <= REMOTE_DISPATCH_TRIES)

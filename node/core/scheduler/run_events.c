@@ -47,7 +47,7 @@ bool run_events_send_upstream(struct schedule *schedule, const struct hash *caus
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
         const struct job *job = jobs_find(schedule->jobs, run->job);
-        if (job && run->progress.state != ATTEMPT_RUNNING && attempts_is_event(&run->key) &&
+        if (job && run->progress.state != ATTEMPT_RUNNING && run_kind_of_key(&run->key) == RUN_EVENT &&
             hash_equal(&run->key.cause, cause))
             is_sent |= completions_prove(schedule->sources, job, &run->key);
     }
@@ -61,9 +61,9 @@ static struct reason explain_result(const struct schedule *schedule, const struc
 {
     struct reason reason = {0};
     reason_append(&reason, run->ended.reason);
-    if (attempts_is_backfill(&run->key))
+    if (run_kind_of_key(&run->key) == RUN_BACKFILL)
         reason_append(&reason, REASON_CONST(BACKFILL));
-    else if (job && attempts_is_event(&run->key))
+    else if (job && run_kind_of_key(&run->key) == RUN_EVENT)
         reason_append(&reason, cause_explain(schedule->sources, job, &run->key).packed);
     if (run->round && run->round->state == VOTE_ROUND_WON)
         reason_append(&reason, vote_round_explain(run->round, schedule->voter).packed);

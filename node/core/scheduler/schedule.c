@@ -233,7 +233,8 @@ static bool is_unwanted_retry(const struct schedule *schedule, const struct job 
 static void close_edited(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     bool is_file =
-        attempts_is_event(&pending->key) && cause_kind(schedule->sources, job, &pending->key) == FRAME_FILE &&
+        run_kind_of_key(&pending->key) == RUN_EVENT &&
+        cause_kind(schedule->sources, job, &pending->key) == FRAME_FILE &&
         (pending->attempt == 1 || attempts_is_rerun(&job->attempts, &pending->key, pending->attempt));
     if ((is_file || pending->key.due_ms > stamp_wall_ms(job->spec.since)) &&
         !run_version_is_of_schedule(job, &pending->key))
@@ -293,7 +294,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         schedule_skip(schedule, job, pending, reason_make(REASON_RETRY_REMOVED, pending->attempt).packed);
     else if (!run_version_find(schedule->jobs, job, key, pending->attempt, NULL))
         close_edited(schedule, job, pending);
-    else if (attempts_is_event(key) && !cause_describe(schedule->sources, job, key, &start))
+    else if (run_kind_of_key(key) == RUN_EVENT && !cause_describe(schedule->sources, job, key, &start))
         schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
     else if (job->suspension && job->suspension->status == LEDGER_SKIPPED && !jobs_is_held(job, pending))
         schedule_skip(schedule, job, pending, job->suspension->reason);
@@ -319,7 +320,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
 static bool admit(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
-    if (!job->ownership.is_executor && node_id_is_zero(&pending->key.target) &&
+    if (!job->ownership.is_executor && run_target_of(&pending->key.target) == RUN_ANY_NODE &&
         run_version_init(&version, schedule->jobs, job, &pending->key, pending->attempt) &&
         version.definition->fanout.kind) {
         fanout_begin(job, &pending->key);

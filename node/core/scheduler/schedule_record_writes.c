@@ -39,7 +39,8 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .definition = definition,
         .is_rerun = attempts_is_rerun(&job->attempts, key, attempt),
         .count = 1,
-        .at_ms = attempts_is_event(key) ? cause_due_ms(schedule->sources, job, key) : schedule->self->wall_ms,
+        .at_ms = run_kind_of_key(key) == RUN_EVENT ? cause_due_ms(schedule->sources, job, key)
+                                                   : schedule->self->wall_ms,
         .triggered_ms = cause_recorded_ms(schedule->sources, key, triggered_ms),
         .local_ms = local_due_time_ms(job, key),
         .receipt = receipt,
@@ -187,7 +188,7 @@ static bool drops_files(const struct schedule *schedule, const struct job *job,
                         const struct attempts_key *key, const struct ledger_skip *fields)
 {
     enum reason_code code = reason_code(fields->reason);
-    return fields->status == LEDGER_SKIPPED && attempts_is_event(key) && !job->suspension &&
+    return fields->status == LEDGER_SKIPPED && run_kind_of_key(key) == RUN_EVENT && !job->suspension &&
            cause_kind(schedule->sources, job, key) == FRAME_FILE &&
            code != REASON_SCHEDULE_CHANGED_AFTER_CLAIM && code != REASON_QUARANTINED &&
            code != REASON_QUARANTINED_ON_NODE;
@@ -275,7 +276,7 @@ void schedule_attempt(struct schedule *schedule, struct job *job, const struct j
     }
     added.step_ms = coalesce_step_ms(job, &pending->key);
     schedule_write_claim(schedule, job, &record);
-    if (!hash_is_zero(&added.key.cause) && added.cause != FRAME_SCHEDULED &&
+    if (run_kind_of_key(&added.key) != RUN_CALENDAR && added.cause != FRAME_SCHEDULED &&
         !jobs_is_task(job, &added.key.target))
         added.progress.caused_ms =
             cause_order_ms(schedule->sources, job, attempts_find(&job->attempts, &added.key));

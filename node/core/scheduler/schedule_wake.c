@@ -126,8 +126,8 @@ static bool is_preceded(const struct schedule *schedule, const struct job *job,
 {
     for (size_t i = 0; i < job->pending.count && job->pending.items[i].start_ms <= schedule->self->wall_ms;
          i++)
-        if (!attempts_is_backfill(&job->pending.items[i].key))
-            return attempts_is_backfill(&pending->key);
+        if (run_kind_of_key(&job->pending.items[i].key) != RUN_BACKFILL)
+            return run_kind_of_key(&pending->key) == RUN_BACKFILL;
     return false;
 }
 

@@ -58,7 +58,7 @@ static int64_t until_ms(const struct schedule *schedule, const struct job *job,
         limit_ms = MIN_OF(limit_ms, end_ms);
     } else if (attempt == 1 && request) {
         end_ms = request->body.not_after_ms;
-    } else if (attempt == 1 && hash_is_zero(&key->cause) && run_version_is_of_schedule(job, key) &&
+    } else if (attempt == 1 && run_kind_of_key(key) == RUN_CALENDAR && run_version_is_of_schedule(job, key) &&
                key->trigger < job->trigger_count && job->triggers[key->trigger].compiled) {
         end_ms = start_time_first_ms(schedule->jobs, job, key, key->due_ms) +
                  misfire_window_ms(definition, &job->triggers[key->trigger], key->due_ms);
@@ -294,7 +294,7 @@ bool vote_wait_lacks_cause(const struct schedule *schedule, const struct job *jo
     if (!job->spec.is_at_most_once)
         return false;
     if (key->trigger != OCCURRENCE_RUN_REQUEST)
-        return attempts_is_event(key) &&
+        return run_kind_of_key(key) == RUN_EVENT &&
                run_version_trigger_kind(schedule->jobs, job, key) == DEFINITION_EVENT &&
                !event_set_find(&schedule->self->events, &key->cause);
     // Tasks and retries may outlive their request.
@@ -320,7 +320,7 @@ void vote_wait_for_causes(struct schedule *schedule, struct job *job)
             jobs_add_pending(job, &pending);
         else
             schedule_close(schedule, job, &pending.key, LEDGER_MISSED,
-                           attempts_is_event(&pending.key) ? REASON_CONST(CAUSE_EXPIRED)
-                                                           : REASON_CONST(NO_NODE_FOR_REQUEST));
+                           run_kind_of_key(&pending.key) == RUN_EVENT ? REASON_CONST(CAUSE_EXPIRED)
+                                                                      : REASON_CONST(NO_NODE_FOR_REQUEST));
     }
 }

@@ -236,7 +236,7 @@ static void cancel(struct schedule *schedule, const char *name, struct job *job,
         const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
         if (open && is_covered(schedule, job, due, request))
             *APPEND(covered, count, capacity) = open->run;
-        else if (open && !hash_is_zero(&due->key.cause))
+        else if (open && run_kind_of_key(&due->key) != RUN_CALENDAR)
             has_later = true;
     }
     if (job)

@@ -51,7 +51,7 @@ static struct holders find_holders(struct trigger_sources *sources, const struct
     for (size_t k = 0; k < store->count; k++) {
         const struct completions_item *item = store->items[k];
         for (size_t i = 0; i < store->downstream_count && hash_equal(&item->record, record); i++) {
-            if (is_added[i] || !node_id_is_zero(&item->occurrence.target) ||
+            if (is_added[i] || run_target_of(&item->occurrence.target) != RUN_ANY_NODE ||
                 !completions_is_wanted(sources, &store->downstreams[i], item))
                 continue;
             is_added[i] = true;

@@ -14,7 +14,7 @@
 
 bool completions_is_per_node(const struct completions_item *item)
 {
-    return item->is_summary || !node_id_is_zero(&item->occurrence.target);
+    return item->is_summary || run_target_of(&item->occurrence.target) != RUN_ANY_NODE;
 }
 
 bool completions_is_hook(const struct trigger_sources *sources, const char *name)
@@ -40,7 +40,7 @@ bool completions_is_followed(const struct trigger_sources *sources, const struct
 {
     const struct job *job =
         downstream->spec.is_per_node ? jobs_find(sources->jobs, item->occurrence.job) : NULL;
-    if (!node_id_is_zero(&item->occurrence.target))
+    if (run_target_of(&item->occurrence.target) != RUN_ANY_NODE)
         return downstream->spec.is_per_node;
     return !job || !job->row || !job->spec.is_per_node ||
            !jobs_runs_on(sources->jobs, job, &sources->self->id);

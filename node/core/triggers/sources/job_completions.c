@@ -249,7 +249,7 @@ static bool is_consumed(const struct trigger_sources *sources, const struct comp
         // Other nodes may still need the result for their tasks, and a rate per upstream job is counted by
         // results
         if (!finished_find(downstream->job->attempts.finished, &key) || downstream->has_rates ||
-            (downstream->job->spec.is_per_node && node_id_is_zero(&item->occurrence.target)))
+            (downstream->job->spec.is_per_node && run_target_of(&item->occurrence.target) == RUN_ANY_NODE))
             return false;
     }
     // A retry refers to the earlier results of its task
@@ -450,7 +450,7 @@ static void add_run(struct trigger_sources *sources, const struct event_row *row
                                       .definition = is_result ? result->definition : (struct hash){{0}},
                                       .position = position,
                                       .is_summary = row_is_summary(row)};
-    const bool is_task = !node_id_is_zero(&fields.occurrence.target);
+    const bool is_task = run_target_of(&fields.occurrence.target) != RUN_ANY_NODE;
     if (is_task && !add_task(sources, row))
         return;
     if (row_is_summary(row) && result->status == LEDGER_OK) // any other outcome may still rise
@@ -475,7 +475,7 @@ static void add_skipped_range(struct trigger_sources *sources, const struct even
     const struct job *job = jobs_find(sources->jobs, first->job);
     if (!job || !job->row || job->incarnation != first->incarnation ||
         job->spec.schedule_version != first->schedule_version || first->trigger >= job->trigger_count ||
-        !job->triggers[first->trigger].compiled || !hash_is_zero(&first->cause) ||
+        !job->triggers[first->trigger].compiled || run_kind_of(first) != RUN_CALENDAR ||
         !node_id_equal(&first->target, &sources->self->id) ||
         !node_id_equal(&row->signer, &sources->self->id) || !may_leave_task_open(sources, row))
         return;

@@ -110,7 +110,7 @@ static void add_result(const struct pass *pass, const struct completions_item *i
         key->arrived_ms = item->is_recalled ? 0 : item->arrived_ms;
         part->is_unsaved = true;
         // Every node holds the results of a per-node join, so only their signer passes them on
-        part->is_shared = node_id_is_zero(&item->occurrence.target) &&
+        part->is_shared = run_target_of(&item->occurrence.target) == RUN_ANY_NODE &&
                           (!is_per_node || node_id_equal(&item->signer, &self->id));
     }
     part->first_ms = part->first_ms ? MIN_OF(part->first_ms, ended_ms) : ended_ms;

@@ -43,9 +43,9 @@ int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *jo
 int64_t cause_triggered_ms(const struct trigger_sources *sources, const struct job *job,
                            const struct attempts_key *key)
 {
-    if (hash_is_zero(&key->cause))
+    if (run_kind_of_key(key) == RUN_CALENDAR)
         return key->due_ms;
-    if (!attempts_is_event(key)) {
+    if (run_kind_of_key(key) != RUN_EVENT) {
         const struct table_run_request *row =
             table_find_run_request(&sources->self->table, &(struct record_id){key->cause});
         return row ? MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms) : 0;
@@ -214,7 +214,7 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
 const char *cause_blackout_reason(const struct trigger_sources *sources, const struct job *job,
                                   const struct attempts_key *key)
 {
-    if (!attempts_is_event(key) || !run_version_is_of_schedule(job, key))
+    if (run_kind_of_key(key) != RUN_EVENT || !run_version_is_of_schedule(job, key))
         return NULL;
     enum definition_trigger_kind kind = run_version_trigger_kind(sources->jobs, job, key);
     bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
@@ -250,7 +250,7 @@ struct reason cause_explain(const struct trigger_sources *sources, const struct 
 
 bool cause_is_of(const struct job *job, const struct attempts_row *due, uint16_t trigger)
 {
-    return attempts_is_event(&due->key) && due->key.trigger == trigger &&
+    return run_kind_of_key(&due->key) == RUN_EVENT && due->key.trigger == trigger &&
            due->key.schedule_version == job->spec.schedule_version && due->attempt_count > 0 &&
            !jobs_is_task(job, &due->key.target);
 }

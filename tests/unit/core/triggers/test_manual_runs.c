@@ -128,7 +128,7 @@ static void backfill_runs_the_requested_due_times(void **state)
     assert_int_equal(job->pending.count, 3); // the range includes both ends
     for (int64_t i = 0; i < 3; i++) {
         assert_int_equal(job->pending.items[i].key.due_ms, request.from_ms + i * MINUTE_MS);
-        assert_true(attempts_is_backfill(&job->pending.items[i].key));
+        assert_true(run_kind_of_key(&job->pending.items[i].key) == RUN_BACKFILL);
     }
     manual_runs_resume(&core->schedule, "main/backup");
     support_core_run_timers(core);
