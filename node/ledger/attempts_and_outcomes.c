@@ -25,19 +25,17 @@ void attempts_deinit(struct attempt_table *table)
     memset(table, 0, sizeof *table);
 }
 
-#define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
-
 int attempts_key_compare_series(const struct attempts_key *a, const struct attempts_key *b)
 {
-    int order = ORDER(a->schedule_version, b->schedule_version);
+    int order = ORDER_OF(a->schedule_version, b->schedule_version);
     if (!order)
-        order = ORDER(a->trigger, b->trigger);
+        order = ORDER_OF(a->trigger, b->trigger);
     return order ? order : memcmp(&a->target, &b->target, sizeof a->target);
 }
 
 int attempts_key_compare(const struct attempts_key *a, const struct attempts_key *b)
 {
-    int order = ORDER(a->due_ms, b->due_ms);
+    int order = ORDER_OF(a->due_ms, b->due_ms);
     if (!order)
         order = attempts_key_compare_series(a, b);
     return order ? order : memcmp(&a->cause, &b->cause, sizeof a->cause);
@@ -55,7 +53,7 @@ int attempts_series_compare(const struct ledger_occurrence *a, const struct ledg
     const struct attempts_key left = attempts_key_of(a, 0), right = attempts_key_of(b, 0);
     int order = strcmp(a->job, b->job);
     if (!order)
-        order = ORDER(a->incarnation, b->incarnation);
+        order = ORDER_OF(a->incarnation, b->incarnation);
     return order ? order : attempts_key_compare_series(&left, &right);
 }
 
@@ -351,7 +349,7 @@ bool attempts_is_superseded(const struct attempt *attempt, const struct attempt 
 {
     int order = ledger_epoch_compare(&attempt->epoch, &by->epoch);
     if (!order)
-        order = ORDER(attempt->number, by->number);
+        order = ORDER_OF(attempt->number, by->number);
     return order ? order < 0 : attempts_is_remote(by) && !attempts_is_remote(attempt);
 }
 
@@ -495,7 +493,7 @@ static bool is_settled(const struct attempts_row *due, int64_t before_ms)
 
 static int by_time(const void *a, const void *b)
 {
-    return ORDER(*(const int64_t *)a, *(const int64_t *)b);
+    return ORDER_OF(*(const int64_t *)a, *(const int64_t *)b);
 }
 
 // Returns the time before which finished manual and event-triggered occurrences may be evicted. They are kept
@@ -613,8 +611,8 @@ struct finished {
 static int by_settled(const void *a, const void *b)
 {
     const struct finished *left = a, *right = b;
-    int order = ORDER(left->settled_ms, right->settled_ms);
-    return order ? order : ORDER(left->index, right->index);
+    int order = ORDER_OF(left->settled_ms, right->settled_ms);
+    return order ? order : ORDER_OF(left->index, right->index);
 }
 
 // Evicts the `count` rows of `found` that finished first.

@@ -32,6 +32,7 @@
 #define COUNT_OF(array)                     (sizeof(array) / sizeof((array)[0]))
 #define MIN_OF(a, b)                        ((a) < (b) ? (a) : (b))
 #define MAX_OF(a, b)                        ((a) > (b) ? (a) : (b))
+#define ORDER_OF(a, b)                      (((a) > (b)) - ((a) < (b))) // -1, 0 or 1, for comparators
 #define CONTAINER_OF(pointer, type, member) ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
 
 // Looks up texts[index], or gives `other` if the index is out of range or the entry is NULL.

@@ -22,6 +22,28 @@ int sorted_by_int64(const void *element, const void *key)
     return (left > right) - (left < right);
 }
 
+int sorted_by_uint64(const void *element, const void *key)
+{
+    return ORDER_OF(*(const uint64_t *)element, *(const uint64_t *)key);
+}
+
+int sorted_by_hash(const void *element, const void *key)
+{
+    return memcmp(element, key, HASH_SIZE);
+}
+
+int sorted_by_text(const void *element, const void *text)
+{
+    return strcmp(element, text);
+}
+
+int sorted_pointers_by_text(const void *element, const void *text)
+{
+    const char *pointer;
+    memcpy(&pointer, element, sizeof pointer);
+    return strcmp(pointer, text);
+}
+
 bool sorted_find(const struct sorted *sorted, const void *key, size_t *ret_at)
 {
     const char *elements = sorted->elements;

@@ -23,6 +23,10 @@ struct sorted {
 sorted_compare sorted_by_node, sorted_pointers_by_node;
 // Comparator for ascending int64_t values, also usable with qsort.
 sorted_compare sorted_by_int64;
+// Comparators for elements that begin with a uint64_t, a struct hash or an array of text.
+sorted_compare sorted_by_uint64, sorted_by_hash, sorted_by_text;
+// Comparator for pointers to structs that begin with an array of text. The key is a text.
+sorted_compare sorted_pointers_by_text;
 
 // Returns true if an element matches `key`. *ret_at is its index, or else the insertion point.
 bool sorted_find(const struct sorted *sorted, const void *key, size_t *ret_at);

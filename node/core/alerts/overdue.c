@@ -192,7 +192,7 @@ static void find_skipped(struct search *search)
 // Returns true if this node queues or executes the attempt, and so knows more about it than the records show.
 static bool is_local(const struct search *search, const struct attempts_row *due, const struct attempt *open)
 {
-    return schedule_is_waiting(search->job, &due->key) ||
+    return jobs_find_pending(search->job, &due->key) ||
            (open && runs_has(search->schedule->runs, &open->run));
 }
 

@@ -42,8 +42,8 @@ enum {
 // Returns the row's job if it still runs on every node, otherwise NULL.
 static const struct job *find_job(const struct api *api, const struct history_item *row)
 {
-    const struct job *job = jobs_find(api->jobs, row->job);
-    return job && job->row && job->spec.is_per_node && job->incarnation == row->incarnation ? job : NULL;
+    const struct job *job = jobs_find_incarnation(api->jobs, row->job, row->incarnation);
+    return job && job->row && job->spec.is_per_node ? job : NULL;
 }
 
 struct firing {
@@ -61,8 +61,7 @@ static struct firing firing_of(const struct api *api, const struct history_item 
     if (!job)
         return separate;
     if (key->trigger == OCCURRENCE_RUN_REQUEST || run_kind_of_key(key) == RUN_BACKFILL) {
-        const struct table_run_request *request =
-            table_find_run_request(&api->self->table, &(struct record_id){key->cause});
+        const struct table_run_request *request = jobs_find_request(api->jobs, &key->cause);
         if (request)
             return (struct firing){stamp_wall_ms(request->body.stamp), request->body.not_after_ms + GRACE_MS,
                                    true};
@@ -122,8 +121,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
     struct node_id *ids = NULL;
     size_t capacity = 0;
     *ret_count = 0;
-    const struct table_run_request *targeted =
-        table_find_run_request(&api->self->table, &(struct record_id){run->root.request});
+    const struct table_run_request *targeted = jobs_find_request(api->jobs, &run->root.request);
     if (!job || firing.at_ms <= grouping->complete_ms)
         return NULL;
     // The nodes of a targeted chain follow from its request and the present triggers

@@ -119,7 +119,7 @@ static bool push_to(struct api *api, const struct node_id *id, struct bytes reco
 static void push_request(struct api *api, const struct hash *id)
 {
     enum { NODE_COUNT_MAX = 64 };
-    const struct table_run_request *row = table_find_run_request(&api->self->table, &(struct record_id){*id});
+    const struct table_run_request *row = jobs_find_request(api->jobs, id);
     char name[NAME_JOB_SIZE];
     if (!row || !transient_is_job(row->body.name))
         return;

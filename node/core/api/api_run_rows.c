@@ -46,11 +46,8 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
 // Returns the job of this due time, or NULL if the job was deleted or its schedule has changed.
 static const struct job *find_job(const struct api *api, const struct history_item *due)
 {
-    const struct job *job = jobs_find(api->jobs, due->job);
-    return job && job->row && job->incarnation == due->incarnation &&
-                   job->spec.schedule_version == due->key.schedule_version
-               ? job
-               : NULL;
+    const struct job *job = jobs_find_incarnation(api->jobs, due->job, due->incarnation);
+    return job && job->row && job->spec.schedule_version == due->key.schedule_version ? job : NULL;
 }
 
 const struct due *api_find_trigger(const void *api, const struct history_item *due)
@@ -92,7 +89,7 @@ static const char *open_reason(const struct api *api, const struct history_item 
     if (api_task_of(api, due).is_offline)
         return REASON_CONST(TASK_NODE_OFFLINE);
     if (job && job->open && job->open->warning &&
-        history_time_ms(due) < evidence_horizon_ms(api->jobs, job) && !schedule_is_waiting(job, &due->key))
+        history_time_ms(due) < evidence_horizon_ms(api->jobs, job) && !jobs_find_pending(job, &due->key))
         return job->open->warning;
     if (job && run && node_id_equal(&run->executor, &api->self->id) &&
         history_time_ms(due) <= api->self->wall_ms && vote_wait_since_ms(api->ingest->schedule, job))
@@ -355,7 +352,7 @@ static int by_node(const void *a, const void *b)
 {
     const struct named_task *left = a, *right = b;
     int order = strcmp(left->node, right->node);
-    return order ? order : (left->row > right->row) - (left->row < right->row);
+    return order ? order : ORDER_OF(left->row, right->row);
 }
 
 void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_item *fanout)

@@ -25,8 +25,7 @@
 static void name_job(const struct api *api, const struct hash *cause, const char *given,
                      char out[NAME_JOB_SIZE])
 {
-    const struct table_run_request *row =
-        table_find_run_request(&api->self->table, &(struct record_id){*cause});
+    const struct table_run_request *row = jobs_find_request(api->jobs, cause);
     snprintf(out, NAME_JOB_SIZE, "%s", given);
     if (row && !given[0])
         name_join_job(row->body.namespace_name, row->body.name, out);
@@ -110,8 +109,7 @@ enum {
 // it.
 static bool has_expired(const struct api *api, const struct answer *answer, const struct history_item *due)
 {
-    const struct table_run_request *row =
-        table_find_run_request(&api->self->table, &(struct record_id){answer->cause});
+    const struct table_run_request *row = jobs_find_request(api->jobs, &answer->cause);
     return !due && row && api->self->wall_ms - row->body.not_after_ms > ANSWER_WAIT_LONGEST_MS;
 }
 

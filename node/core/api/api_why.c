@@ -208,8 +208,7 @@ static void add_replica_line(struct api *api, struct answer *answer, const struc
 // supplied one. The log has none if the request waited for a long time or no node accepted it.
 static void add_request_line(struct api *api, struct answer *answer, const struct history_item *due)
 {
-    const struct table_run_request *row =
-        table_find_run_request(&api->self->table, &(struct record_id){due->key.cause});
+    const struct table_run_request *row = jobs_find_request(api->jobs, &due->key.cause);
     if (!row)
         return;
     for (size_t i = 0; i < answer->line_count; i++)

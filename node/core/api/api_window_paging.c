@@ -129,8 +129,7 @@ void api_event_log(struct api *api, uint64_t client, const struct control_reques
 
 static int by_stamp(const void *element, const void *key)
 {
-    uint64_t stamp = ((const struct answer_line *)element)->stamp, other = *(const uint64_t *)key;
-    return (stamp > other) - (stamp < other);
+    return ORDER_OF(((const struct answer_line *)element)->stamp, *(const uint64_t *)key);
 }
 
 // Adds an event-log entry to the page being built, in timestamp order. Keeps the oldest `limit` entries, plus

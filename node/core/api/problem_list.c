@@ -3,6 +3,7 @@
 #include "node/core/api/api.h"
 #include "node/core/membership/fleet_membership.h"
 #include "proto/base/bytes.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -42,17 +43,11 @@ void problem_add(struct problem_list *found, struct control_problem finding, str
         short_hash(key, bytes_of_text(reason.packed));
 }
 
-static int compare_hash(const void *left, const void *right)
-{
-    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
-    return (a > b) - (a < b);
-}
-
 void problem_list_finish(struct problem_list *found)
 {
     size_t count = found->unlisted_count > 0;
     if (found->unlisted_count)
-        qsort(found->unlisted, found->unlisted_count, sizeof *found->unlisted, compare_hash);
+        qsort(found->unlisted, found->unlisted_count, sizeof *found->unlisted, sorted_by_uint64);
     for (size_t i = 1; i < found->unlisted_count; i++)
         count += found->unlisted[i] != found->unlisted[i - 1];
     const struct reason more = reason_make(REASON_FINDING_MORE, count);

@@ -99,7 +99,7 @@ static int compare_use(const void *left, const void *right)
     const struct directory_node *const *a = left, *const *b = right;
     const struct admission *one = &(*a)->admission->body.admission, *other = &(*b)->admission->body.admission;
     int order = memcmp(&one->invite, &other->invite, sizeof one->invite);
-    return order ? order : (one->use > other->use) - (one->use < other->use);
+    return order ? order : ORDER_OF(one->use, other->use);
 }
 
 // Reports admissions that honest nodes do not sign: with a second runner key, for a name that a restricted

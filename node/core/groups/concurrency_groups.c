@@ -191,12 +191,6 @@ static void send_list(struct groups *groups, const struct node_id *to, enum mess
     (void)links_send(groups->net, to, type, buffer_view(&body));
 }
 
-static int compare_table(const void *element, const void *group)
-{
-    struct permit_table *const *table = element;
-    return strcmp((*table)->group, group);
-}
-
 // Returns true if a node's permit list requests a permit for a job that really belongs to the concurrency
 // group, according to our job table.
 static bool is_wanted(const struct groups *groups, const struct permit_list *list)
@@ -214,7 +208,7 @@ static struct permit_table *find_table(struct groups *groups, const struct permi
 {
     struct self *self = groups->net->self;
     size_t at;
-    if (sorted_find(SORTED(groups->tables, groups->count, compare_table), list->group, &at))
+    if (sorted_find(SORTED(groups->tables, groups->count, sorted_pointers_by_text), list->group, &at))
         return groups->tables[at];
     if (!is_owner(groups, list->group, &self->id) || !is_wanted(groups, list))
         return NULL;

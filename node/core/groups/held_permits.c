@@ -43,18 +43,13 @@ static int compare_permits(const struct tree_node *node, const void *key)
 {
     const struct permit_list_item a = item_of((const void *)node), b = item_of(key);
     int order = permit_table_compare(&a, &b);
-    return order ? order : (a.id > b.id) - (a.id < b.id);
-}
-
-static int compare_group(const void *element, const void *name)
-{
-    struct permits_group *const *group = element;
-    return strcmp((*group)->name, name);
+    return order ? order : ORDER_OF(a.id, b.id);
 }
 
 static struct permits_group *find_group(const struct permits *permits, const char *name, size_t *ret_at)
 {
-    bool is_found = sorted_find(SORTED(permits->groups, permits->count, compare_group), name, ret_at);
+    bool is_found =
+        sorted_find(SORTED(permits->groups, permits->count, sorted_pointers_by_text), name, ret_at);
     return is_found ? permits->groups[*ret_at] : NULL;
 }
 

@@ -46,7 +46,7 @@ struct permit {
 };
 
 struct permits_group {
-    char name[NAME_JOB_SIZE]; // "namespace/name"
+    char name[NAME_JOB_SIZE]; // "namespace/name"; must be the first member
     struct tree permits;      // owned
     size_t waiting_count;
     uint64_t serial;      // serial number of the last permit list sent to the group's owner

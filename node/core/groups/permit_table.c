@@ -181,7 +181,7 @@ static int compare_places(const void *left, const void *right)
     int order = permit_table_compare(&a->entry->item, &b->entry->item);
     if (order || a->row != b->row)
         return order ? order : a->row < b->row ? -1 : 1;
-    return (a->entry > b->entry) - (a->entry < b->entry);
+    return ORDER_OF(a->entry, b->entry);
 }
 
 static uint64_t gathered_ms(const struct place *places, size_t count)

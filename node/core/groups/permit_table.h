@@ -62,7 +62,7 @@ struct permit_table_row {
 // The permits of one concurrency group, with a row for each node. To initialize it, zero the struct, then set
 // the group name and a random query id.
 struct permit_table {
-    char group[NAME_JOB_SIZE];
+    char group[NAME_JOB_SIZE]; // must be the first member
     uint64_t query; // last query id; starts at a random value so that replies to other tables do not match
     struct permit_table_row *rows; // owned, sorted by node
     size_t count;

@@ -19,10 +19,10 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         api_row(&core->api, query, row, &core->self.id);
         return;
     case QUERY_PEER:
-        (void)peer_query_row(&core->ingest, query, row);
+        peer_query_row(&core->ingest, query, row);
         return;
     case QUERY_ANTI_ENTROPY:
-        (void)anti_entropy_row(&core->ledger, query, row);
+        anti_entropy_row(&core->ledger, query, row);
         return;
     case QUERY_CATCH_UP:
         catch_up_row(&core->ledger, row->is.list);
@@ -38,7 +38,7 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         backlog_on_row(&core->schedule.backlogs, query, row->is.list);
         return;
     case QUERY_TAKEOVER:
-        (void)takeover_row(&core->takeovers, query, row);
+        takeover_row(&core->takeovers, query, row);
         return;
     case QUERY_RUN_LOG:
         run_events_row(&core->schedule, query, row);
@@ -74,10 +74,10 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         api_rows_done(&core->api, query, failed);
         return;
     case QUERY_PEER:
-        (void)peer_query_rows_done(&core->ingest, query, failed);
+        peer_query_rows_done(&core->ingest, query, failed);
         return;
     case QUERY_ANTI_ENTROPY:
-        (void)anti_entropy_rows_done(&core->ledger, query, more);
+        anti_entropy_rows_done(&core->ledger, query, more);
         return;
     case QUERY_CATCH_UP:
         catch_up_rows_done(&core->ledger);
@@ -89,7 +89,7 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         backlog_on_rows_done(&core->schedule.backlogs, query, failed);
         return;
     case QUERY_TAKEOVER:
-        (void)takeover_rows_done(&core->takeovers, query);
+        takeover_rows_done(&core->takeovers, query);
         return;
     case QUERY_RUN_LOG:
         run_events_rows_done(&core->schedule, query, more);

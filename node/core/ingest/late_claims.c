@@ -135,7 +135,7 @@ static bool is_stale(const struct ingest *ingest, const struct job *job, const s
         attempts_first_claimed_ms(due) > before_ms - ATTEMPTS_CAUSE_KEEP_MS)
         return false;
     return !takeover_is_running_here(ingest->takeovers, due) && !attempts_find_assigned(due) &&
-           !schedule_is_waiting(job, &due->key);
+           !jobs_find_pending(job, &due->key);
 }
 
 static bool has_stale(const struct ingest *ingest, const struct job *job)

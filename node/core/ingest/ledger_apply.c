@@ -53,10 +53,8 @@ static bool is_tracked(const struct ingest *ingest, const struct job *job,
 static struct job *job_of(struct ingest *ingest, const struct ledger_occurrence *occurrence,
                           const struct node_id *signer)
 {
-    struct job *job = jobs_find(ingest->jobs, occurrence->job);
-    return job && job->incarnation == occurrence->incarnation && is_tracked(ingest, job, occurrence, signer)
-               ? job
-               : NULL;
+    struct job *job = jobs_find_incarnation(ingest->jobs, occurrence->job, occurrence->incarnation);
+    return job && is_tracked(ingest, job, occurrence, signer) ? job : NULL;
 }
 
 // --- plausibility checks ---
@@ -471,9 +469,8 @@ static void note_blocked(struct ingest *ingest, const struct event_row *row)
 static void note_whole_run(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_occurrence *subject = row_occurrence(row);
-    struct job *job = jobs_find(ingest->jobs, subject->job);
-    if (!job || job->incarnation != subject->incarnation || run_target_of(&subject->target) != RUN_ANY_NODE ||
-        subject->due_ms)
+    struct job *job = jobs_find_incarnation(ingest->jobs, subject->job, subject->incarnation);
+    if (!job || run_target_of(&subject->target) != RUN_ANY_NODE || subject->due_ms)
         return;
     if (row->kind == EVENT_ROW_RESULT)
         outcomes_add_result(ingest->jobs, job, &row->is.result);

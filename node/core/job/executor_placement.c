@@ -16,8 +16,7 @@
 const struct run_request *placement_find_request(const struct jobs *jobs, const struct attempts_key *key)
 {
     bool is_requested = key->trigger == OCCURRENCE_RUN_REQUEST || run_kind_of_key(key) == RUN_BACKFILL;
-    const struct table_run_request *row =
-        is_requested ? table_find_run_request(&jobs->self->table, &(struct record_id){key->cause}) : NULL;
+    const struct table_run_request *row = is_requested ? jobs_find_request(jobs, &key->cause) : NULL;
     return row && row->body.target_count ? &row->body : NULL;
 }
 
@@ -32,9 +31,7 @@ bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, c
 static bool is_done(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *id)
 {
     const struct table_run_request *row =
-        key->trigger == OCCURRENCE_RUN_REQUEST
-            ? table_find_run_request(&jobs->self->table, &(struct record_id){key->cause})
-            : NULL;
+        key->trigger == OCCURRENCE_RUN_REQUEST ? jobs_find_request(jobs, &key->cause) : NULL;
     return row && node_id_is_among(id, row->body.done, row->body.done_count);
 }
 

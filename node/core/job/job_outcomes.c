@@ -390,8 +390,8 @@ void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
     const struct ledger_occurrence *of = row_occurrence(row);
     if (!node_id_equal(&of->target, &row->signer))
         return;
-    struct job *job = jobs_find(jobs, of->job);
-    if (!job || !job->row || job->incarnation != of->incarnation || !is_per_node(jobs, job, of))
+    struct job *job = jobs_find_incarnation(jobs, of->job, of->incarnation);
+    if (!job || !job->row || !is_per_node(jobs, job, of))
         return;
     const bool is_result = row->kind == EVENT_ROW_RESULT;
     const enum ledger_status status = row_status(row);

@@ -103,6 +103,17 @@ struct job *jobs_find(const struct jobs *jobs, const char *name)
     return find(jobs, name, &at) ? jobs->items[at] : NULL;
 }
 
+struct job *jobs_find_incarnation(const struct jobs *jobs, const char *name, uint64_t incarnation)
+{
+    struct job *job = jobs_find(jobs, name);
+    return job && job->incarnation == incarnation ? job : NULL;
+}
+
+const struct table_run_request *jobs_find_request(const struct jobs *jobs, const struct hash *cause)
+{
+    return table_find_run_request(&jobs->self->table, &(struct record_id){*cause});
+}
+
 size_t jobs_count_up_to(const struct jobs *jobs, const char *name)
 {
     size_t at;
@@ -344,6 +355,15 @@ void jobs_clear_pending(struct jobs *jobs, struct job *job)
     jobs_leave_queue_all(jobs, job);
     free(job->pending.items);
     OWN(job, pending) = (struct job_pending_list){0};
+}
+
+struct jobs_pending *jobs_find_pending(const struct job *job, const struct attempts_key *key)
+{
+    for (size_t i = 0; i < job->pending.count; i++)
+        if (job->pending.items[i].key.due_ms == key->due_ms &&
+            attempts_key_compare(&job->pending.items[i].key, key) == 0)
+            return &job->pending.items[i];
+    return NULL;
 }
 
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending)

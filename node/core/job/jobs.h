@@ -328,6 +328,10 @@ const struct job_health *jobs_health(const struct job *job);
 void jobs_deinit(struct jobs *jobs);
 struct job *jobs_find(const struct jobs *jobs, const char *name); // NULL if not found
 struct job *jobs_get(struct jobs *jobs, const char *name);        // creates an empty job if not found
+// Returns NULL also if the name now belongs to another incarnation. The job may be deleted.
+struct job *jobs_find_incarnation(const struct jobs *jobs, const char *name, uint64_t incarnation);
+// Returns the run request that is a run's `cause`, or NULL if it is none or has expired.
+const struct table_run_request *jobs_find_request(const struct jobs *jobs, const struct hash *cause);
 // Returns the number of jobs whose name sorts at or before `name`
 size_t jobs_count_up_to(const struct jobs *jobs, const char *name);
 // Frees the job if it is deleted and has no local runs. The caller must not use `job` afterwards.
@@ -452,6 +456,9 @@ bool jobs_is_held(const struct job *job, const struct jobs_pending *pending); //
 // Returns the wall time at which an operator last resumed the job, or 0 if never.
 int64_t jobs_resumed_ms(const struct job *job);
 
+// Returns the occurrence's attempt that waits to start on this node, or NULL. Valid until job->pending
+// changes.
+struct jobs_pending *jobs_find_pending(const struct job *job, const struct attempts_key *key);
 // Adds a claimed attempt to job->pending, keeping the list sorted. Its start is delayed until its local time
 // has come by this node's zone rules (job/local_due_times.h).
 void jobs_add_pending(struct job *job, const struct jobs_pending *pending);

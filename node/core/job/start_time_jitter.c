@@ -23,13 +23,8 @@ bool start_time_is_caught_up(const struct attempts_key *key, int64_t claimed_ms)
 // it.
 static int64_t requested_ms(const struct jobs *jobs, const struct attempts_key *key)
 {
-    const struct table_record *record =
-        table_find_record(&jobs->self->table, &(struct record_id){key->cause});
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct run_request request = {0};
-    if (record && record->kind == TABLE_RECORD_RUN_REQUEST)
-        table_record_run_request(record, &arena, &request);
-    return request.not_before_ms;
+    const struct table_run_request *request = jobs_find_request(jobs, &key->cause);
+    return request ? request->body.not_before_ms : 0;
 }
 
 // Returns the wall time at which the occurrence became due, or INT64_MAX if the occurrence is unknown.

@@ -8,6 +8,7 @@
 #include "node/core/job/node_chain.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -66,12 +67,6 @@ static void note_lag(const struct self *self, struct zones_item *item, int32_t o
     item->agreement.lag_until_ms = self->now_ms + (uint64_t)lag_ms + LAG_MARGIN_MS;
 }
 
-static int compare_rules(const void *left, const void *right)
-{
-    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
-    return (a > b) - (a < b);
-}
-
 // Announces this node's rules. If there are too many zones, all nodes choose those with the lowest tags.
 static void announce(struct jobs *jobs)
 {
@@ -81,7 +76,7 @@ static void announce(struct jobs *jobs)
     for (size_t i = 0; i < zones->count; i++)
         if (is_compared(&zones->items[i]) && zones->items[i].agreement.own_rules)
             rules[count++] = zones->items[i].agreement.own_rules;
-    qsort(rules, count, sizeof *rules, compare_rules);
+    qsort(rules, count, sizeof *rules, sorted_by_uint64);
     if (memcmp(zones->announced.rules, rules, sizeof zones->announced.rules) == 0)
         return;
     memcpy(zones->announced.rules, rules, sizeof zones->announced.rules);

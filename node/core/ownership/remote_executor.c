@@ -75,7 +75,7 @@ static bool has_cause(struct takeovers *takeovers, const struct job *job, const 
         return cause_kind(sources, job, key) == FRAME_UPSTREAM ? completions_send(sources, job, key, NULL)
                                                                : cause_describe(sources, job, key, &start);
     default:
-        return table_find_run_request(&takeovers->self->table, &(struct record_id){key->cause});
+        return jobs_find_request(takeovers->jobs, &key->cause);
     }
 }
 
@@ -123,8 +123,7 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
 {
     const struct attempts_key key =
         attempts_key_of(&message->claim.occurrence, message->claim.occurrence.due_ms);
-    const struct table_run_request *request =
-        table_find_run_request(&takeovers->self->table, &(struct record_id){key.cause});
+    const struct table_run_request *request = jobs_find_request(takeovers->jobs, &key.cause);
     // The runner denies an earlier start, and this clock may be behind the owner's.
     const int64_t earliest_ms = MAX_OF(request ? request->body.not_before_ms : 0, key.due_ms);
     const struct jobs_pending pending = {
@@ -134,7 +133,7 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
         // late.
         .cause = FRAME_QUEUED,
         .start_ms = MAX_OF(MIN_OF(message->since_ms, takeovers->self->wall_ms), earliest_ms)};
-    if (schedule_is_waiting(job, &key) || job->pending.count >= SCHEDULE_QUEUE_MAX + SPREAD_COUNT_MAX)
+    if (jobs_find_pending(job, &key) || job->pending.count >= SCHEDULE_QUEUE_MAX + SPREAD_COUNT_MAX)
         return;
     owner_state_dispatched(job);
     attempts_claim(&job->attempts, &message->claim);

@@ -146,7 +146,7 @@ struct takeover_answer {
 // The highest epoch that this node acknowledged for a job, read from disk and kept here until the job appears
 // in the job table
 struct takeover_promise {
-    char job[NAME_JOB_SIZE];
+    char job[NAME_JOB_SIZE]; // must be the first member
     uint64_t incarnation;
     struct ledger_epoch epoch;
 };
@@ -271,10 +271,9 @@ void takeover_records_query(struct takeovers *takeovers, struct takeover_answer 
 // Sends the collected records to the candidate. Returns false if not all could be sent.
 bool takeover_records_send(struct takeovers *takeovers, const struct takeover_answer *answer);
 void takeover_records_free(struct takeover_answer *answer); // may be called more than once
-// These two functions receive the rows, and the end, of a disk query made for a takeover reply. Both return
-// false if the query does not belong to this module.
-bool takeover_row(struct takeovers *takeovers, uint64_t query, const struct event_row *row);
-bool takeover_rows_done(struct takeovers *takeovers, uint64_t query);
+// These two functions receive the rows, and the end, of a disk query made for a takeover reply.
+void takeover_row(struct takeovers *takeovers, uint64_t query, const struct event_row *row);
+void takeover_rows_done(struct takeovers *takeovers, uint64_t query);
 
 // --- runs without a due time (takeover_events.c) ---
 

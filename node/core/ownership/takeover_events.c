@@ -12,6 +12,7 @@
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -71,18 +72,13 @@ static int compare_tags(const void *a, const void *b)
     return memcmp(a, b, TAG_SIZE);
 }
 
-static int compare_causes(const void *a, const void *b)
-{
-    return memcmp(a, b, HASH_SIZE);
-}
-
 // Sorts a list of causes and drops the repeated ones.
 static void sort_causes(struct buffer *list)
 {
     struct hash *causes = (struct hash *)list->data;
     size_t count = list->size / HASH_SIZE, kept = 0;
     if (count)
-        qsort(causes, count, HASH_SIZE, compare_causes);
+        qsort(causes, count, HASH_SIZE, sorted_by_hash);
     for (size_t i = 0; i < count; i++)
         if (!kept || !hash_equal(&causes[i], &causes[kept - 1]))
             causes[kept++] = causes[i];

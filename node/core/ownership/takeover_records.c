@@ -244,20 +244,20 @@ static bool candidate_has(const struct takeovers *takeovers, const struct takeov
            is_within(&claimed, request->open, request->open_count);
 }
 
-bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct event_row *row)
+void takeover_row(struct takeovers *takeovers, uint64_t number, const struct event_row *row)
 {
     struct takeover_query query;
     struct takeover_answer *answer = find_query(takeovers, number, &query);
     if (!answer)
-        return false;
+        return;
     size_t size = row->envelope.size;
     assert(answer->unfinished > 0);
     if (row->kind == EVENT_ROW_LIST) {
         low_water_load(takeovers->jobs, row->is.list);
-        return true;
+        return;
     }
     if (query.is_by_cause && strcmp(row_job(row), answer->items[query.item].request.job) != 0)
-        return true;
+        return;
     // Leave out records of finished runs that the node taking over wrote itself. Its unfinished claims are
     // still sent, since its disk may have lost them.
     bool is_from_candidate = query.is_history && node_id_equal(&row->signer, &answer->to);
@@ -265,11 +265,10 @@ bool takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
     if (!size || is_from_candidate || is_too_much || tree_find(&answer->records, &row->record) ||
         candidate_has(takeovers, answer, &answer->items[query.item].request, row) ||
         !fits_in_reply(answer, &query, size))
-        return true;
+        return;
     if (query.is_history)
         answer->history_size += size;
     add_record(answer, row);
-    return true;
 }
 
 bool takeover_records_send(struct takeovers *takeovers, const struct takeover_answer *answer)
@@ -285,13 +284,12 @@ bool takeover_records_send(struct takeovers *takeovers, const struct takeover_an
     return replication_send(takeovers->ledger, &answer->to, envelopes, count);
 }
 
-bool takeover_rows_done(struct takeovers *takeovers, uint64_t number)
+void takeover_rows_done(struct takeovers *takeovers, uint64_t number)
 {
     struct takeover_query query;
     struct takeover_answer *answer = find_query(takeovers, number, &query);
     if (!answer)
-        return false;
+        return;
     answer->unfinished--;
     takeover_settled(takeovers);
-    return true;
 }

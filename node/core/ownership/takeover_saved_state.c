@@ -31,18 +31,13 @@ void takeover_write_promise(struct takeovers *takeovers, const struct job *job)
     write_meta(takeovers, job->name, buffer_view(&value));
 }
 
-static int compare(const void *element, const void *name)
-{
-    return strcmp(((const struct takeover_promise *)element)->job, name);
-}
-
 // Keeps in memory an acknowledged epoch that was loaded from disk for a job that is not in the job table.
 // This happens if the disk was full and stored the epoch but not the job's definition, which peers will send
 // again.
 static void hold_promise(struct takeovers *takeovers, const char *name, const struct takeover_promise *loaded)
 {
     size_t at;
-    if (sorted_find(SORTED(takeovers->promises, takeovers->promise_count, compare), name, &at))
+    if (sorted_find(SORTED(takeovers->promises, takeovers->promise_count, sorted_by_text), name, &at))
         return;
     struct takeover_promise *promise =
         SORTED_INSERT(takeovers->promises, takeovers->promise_count, takeovers->promise_capacity, at);
@@ -80,7 +75,7 @@ void takeover_restore(struct takeovers *takeovers, struct job *job)
     if (job->takeover)
         OWN(job, takeover)->was_owned_elsewhere = false;
     mark_arrived(takeovers, job->name);
-    if (!sorted_find(SORTED(takeovers->promises, takeovers->promise_count, compare), job->name, &at))
+    if (!sorted_find(SORTED(takeovers->promises, takeovers->promise_count, sorted_by_text), job->name, &at))
         return;
     if (takeovers->promises[at].incarnation == job->incarnation)
         owner_state_init(job, &takeovers->promises[at].epoch);

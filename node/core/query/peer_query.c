@@ -504,11 +504,11 @@ static void hold_log_entry(struct ingest *ingest, struct peer_query_incoming *in
     memcpy(kept->job, entry->job, sizeof kept->job);
 }
 
-bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row)
+void peer_query_row(struct ingest *ingest, uint64_t query, const struct event_row *row)
 {
     struct peer_query_incoming *incoming = find_incoming(ingest, query);
     if (!incoming)
-        return false;
+        return;
     if (row->kind == EVENT_ROW_LOG_ENTRY)
         hold_log_entry(ingest, incoming, &row->is.log_entry);
     else if (row->kind != EVENT_ROW_LIST)
@@ -517,14 +517,13 @@ bool peer_query_row(struct ingest *ingest, uint64_t query, const struct event_ro
         send_reply(ingest, incoming, &(struct message_reply){.counts = row->is.list});
     else if (is_shown_all(ingest, incoming))
         send_reply(ingest, incoming, &(struct message_reply){.history_end = row->is.list});
-    return true;
 }
 
-bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
+void peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
 {
     struct peer_query_incoming *incoming = find_incoming(ingest, query);
     if (!incoming)
-        return false;
+        return;
     flush_held(ingest, incoming);
     struct run_id live[LIMIT_RUNNING_COUNT_MAX];
     int64_t started_ms[LIMIT_RUNNING_COUNT_MAX];
@@ -544,5 +543,4 @@ bool peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
         send_reply(ingest, incoming, &reply);
     incoming_deinit(incoming);
     *incoming = ingest->queries[--ingest->query_count];
-    return true;
 }

@@ -93,7 +93,7 @@ static int compare_keys(const struct queue_key *a, const struct queue_key *b)
 {
     if (a->rank != b->rank)
         return a->rank < b->rank ? -1 : 1;
-    return (a->serial > b->serial) - (a->serial < b->serial);
+    return ORDER_OF(a->serial, b->serial);
 }
 
 static int compare_entry(const struct tree_node *node, const void *key)
@@ -322,7 +322,7 @@ static int compare_serials(const void *a, const void *b)
 {
     uint64_t left = (*(struct queue_entry *const *)a)->key.serial,
              right = (*(struct queue_entry *const *)b)->key.serial;
-    return (left > right) - (left < right);
+    return ORDER_OF(left, right);
 }
 
 // Switches to another queue discipline and recomputes the rank of every waiting and frozen entry, in arrival

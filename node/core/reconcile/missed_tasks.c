@@ -70,7 +70,7 @@ static bool has_expired(const struct api *api, const struct job *job, const stru
 {
     const struct attempts_key *key = &task->key;
     if (run_kind_of_key(key) == RUN_MANUAL)
-        return !table_find_run_request(&api->self->table, &(struct record_id){key->cause}) ||
+        return !jobs_find_request(api->jobs, &key->cause) ||
                api->self->wall_ms > api_run_deadline_ms(api, task);
     if (run_kind_of_key(key) != RUN_EVENT ||
         run_version_trigger_kind(api->jobs, job, key) != DEFINITION_EVENT)

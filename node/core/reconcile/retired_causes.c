@@ -22,7 +22,6 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/event_trigger.h"
-#include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/local_cause.h"
 #include "node/core/triggers/sources/member_events.h"
@@ -49,8 +48,8 @@ static bool is_in_schedule(const struct retired_item *item, int64_t at_ms)
 static bool is_in_memory(const struct ingest *ingest, const struct retired_item *item,
                          const struct attempts_key *key)
 {
-    const struct job *job = jobs_find(ingest->jobs, item->job);
-    return job && job->incarnation == item->incarnation && attempts_is_known(&job->attempts, key);
+    const struct job *job = jobs_find_incarnation(ingest->jobs, item->job, item->incarnation);
+    return job && attempts_is_known(&job->attempts, key);
 }
 
 static void add_cause(const struct collection *of, const struct hash *id, struct inquiry_cause cause,
@@ -109,7 +108,7 @@ static void collect_events(const struct collection *of)
 {
     const struct event_set *set = &of->ingest->self->events;
     AUTO_FREE const struct event_set_item **events = base_alloc(set->count + 1, sizeof *events);
-    AUTO_FREE struct event_throttle_item *items = base_alloc(set->count + 1, sizeof *items);
+    int64_t started_ms = 0; // time of the latest event that started a run, or would have
     size_t count = 0;
     for (size_t i = 0; i < set->count; i++) {
         const struct event_set_item *event = set->items[i];
@@ -119,19 +118,23 @@ static void collect_events(const struct collection *of)
             continue;
         const struct attempts_key key =
             cause_key(of->ingest->sources, of->former, of->index, &event->id.hash);
-        events[count] = event;
-        items[count++] = (struct event_throttle_item){.at_ms = stamp_wall_ms(event->stamp),
-                                                      .is_started = is_in_memory(of->ingest, of->item, &key)};
+        events[count++] = event;
+        if (is_in_memory(of->ingest, of->item, &key))
+            started_ms = stamp_wall_ms(event->stamp);
     }
-    const struct event_throttle_rules rules = {of->trigger->quiet_ms, of->trigger->throttle_ms, INT64_MIN,
-                                               SIZE_MAX};
-    (void)event_throttle_decide(items, count, &rules, INT64_MAX);
-    for (size_t i = 0; i < count; i++)
-        if (items[i].decision != EVENT_THROTTLE_ABSORBED)
-            add_cause(of, &events[i]->id.hash,
-                      (struct inquiry_cause){.root = {.time_ms = items[i].at_ms, .cause = events[i]->id.hash},
-                                             .at_ms = items[i].at_ms},
-                      items[i].decision == EVENT_THROTTLE_THROTTLED);
+    const uint64_t quiet_ms = of->trigger->quiet_ms, throttle_ms = of->trigger->throttle_ms;
+    for (size_t i = 0; i < count; i++) {
+        const int64_t at_ms = stamp_wall_ms(events[i]->stamp);
+        if (quiet_ms && i + 1 < count && (uint64_t)(stamp_wall_ms(events[i + 1]->stamp) - at_ms) <= quiet_ms)
+            continue; // only the last event of a burst is owed a run
+        const bool is_throttled = started_ms && (uint64_t)MAX_OF(at_ms - started_ms, 0) < throttle_ms;
+        if (!is_throttled)
+            started_ms = at_ms;
+        add_cause(
+            of, &events[i]->id.hash,
+            (struct inquiry_cause){.root = {.time_ms = at_ms, .cause = events[i]->id.hash}, .at_ms = at_ms},
+            is_throttled);
+    }
 }
 
 static void collect_members(const struct collection *of)

@@ -42,10 +42,8 @@ static int compare(const void *element, const void *key)
     const struct retired_item *item = element, *wanted = key;
     int order = strcmp(item->job, wanted->job);
     if (!order)
-        order = (item->incarnation > wanted->incarnation) - (item->incarnation < wanted->incarnation);
-    return order ? order
-                 : (item->schedule_version > wanted->schedule_version) -
-                       (item->schedule_version < wanted->schedule_version);
+        order = ORDER_OF(item->incarnation, wanted->incarnation);
+    return order ? order : ORDER_OF(item->schedule_version, wanted->schedule_version);
 }
 
 struct retired_item *retired_find(struct retired_schedules *retired, const char *job, uint64_t incarnation,

@@ -223,8 +223,8 @@ static bool is_running(const struct ingest *ingest, const struct answer *answer,
 
 static bool is_waiting(const struct ingest *ingest, const struct history_item *due)
 {
-    const struct job *job = jobs_find(ingest->jobs, due->job);
-    return job && job->incarnation == due->incarnation && schedule_is_waiting(job, &due->key);
+    const struct job *job = jobs_find_incarnation(ingest->jobs, due->job, due->incarnation);
+    return job && jobs_find_pending(job, &due->key);
 }
 
 // Returns true if the claim is too recent to count as abandoned (RETIRED_GRACE_MS). If the claim is dated far
@@ -284,9 +284,8 @@ static enum claim_state classify_claim(const struct ingest *ingest, const struct
 
 static void write_skip(struct ingest *ingest, const struct retired_view *view, const struct ledger_skip *skip)
 {
-    struct job *job = jobs_find(ingest->jobs, view->job.name);
-    skip_write(ingest->runs, job && job->incarnation == view->job.incarnation ? job : NULL, *skip,
-               (struct skip_options){0});
+    struct job *job = jobs_find_incarnation(ingest->jobs, view->job.name, view->job.incarnation);
+    skip_write(ingest->runs, job, *skip, (struct skip_options){0});
 }
 
 static void close_claim(struct ingest *ingest, const struct retired_view *view,
@@ -408,8 +407,8 @@ static bool settle_range(struct ingest *ingest, const struct retired_view *view,
 // went offline during a run of the schedule.
 static bool may_be_waiting(const struct ingest *ingest, const struct retired_item *item)
 {
-    const struct job *job = jobs_find(ingest->jobs, item->job);
-    if (!job || !job->row || job->incarnation != item->incarnation)
+    const struct job *job = jobs_find_incarnation(ingest->jobs, item->job, item->incarnation);
+    if (!job || !job->row)
         return false;
     for (size_t i = 0;
          !item->is_per_node && job->ownership.role != OWNER_STATE_OWNER && i < job->attempts.count; i++) {

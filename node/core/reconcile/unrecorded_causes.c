@@ -14,12 +14,6 @@
 
 enum step { LOCAL_RUN, LOCAL_COUNT, FLEET_RUN, FLEET_COUNT };
 
-static struct job *find_job(const struct api *api, const struct ledger_occurrence *run)
-{
-    struct job *job = jobs_find(api->jobs, run->job);
-    return job && job->incarnation == run->incarnation ? job : NULL;
-}
-
 // Returns INQUIRY_ASK if the cause needs a record, as far as memory tells. Sets `*ret_doubt` if it may have
 // run on a node that is gone.
 static enum inquiry_next_step examine(struct api *api, const struct inquiry *inquiry,
@@ -28,7 +22,7 @@ static enum inquiry_next_step examine(struct api *api, const struct inquiry *inq
     const struct ledger_occurrence *run = &inquiry->subject;
     const struct inquiry_cause *cause = inquiry->detail;
     const struct attempts_key key = attempts_key_of(run, 0);
-    const struct job *job = find_job(api, run);
+    const struct job *job = jobs_find_incarnation(api->jobs, run->job, run->incarnation);
     if ((job && attempts_is_handled(&job->attempts, &key)) ||
         cause->since_ms < jobs_retention(api->jobs, run->job).since_ms)
         return INQUIRY_SETTLED;
@@ -85,7 +79,8 @@ static enum inquiry_next_step write_skip(struct api *api, const struct inquiry *
                                      .count = 1,
                                      .status = is_lost ? LEDGER_LOST : cause->status,
                                      .reason = is_lost ? doubt.packed : inquiry->list};
-    skip_write(api->runs, find_job(api, &inquiry->subject), skip,
+    skip_write(api->runs,
+               jobs_find_incarnation(api->jobs, inquiry->subject.job, inquiry->subject.incarnation), skip,
                (struct skip_options){.is_inferred = cause->origin == INQUIRY_EXPIRED});
     return INQUIRY_SETTLED;
 }

@@ -314,7 +314,7 @@ static int by_id_and_position(const void *a, const void *b)
 {
     const struct hash *left = *(const struct hash *const *)a, *right = *(const struct hash *const *)b;
     int order = memcmp(left, right, sizeof *left);
-    return order ? order : (left > right) - (left < right);
+    return order ? order : ORDER_OF(left, right);
 }
 
 // Keeps only the first copy of each id. A record that covers many jobs is listed once for each of them.
@@ -434,13 +434,13 @@ static struct anti_entropy_scan *find_scan(struct ledger *ledger, uint64_t query
     return FIND_BY(ledger->anti_entropy.scans, ledger->anti_entropy.scan_count, query, &query);
 }
 
-bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row)
+void anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row)
 {
     struct anti_entropy_scan *scan = find_scan(ledger, query);
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
     struct anti_entropy_peer *peer;
     if (!scan)
-        return false;
+        return;
     // Reading long histories takes time, which does not count against the peers.
     if (scan->mode != ANTI_ENTROPY_COMPARING && is_current(page, scan->number))
         page->deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
@@ -465,7 +465,6 @@ bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_
         anti_entropy_reply_row(ledger, scan, row);
         break;
     }
-    return true;
 }
 
 static void on_ids_read(struct ledger *ledger, const struct anti_entropy_scan *scan)
@@ -505,14 +504,13 @@ static void on_scan_done(struct ledger *ledger, struct anti_entropy_scan *scan, 
     }
 }
 
-bool anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more)
+void anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more)
 {
     struct anti_entropy_scan *found = find_scan(ledger, query);
     if (!found)
-        return false;
+        return;
     // Work on a copy, because the handler may add scans and so move the array.
     CLEANUP(anti_entropy_scan_deinit) struct anti_entropy_scan scan = *found;
     *found = ledger->anti_entropy.scans[--ledger->anti_entropy.scan_count];
     on_scan_done(ledger, &scan, more);
-    return true;
 }

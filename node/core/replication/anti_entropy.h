@@ -165,9 +165,9 @@ void anti_entropy_received(struct ledger *ledger, const char *name, const struct
 
 // Returns true if peers have copies of all our records, so this node can leave. Otherwise speeds up the sync.
 bool anti_entropy_is_synced(struct ledger *ledger);
-// Handles a row from a disk query. Returns false if the query belongs to another module.
-bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row);
-bool anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more);
+// Handles a row from a disk query.
+void anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row);
+void anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more);
 
 // Handlers for COMPARE, COMPARED and MISSING. Each returns false if the message is malformed.
 bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, struct bytes body);

@@ -25,8 +25,7 @@ static uint32_t node_key(const struct node_id *id)
 
 static int compare_keys(const void *a, const void *b)
 {
-    uint32_t left = *(const uint32_t *)a, right = *(const uint32_t *)b;
-    return (left > right) - (left < right);
+    return ORDER_OF(*(const uint32_t *)a, *(const uint32_t *)b);
 }
 
 struct settled_replicas settled_replicas_of(const struct owner_rank *rank, bool is_per_node)

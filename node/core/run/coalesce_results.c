@@ -71,10 +71,9 @@ static int by_due_time(const void *a, const void *b)
     const struct ledger_result *right = &((const struct coalesce_result *)b)->result;
     int order = attempts_series_compare(&left->occurrence, &right->occurrence);
     if (!order)
-        order = (left->generation > right->generation) - (left->generation < right->generation);
+        order = ORDER_OF(left->generation, right->generation);
     if (!order)
-        order = (left->occurrence.due_ms > right->occurrence.due_ms) -
-                (left->occurrence.due_ms < right->occurrence.due_ms);
+        order = ORDER_OF(left->occurrence.due_ms, right->occurrence.due_ms);
     return order ? order : memcmp(&left->run, &right->run, sizeof left->run);
 }
 

@@ -41,8 +41,8 @@ static void load_policy(const struct schedule *schedule, const struct job *job, 
 
 void exit_policy_prepare(struct schedule *schedule, struct run *run)
 {
-    const struct job *job = jobs_find(schedule->jobs, run->job);
-    if (!job || job->incarnation != run->incarnation)
+    const struct job *job = jobs_find_incarnation(schedule->jobs, run->job, run->incarnation);
+    if (!job)
         return;
     int64_t limit_ms = start_time_limit_ms(schedule->jobs, job, &run->key);
     run->limit_ms = limit_ms == INT64_MAX ? 0 : limit_ms;

@@ -110,7 +110,7 @@ static bool is_in_progress(const struct schedule *schedule, const struct job *jo
             (is_local ? runs_has(schedule->runs, &attempt->run) : is_reported(schedule, job, attempt)))
             return true;
     }
-    return attempts_find_fanout(due) || schedule_is_waiting(job, &due->key);
+    return attempts_find_fanout(due) || jobs_find_pending(job, &due->key);
 }
 
 // Returns true if the executor of an unfinished attempt is dead, did not answer the takeover or has a
@@ -151,9 +151,7 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
                                             may_be_missed ? &job->triggers[key->trigger] : NULL, key->due_ms);
     // A manual run may start for as long as its request is valid (`katydid run --within`).
     const struct table_run_request *row =
-        key->trigger == OCCURRENCE_RUN_REQUEST
-            ? table_find_run_request(&schedule->self->table, &(struct record_id){key->cause})
-            : NULL;
+        key->trigger == OCCURRENCE_RUN_REQUEST ? jobs_find_request(schedule->jobs, &key->cause) : NULL;
     return row ? MAX_OF(late_ms, row->body.not_after_ms - plan->first_ms)
                : late_ms + MAX_OF(local_due_shift_ms(job, key), 0);
 }
@@ -401,7 +399,7 @@ static bool is_below_low_water(const struct schedule *schedule, const struct job
         return false;
     return MAX_OF(filed_ms, retry_ms) <= job->low_water_ms &&
            !event_set_find(&schedule->self->events, &due->key.cause) &&
-           !table_find_run_request(&schedule->self->table, &(struct record_id){due->key.cause});
+           !jobs_find_request(schedule->jobs, &due->key.cause);
 }
 
 // Returns true if the planned attempt may already have ended on a node whose records we lack
@@ -518,7 +516,7 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
 bool recovery_if_claimed(struct schedule *schedule, struct job *job, const struct attempts_key *key)
 {
     const struct attempts_row *due = attempts_find(&job->attempts, key);
-    if (due && !schedule_is_waiting(job, key))
+    if (due && !jobs_find_pending(job, key))
         recovery_of_due(schedule, job, due);
     return due != NULL;
 }

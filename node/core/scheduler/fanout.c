@@ -305,10 +305,9 @@ static int64_t deadline_ms(const struct fanout *fanout)
                              : attempts_last_ended(row_of(fanout)) ? attempts_first_claimed_ms(row_of(fanout))
                                                                    : self->wall_ms;
     int64_t until_ms = (has_time ? key->due_ms : begun_ms) + DEFINITION_WAIT_LIMIT_MS_MAX, next_ms;
-    const struct table_run_request *request =
-        key->trigger == OCCURRENCE_RUN_REQUEST
-            ? table_find_run_request(&self->table, &(struct record_id){key->cause})
-            : NULL;
+    const struct table_run_request *request = key->trigger == OCCURRENCE_RUN_REQUEST
+                                                  ? jobs_find_request(fanout->schedule->jobs, &key->cause)
+                                                  : NULL;
     if (fanout->parts.kind == SPREAD_TASKS)
         return request ? request->body.not_after_ms : until_ms;
     if (fanout->parts.kind != SPREAD_ROLLING || !fanout->version)

@@ -76,8 +76,7 @@ static int64_t request_expiry_ms(const struct schedule *schedule, const struct j
                      !pending->progress.hold &&
                      (!jobs_is_task(job, &pending->key.target) || job->spec.fanout_kind == SPREAD_TASKS);
     const struct table_run_request *row =
-        is_manual ? table_find_run_request(&schedule->self->table, &(struct record_id){pending->key.cause})
-                  : NULL;
+        is_manual ? jobs_find_request(schedule->jobs, &pending->key.cause) : NULL;
     // Allow a manual run at least JOBS_QUEUED_MS in the run queue, even if its request expired while it was
     // waiting for the job's previous run to end.
     return row ? MAX_OF(

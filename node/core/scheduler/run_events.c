@@ -81,8 +81,7 @@ static struct reason explain_result(const struct schedule *schedule, const struc
 // Returns the run's job, or NULL if it was deleted or recreated.
 static struct job *job_of(const struct schedule *schedule, const struct run *run)
 {
-    struct job *job = jobs_find(schedule->jobs, run->job);
-    return job && job->incarnation == run->incarnation ? job : NULL;
+    return jobs_find_incarnation(schedule->jobs, run->job, run->incarnation);
 }
 
 void run_events_send_successor(struct schedule *schedule, const struct hash *definition)

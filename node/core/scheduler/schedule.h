@@ -126,7 +126,6 @@ void schedule_settle_files(struct schedule *schedule, const struct hash *token, 
 
 // --- pending attempts ---
 
-bool schedule_is_waiting(const struct job *job, const struct attempts_key *key);
 // Claims an attempt for this node and adds it to the job's pending list.
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 // Removes the job's waiting attempts that can no longer start in time, for example because the job is

@@ -111,15 +111,6 @@ bool schedule_may_resume(const struct schedule *schedule, const struct job *job,
                definition_parallel_count(jobs_definition(schedule->jobs, job));
 }
 
-bool schedule_is_waiting(const struct job *job, const struct attempts_key *key)
-{
-    for (size_t i = 0; i < job->pending.count; i++)
-        if (job->pending.items[i].key.due_ms == key->due_ms &&
-            attempts_key_compare(&job->pending.items[i].key, key) == 0)
-            return true;
-    return false;
-}
-
 // Returns true if `pending` is a backfill run and a regular attempt is also due, which takes precedence.
 static bool is_preceded(const struct schedule *schedule, const struct job *job,
                         const struct jobs_pending *pending)

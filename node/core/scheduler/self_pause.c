@@ -57,16 +57,10 @@ int64_t self_pause_ms(const struct schedule *schedule, const struct job *job)
     return breaker_paused_ms(job->breaker, jobs_definition(schedule->jobs, job), &job->attempts);
 }
 
-static int by_query(const void *element, const void *key)
-{
-    uint64_t mine = ((const struct self_pause_reading *)element)->query, wanted = *(const uint64_t *)key;
-    return (mine > wanted) - (mine < wanted);
-}
-
 static bool find_reading(const struct schedule *schedule, uint64_t query, size_t *ret_at)
 {
-    return sorted_find(SORTED(schedule->breaker_reads, schedule->breaker_read_count, by_query), &query,
-                       ret_at);
+    return sorted_find(SORTED(schedule->breaker_reads, schedule->breaker_read_count, sorted_by_uint64),
+                       &query, ret_at);
 }
 
 // Returns the job that the query was for, or NULL if it has since been deleted or changed.

@@ -19,7 +19,7 @@ struct job;
 struct schedule;
 
 struct self_pause_reading { // a disk query in progress
-    uint64_t query;
+    uint64_t query;         // must be the first member
     char job[NAME_JOB_SIZE];
 };
 

@@ -8,14 +8,6 @@
 #include "node/core/voting/vote_round.h"
 #include "node/ledger/run_outcome.h"
 
-static struct jobs_pending *find_pending(const struct job *job, const struct attempts_key *key)
-{
-    for (size_t i = 0; i < job->pending.count; i++)
-        if (attempts_key_compare(&job->pending.items[i].key, key) == 0)
-            return &job->pending.items[i];
-    return NULL;
-}
-
 bool vote_deferral_begin(const struct schedule *schedule, const struct job *job, const struct run *run)
 {
     const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
@@ -53,7 +45,7 @@ void vote_deferral_on_start(struct schedule *schedule, struct job *job,
     if (!attempt || message->number <= attempt->dispatch_number)
         return;
     attempt->dispatch_number = message->number;
-    struct jobs_pending *pending = find_pending(job, &key);
+    struct jobs_pending *pending = jobs_find_pending(job, &key);
     if (pending && pending->progress.state == ATTEMPT_DEFERRED) {
         attempt_move(&pending->progress, ATTEMPT_WAITING);
         schedule_job(schedule, job);
@@ -65,7 +57,7 @@ static bool holds_attempt(const struct job *job, const struct attempts_row *due,
     const struct attempt *open = attempts_open_attempt(due);
     if (open && ledger_epoch_compare(&open->running, &job->ownership.epoch) == 0)
         return open->is_deferred;
-    const struct jobs_pending *pending = find_pending(job, &due->key);
+    const struct jobs_pending *pending = jobs_find_pending(job, &due->key);
     return pending && !pending->entry && !pending->is_placed &&
            (counts_untried || pending->progress.hold == ATTEMPT_HOLD_VOTES);
 }

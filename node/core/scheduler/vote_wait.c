@@ -47,8 +47,7 @@ static int64_t until_ms(const struct schedule *schedule, const struct job *job,
                         const struct attempts_key *key, uint32_t attempt, int64_t ready_ms)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct table_run_request *request =
-        table_find_run_request(&schedule->self->table, &(struct record_id){key->cause});
+    const struct table_run_request *request = jobs_find_request(schedule->jobs, &key->cause);
     const struct event_set_item *event = event_set_find(&schedule->self->events, &key->cause);
     int64_t end_ms = ready_ms + definition_catch_up_ms(definition, INT64_MAX);
     int64_t limit_ms =
@@ -300,7 +299,7 @@ bool vote_wait_lacks_cause(const struct schedule *schedule, const struct job *jo
     // Tasks and retries may outlive their request.
     const struct attempts_row *due = attempts_find(&job->attempts, key);
     return !jobs_is_task(job, &key->target) && !(due && attempts_last_attempt(due) > 1) &&
-           !table_find_run_request(&schedule->self->table, &(struct record_id){key->cause});
+           !jobs_find_request(schedule->jobs, &key->cause);
 }
 
 void vote_wait_for_causes(struct schedule *schedule, struct job *job)

@@ -12,7 +12,7 @@ static int compare(const struct tree_node *node, const void *key)
     int order =
         a->kind != b->kind ? (int)a->kind - (int)b->kind : attempts_series_compare(&a->subject, &b->subject);
     if (!order)
-        order = (a->subject.due_ms > b->subject.due_ms) - (a->subject.due_ms < b->subject.due_ms);
+        order = ORDER_OF(a->subject.due_ms, b->subject.due_ms);
     return order ? order : memcmp(&a->subject.cause, &b->subject.cause, HASH_SIZE);
 }
 

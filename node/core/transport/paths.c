@@ -39,16 +39,11 @@ void paths_deinit(struct paths *paths)
     *paths = (struct paths){0};
 }
 
-static int compare_path(const void *element, const void *node)
-{
-    struct path *const *path = element;
-    return memcmp(&(*path)->node, node, sizeof(struct node_id));
-}
-
 struct path *paths_find(const struct net *net, const struct node_id *node)
 {
     size_t at;
-    bool is_found = sorted_find(SORTED(net->paths.items, net->paths.count, compare_path), node, &at);
+    bool is_found =
+        sorted_find(SORTED(net->paths.items, net->paths.count, sorted_pointers_by_node), node, &at);
     return is_found ? net->paths.items[at] : NULL;
 }
 
@@ -56,7 +51,7 @@ struct path *paths_get(struct net *net, const struct node_id *node)
 {
     struct paths *paths = &net->paths;
     size_t at;
-    if (sorted_find(SORTED(paths->items, paths->count, compare_path), node, &at))
+    if (sorted_find(SORTED(paths->items, paths->count, sorted_pointers_by_node), node, &at))
         return paths->items[at];
     struct path *path = base_alloc(1, sizeof *path);
     path->node = *node;

@@ -52,7 +52,7 @@ struct paths_message {
 };
 
 struct path { // what this node knows about reaching one other node; times are monotonic, and 0 means never
-    struct node_id node;
+    struct node_id node;         // must be the first member
     struct paths_message *queue; // owned; oldest first
     size_t count, capacity, queued_size;
     unsigned round;          // number of the search's next round

@@ -160,7 +160,7 @@ static int compare_listeners(const void *left, const void *right)
     const struct custom_events_listener *a = left, *b = right;
     const int order = is_pattern(a->name) != is_pattern(b->name) ? is_pattern(b->name) - is_pattern(a->name)
                                                                  : strcmp(a->name, b->name);
-    return order ? order : (a->job > b->job) - (a->job < b->job);
+    return order ? order : ORDER_OF(a->job, b->job);
 }
 
 static void add_listener(struct custom_events *events, const struct job *job, const char *name)

@@ -47,7 +47,7 @@ static bool is_in_progress(const struct schedule *schedule, const struct job *jo
 {
     const struct attempt *ended = attempts_last_ended(due);
     const struct run_task task = run_task_of_attempts(jobs_definition(schedule->jobs, job), due);
-    return schedule_is_waiting(job, &due->key) ||
+    return jobs_find_pending(job, &due->key) ||
            (due->skip == LEDGER_OPEN && attempts_open_above(due, ended ? ended->number : 0)) ||
            (task.is_retrying && run_version_find(schedule->jobs, job, &due->key, task.next.attempt, NULL) &&
             task.next.start_ms + CAUSE_LATE_MS >= schedule->self->wall_ms);

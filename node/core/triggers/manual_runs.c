@@ -94,12 +94,6 @@ struct reason manual_runs_describe(const struct self *self, const struct table_r
 
 // --- runs and backfills ---
 
-static const struct table_run_request *find_request(const struct schedule *schedule,
-                                                    const struct backlog_row *row)
-{
-    return table_find_run_request(&schedule->self->table, &(struct record_id){row->key.cause});
-}
-
 // Returns true if any run or task for the request is known. For a backfill, that is one of its due times.
 static bool has_begun(const struct job *job, const struct hash *request)
 {
@@ -108,7 +102,7 @@ static bool has_begun(const struct job *job, const struct hash *request)
 
 static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
-    const struct table_run_request *request = find_request(schedule, row);
+    const struct table_run_request *request = jobs_find_request(schedule->jobs, &row->key.cause);
     if (!request || table_run_request_is_denied(request) || !is_runnable(schedule, job, &request->body))
         return false;
     return !((request->body.from_ms || schedule->self->wall_ms > row->expires_ms) &&
@@ -152,7 +146,7 @@ static enum reason_code why_held(struct schedule *schedule, const struct job *jo
 
 static void claim(struct schedule *schedule, struct job *job, const struct backlog_row *row)
 {
-    const struct table_run_request *request = find_request(schedule, row);
+    const struct table_run_request *request = jobs_find_request(schedule->jobs, &row->key.cause);
     if (request->body.from_ms) {
         backfill_run_request(schedule, job, &row->key.cause, &request->body);
         return;

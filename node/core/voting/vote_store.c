@@ -29,23 +29,18 @@ struct hash vote_store_job_id(const char *name)
     return hash_tagged("katydid-vote-job-1", bytes_of_text(name));
 }
 
-static int by_id(const void *element, const void *id)
-{
-    return memcmp(element, id, HASH_SIZE);
-}
-
 static int by_cursor(const void *element, const void *key)
 {
     const struct vote_store_item *item = element;
     const struct vote_cursor *cursor = key;
     const int order = sorted_by_int64(&item->row.value.date_ms, &cursor->date_ms);
-    return order ? order : by_id(&item->id, &cursor->id);
+    return order ? order : sorted_by_hash(&item->id, &cursor->id);
 }
 
 static struct vote_store_job *get(struct vote_store *store, const struct hash *id)
 {
     size_t at;
-    if (!sorted_find(SORTED(store->jobs, store->job_count, by_id), id, &at))
+    if (!sorted_find(SORTED(store->jobs, store->job_count, sorted_by_hash), id, &at))
         SORTED_INSERT(store->jobs, store->job_count, store->job_capacity, at)->id = *id;
     return &store->jobs[at];
 }
@@ -236,7 +231,7 @@ void vote_store_read_page(const struct vote_store *store, struct vote_page *page
 {
     size_t index, at = 0;
     const bool is_known =
-        sorted_find(SORTED(store->jobs, store->job_count, by_id), &page->cursor.job, &index);
+        sorted_find(SORTED(store->jobs, store->job_count, sorted_by_hash), &page->cursor.job, &index);
     const bool is_finished = is_known && page->cursor.date_ms == INT64_MAX;
     index += is_finished;
     page->is_end = index == store->job_count;

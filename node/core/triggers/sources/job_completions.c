@@ -424,9 +424,8 @@ static bool has_outlived_spread(const struct trigger_sources *sources, const str
 static bool add_task(struct trigger_sources *sources, const struct event_row *row)
 {
     const struct ledger_occurrence *task = row_occurrence(row);
-    const struct job *job = jobs_find(sources->jobs, task->job);
-    if (!job || !job->row || job->incarnation != task->incarnation ||
-        !node_id_equal(&task->target, &row->signer) ||
+    const struct job *job = jobs_find_incarnation(sources->jobs, task->job, task->incarnation);
+    if (!job || !job->row || !node_id_equal(&task->target, &row->signer) ||
         !(job->spec.is_per_node || has_outlived_spread(sources, job, row)))
         return false;
     struct ledger_occurrence run = *task;
@@ -472,11 +471,10 @@ static void add_skipped_range(struct trigger_sources *sources, const struct even
 {
     const struct ledger_skip *skip = &row->is.skip;
     const struct ledger_occurrence *first = &skip->occurrence;
-    const struct job *job = jobs_find(sources->jobs, first->job);
-    if (!job || !job->row || job->incarnation != first->incarnation ||
-        job->spec.schedule_version != first->schedule_version || first->trigger >= job->trigger_count ||
-        !job->triggers[first->trigger].compiled || run_kind_of(first) != RUN_CALENDAR ||
-        !node_id_equal(&first->target, &sources->self->id) ||
+    const struct job *job = jobs_find_incarnation(sources->jobs, first->job, first->incarnation);
+    if (!job || !job->row || job->spec.schedule_version != first->schedule_version ||
+        first->trigger >= job->trigger_count || !job->triggers[first->trigger].compiled ||
+        run_kind_of(first) != RUN_CALENDAR || !node_id_equal(&first->target, &sources->self->id) ||
         !node_id_equal(&row->signer, &sources->self->id) || !may_leave_task_open(sources, row))
         return;
     const bool would_trigger = completions_is_awaited(sources, job->name, skip->status) ||

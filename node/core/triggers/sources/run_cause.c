@@ -46,8 +46,7 @@ int64_t cause_triggered_ms(const struct trigger_sources *sources, const struct j
     if (run_kind_of_key(key) == RUN_CALENDAR)
         return key->due_ms;
     if (run_kind_of_key(key) != RUN_EVENT) {
-        const struct table_run_request *row =
-            table_find_run_request(&sources->self->table, &(struct record_id){key->cause});
+        const struct table_run_request *row = jobs_find_request(sources->jobs, &key->cause);
         return row ? MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms) : 0;
     }
     const struct event_set_item *event = event_set_find(&sources->self->events, &key->cause);
@@ -68,8 +67,7 @@ static struct ledger_root derive_root(const struct trigger_sources *sources, con
 {
     struct ledger_root root = {.cause = key->cause};
     if (key->trigger == OCCURRENCE_RUN_REQUEST) {
-        const struct table_run_request *row =
-            table_find_run_request(&sources->self->table, &(struct record_id){key->cause});
+        const struct table_run_request *row = jobs_find_request(sources->jobs, &key->cause);
         if (row && !ledger_root_is_zero(&row->body.root))
             root = row->body.root;
         else if (row)
@@ -100,8 +98,7 @@ struct ledger_root cause_root(const struct trigger_sources *sources, const struc
 static struct bytes find_record(const struct trigger_sources *sources, const struct attempts_key *key)
 {
     if (key->trigger == OCCURRENCE_RUN_REQUEST) {
-        const struct table_run_request *row =
-            table_find_run_request(&sources->self->table, &(struct record_id){key->cause});
+        const struct table_run_request *row = jobs_find_request(sources->jobs, &key->cause);
         return row ? table_record_bytes(row->record) : (struct bytes){0};
     }
     if (key->due_ms)
@@ -296,8 +293,7 @@ void cause_keep_runs(const struct trigger_sources *sources, struct job *job)
         if (due->needed_ms || !due->settled_ms || due->settled_ms > sources->self->wall_ms - CAUSE_LATE_MS)
             continue;
         const struct event_set_item *event = event_set_find(&sources->self->events, &due->key.cause);
-        const struct table_run_request *row =
-            table_find_run_request(&sources->self->table, &(struct record_id){due->key.cause});
+        const struct table_run_request *row = jobs_find_request(sources->jobs, &due->key.cause);
         due->needed_ms = event ? event->expires_ms : row ? row->body.not_after_ms : 0;
     }
 }

@@ -267,7 +267,7 @@ static void end_queries(void)
 {
     uint64_t next = query_id_new(&core->self, QUERY_TAKEOVER);
     for (uint64_t query = next - core->self.last_query + 1; query < next; query++)
-        (void)takeover_rows_done(&core->takeovers, query);
+        takeover_rows_done(&core->takeovers, query);
 }
 
 static void become_durable(void)
@@ -370,7 +370,7 @@ static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
     for (size_t i = 0; i <= TAKEOVER_ANSWER_SIZE_MAX / sizeof filling; i++) {
         struct event_row row = {.kind = EVENT_ROW_RESULT, .envelope = bytes_of(filling, sizeof filling)};
         memcpy(&row.record, &i, sizeof i);
-        assert_true(takeover_row(&core->takeovers, answer->first_query + 1, &row));
+        takeover_row(&core->takeovers, answer->first_query + 1, &row);
     }
     settle();
     assert_string_equal(answer_to(1).job, "main/report");
@@ -448,7 +448,7 @@ static void reply_omits_claims_that_the_requester_already_has(void **state)
     rows[3].signer = core->self.id;
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         rows[i].record.b[0] = (uint8_t)i;
-        assert_true(takeover_row(&core->takeovers, answer->first_query, &rows[i]));
+        takeover_row(&core->takeovers, answer->first_query, &rows[i]);
         assert_int_equal(answer->records.count, i);
     }
 }

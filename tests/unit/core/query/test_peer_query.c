@@ -216,12 +216,12 @@ static void record_with_many_rows_is_sent_once(void **state)
     receive_query(MESSAGE_QUERY_RUNS);
     const uint64_t query = support_core_next(core, EFFECT_QUERY)->is.query.query;
     struct event_row row = {.kind = EVENT_ROW_CLAIM, .record = {{1}}, .envelope = bytes_of_text("one")};
-    assert_true(peer_query_row(&core->ingest, query, &row));
+    peer_query_row(&core->ingest, query, &row);
     row.index = 1;
-    assert_true(peer_query_row(&core->ingest, query, &row));
+    peer_query_row(&core->ingest, query, &row);
     row.record.b[0] = 2;
-    assert_true(peer_query_row(&core->ingest, query, &row));
-    assert_true(peer_query_rows_done(&core->ingest, query, false));
+    peer_query_row(&core->ingest, query, &row);
+    peer_query_rows_done(&core->ingest, query, false);
     // One message with the rows and one that ends the reply
     assert_int_equal(support_core_count_sent(core, &other, MESSAGE_REPLY), 2);
     assert_true(last_reply(&arena).done);
@@ -231,7 +231,8 @@ static void record_with_many_rows_is_sent_once(void **state)
     assert_int_equal(message_reply_decode(first, &arena, &rows), 0);
     assert_int_equal(rows.envelopes.count, 2);
     arena_deinit(&arena);
-    assert_false(peer_query_row(&core->ingest, query, &row)); // the query has finished
+    peer_query_row(&core->ingest, query, &row); // the query has finished
+    assert_int_equal(core->ingest.query_count, 0);
 }
 
 static void only_the_owner_and_replicas_report_a_failure(void **state)

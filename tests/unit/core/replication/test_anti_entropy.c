@@ -38,8 +38,8 @@ static struct effect_query answer_query(enum effect_query_kind kind, struct byte
     struct event_row row = {.kind = EVENT_ROW_LIST, .is.list = list};
     if (kind == EFFECT_QUERY_RECORDS)
         row = (struct event_row){.kind = EVENT_ROW_RESULT, .envelope = list};
-    assert_true(anti_entropy_row(ledger, query.query, &row));
-    assert_true(anti_entropy_rows_done(ledger, query.query, false));
+    anti_entropy_row(ledger, query.query, &row);
+    anti_entropy_rows_done(ledger, query.query, false);
     return query;
 }
 

@@ -2,7 +2,6 @@
 // dropped events.
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/custom_events.h"
-#include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/triggers.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
@@ -180,9 +179,20 @@ static void only_the_owner_starts_runs_for_events(void **state)
     assert_int_equal(evaluate(job), 1);
 }
 
+static void throttle_determines_the_hourly_cap(void **state)
+{
+    (void)state;
+    const struct definition usual = {0}, limited = {.rate = 7};
+    assert_int_equal(definition_rate(&usual, &(struct definition_trigger){0}), 60);
+    assert_int_equal(definition_rate(&usual, &(struct definition_trigger){.throttle_ms = 10000}), 361);
+    assert_int_equal(definition_rate(&usual, &(struct definition_trigger){.throttle_ms = 1}), 3601);
+    assert_int_equal(definition_rate(&limited, &(struct definition_trigger){.throttle_ms = 1}), 7);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(throttle_determines_the_hourly_cap),
         SUPPORT_CORE_TEST(matching_event_starts_one_run),
         SUPPORT_CORE_TEST(an_event_from_before_the_schedule_starts_nothing),
         SUPPORT_CORE_TEST(trigger_filters_events_by_emitter),

@@ -1,5 +1,4 @@
 // test_triggers.c - tests that boot, file and membership events each trigger a job exactly once.
-#include "node/core/triggers/sources/event_throttle.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/boot_cause.h"
 #include "tests/unit/support/support_core.h"
