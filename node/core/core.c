@@ -149,6 +149,7 @@ static void become_ready(struct core *core)
     core->self.clock.query_until_ms = core->self.now_ms + CLOCK_QUERY_MS;
     clock_evaluate(&core->ingest);
     housekeeping_plan_pruning(core);
+    custom_events_start_pruning(&core->sources);
     zones_want_version(&core->self);
     triggers_ready(&core->schedule);
     member_events_ready(&core->sources);
@@ -507,9 +508,10 @@ static void tick(struct core *core)
     triggers_tick(&core->schedule);
     dependency_trigger_tick(&core->schedule);
     housekeeping_tick(core);
+    permits_sweep(
+        &core->groups.permits); // before the timers, so that the next run gets its permit in this step
     if (!core->self.effort.is_brief)
         core->has_jobs_due |= timer_queue_run(&core->self.timers, core->self.now_ms);
-    groups_tick(&core->groups);
     dispatch_run(&core->schedule);
 }
 
@@ -546,7 +548,7 @@ void core_step(struct core *core, const struct event *event)
     remote_dispatch_send(&core->schedule);
     fleet_pump(core);
     takeover_flush(&core->takeovers);
-    api_watch_tick(&core->api);
+    permits_sweep(&core->groups.permits);
     (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     clock_end(&core->ingest);
     table_job_cache_trim(core->self.table.decoded);
@@ -572,14 +574,12 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     *ret_now_ms = MIN_OF(fleet_deadline_ms(core), timer_queue_deadline_ms(&core->net.timers));
     if (!core->self.is_ready) // the remaining timers do not run until startup is complete
         return;
-    if (has_leftover_work(core) || completions_has_pending(&core->sources))
+    if (has_leftover_work(core) || completions_has_pending(&core->sources) ||
+        core->sources.check.has_member_change)
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, housekeeping_deadline_ms(core));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.next_move_ms, core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(timer_queue_deadline_ms(&core->self.timers), core->self.now_ms));
-    *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
-    *ret_now_ms = MIN_OF(*ret_now_ms, sources_deadline_ms(&core->sources));
-    *ret_now_ms = MIN_OF(*ret_now_ms, api_watch_deadline_ms(&core->api));
     if (heap_first(&core->jobs.due, &first))
         *ret_wall_ms = first.due_ms - core->self.clock.correction_ms;
 }

@@ -42,6 +42,7 @@ struct core {
     size_t early_count, early_capacity;
     bool has_jobs_due;        // true if the last step hit its work limit before handling all due jobs
     uint64_t clock_check_ms;  // monotonic time of the next routine comparison with the clocks of the peers
+    uint64_t fleet_changes;   // changes of the membership and the directory that fleet_pump() has passed on
     uint64_t housekeeping_ms; // monotonic time of the next maintenance round
     struct timeout prune_timer, clone_timer;
     bool is_idle;          // the last complete round found a metered node with nothing in progress

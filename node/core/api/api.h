@@ -261,9 +261,7 @@ bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes
 void api_watch_forward(struct api *api, const struct message_list *updates, const struct node_id *from);
 // Sends a record that a local client submitted to the peers that subscribe to our live events
 void api_watch_record(struct api *api, struct bytes record);
-void api_watch_tick(struct api *api); // sends pending notifications to watchers; called after every event
-// Returns when live events must next be sent to subscribers, or UINT64_MAX for never
-uint64_t api_watch_deadline_ms(const struct api *api);
+void api_watch_start_timer(struct api *api); // call when a client or a peer has subscribed
 
 // api_metrics.c
 void api_metrics(struct api *api, uint64_t client, const struct control_request *request);

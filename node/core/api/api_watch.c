@@ -17,6 +17,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/net.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
@@ -107,6 +108,7 @@ void api_watch(struct api *api, uint64_t client, const struct control_request *r
     if (api->answers->watch.is_watched)
         return;
     api->answers->watch.is_watched = true;
+    api_watch_start_timer(api);
     report_members(api, true);
     watch_tree_renew(api, SUBSCRIPTIONS_LEASE_MS);
 }
@@ -155,7 +157,9 @@ static bool handle_update(struct api *api, struct bytes update, const struct nod
 
 void api_watch_forward(struct api *api, const struct message_list *updates, const struct node_id *from)
 {
-    for (size_t i = 0; api->answers->watch.is_watched && i < updates->count; i++) {
+    struct subscriptions *watch = &api->answers->watch;
+    timer_hasten(watch->timers, &watch->timer); // to report drops
+    for (size_t i = 0; watch->is_watched && i < updates->count; i++) {
         if (!handle_update(api, updates->items[i], from)) {
             api->self->rejected++;
             return;
@@ -253,11 +257,6 @@ static uint64_t drop_report_ms(const struct subscriptions *watch)
     return watch->fleet_drops ? watch->drops_sent_ms + SUBSCRIPTIONS_DROPS_MS : UINT64_MAX;
 }
 
-uint64_t api_watch_deadline_ms(const struct api *api)
-{
-    return MIN_OF(flush_due_ms(api), drop_report_ms(&api->answers->watch));
-}
-
 static void expire_subscribers(struct api *api)
 {
     struct subscriptions *watch = &api->answers->watch;
@@ -270,8 +269,6 @@ static void expire_subscribers(struct api *api)
         watch->member_count = watch->job_count = 0;
         watch->fleet_drops = 0;
     }
-    if (!watch->is_watched && !watch->peer_count)
-        subscriptions_deinit(watch);
 }
 
 static void begin_second(struct api *api)
@@ -287,12 +284,11 @@ static void begin_second(struct api *api)
         watch_tree_renew(api, SUBSCRIPTIONS_LEASE_MS);
 }
 
-void api_watch_tick(struct api *api)
+static void send_due(void *context, struct timeout *timer)
 {
+    struct api *api = context;
     struct subscriptions *watch = &api->answers->watch;
     uint64_t now_ms = api->self->now_ms;
-    if (!watch->is_watched && !watch->peer_count)
-        return;
     if (now_ms >= watch->second_ms + 1000)
         begin_second(api);
     if (now_ms >= flush_due_ms(api)) {
@@ -308,4 +304,17 @@ void api_watch_tick(struct api *api)
         watch->drops_sent_ms = now_ms;
     }
     expire_subscribers(api);
+    if (!watch->is_watched && !watch->peer_count) {
+        subscriptions_deinit(watch);
+        return;
+    }
+    timer_start(watch->timers, timer, MIN_OF(flush_due_ms(api), drop_report_ms(watch)), send_due, api);
+    timer_start_lazy(watch->timers, timer, watch->second_ms + 1000, send_due, api);
+}
+
+void api_watch_start_timer(struct api *api)
+{
+    struct subscriptions *watch = &api->answers->watch;
+    watch->timers = &api->net->timers; // they run last in a step, and also before the node is ready
+    timer_start(watch->timers, &watch->timer, api->self->now_ms, send_due, api);
 }

@@ -14,11 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-void groups_init(struct groups *groups, struct net *net, struct jobs *jobs)
-{
-    *groups = (struct groups){.net = net, .permits = {.jobs = jobs}};
-}
-
 static void close_table(struct groups *groups, size_t at)
 {
     permit_table_deinit(groups->tables[at]);
@@ -144,13 +139,14 @@ static void view_changed(struct groups *groups)
             continue;
         }
         set_members(groups, table);
-        groups->check_ms = table->check_ms = 0;
+        table->check_ms = 0;
     }
     for (size_t i = 0; i < groups->permits.count; i++) {
         struct permits_group *group = groups->permits.groups[i];
         if (!is_owner(groups, group->name, &group->owner))
-            groups->permits.send_ms = group->send_ms = 0;
+            group->send_ms = 0;
     }
+    timer_hasten(&groups->net->self->timers, &groups->permits.timer);
 }
 
 static void update_view(struct groups *groups)
@@ -245,7 +241,8 @@ static void on_member_list(struct groups *groups, const struct node_id *from, co
     if (!row)
         return;
     permit_table_receive(row, list, groups->net->self->now_ms);
-    groups->check_ms = table->check_ms = 0;
+    table->check_ms = 0;
+    timer_hasten(&groups->net->self->timers, &groups->permits.timer);
     if (row->opened_link && !row->query)
         close_query_link(groups, row);
 }
@@ -316,28 +313,22 @@ static void process_table(struct groups *groups, struct permit_table *table)
 
 static void process_tables(struct groups *groups, uint64_t now_ms)
 {
-    groups->check_ms = UINT64_MAX;
     for (size_t i = groups->count; i-- > 0;) {
         struct permit_table *table = groups->tables[i];
         if (table->check_ms <= now_ms)
             process_table(groups, table);
         if (table->used_ms + GROUPS_IDLE_MS <= now_ms)
             close_table(groups, i);
-        else
-            groups->check_ms = MIN_OF(groups->check_ms, table->check_ms);
     }
 }
 
 static void send_to_owners(struct groups *groups, uint64_t now_ms)
 {
     struct permits *permits = &groups->permits;
-    permits->send_ms = UINT64_MAX;
     for (size_t i = permits->count; i-- > 0;) {
         struct permits_group *group = permits->groups[i];
-        if (group->send_ms > now_ms) {
-            permits->send_ms = MIN_OF(permits->send_ms, group->send_ms);
+        if (group->send_ms > now_ms)
             continue;
-        }
         const struct node_id *first = find_owner(&groups->view, group->name);
         // If no node can own the concurrency group, address the permit list to ourselves, where it is
         // ignored.
@@ -349,23 +340,30 @@ static void send_to_owners(struct groups *groups, uint64_t now_ms)
     }
 }
 
-void groups_tick(struct groups *groups)
+void groups_follow_fleet(struct groups *groups)
 {
-    uint64_t now_ms = groups->net->self->now_ms;
-    if (!groups->count && !groups->permits.count)
-        return;
-    update_view(groups);
-    permits_sweep(&groups->permits);
-    if (groups->permits.send_ms <= now_ms)
-        send_to_owners(groups, now_ms);
-    if (groups->check_ms <= now_ms)
-        process_tables(groups, now_ms);
+    if (groups->count || groups->permits.count)
+        update_view(groups);
 }
 
-uint64_t groups_deadline_ms(const struct groups *groups)
+// Sends this node's permit requests, and grants permits in the groups that it owns.
+static void exchange_permits(void *context, struct timeout *timer)
 {
-    uint64_t send_ms = groups->permits.count ? groups->permits.send_ms : UINT64_MAX;
-    uint64_t check_ms = groups->count ? groups->check_ms : UINT64_MAX;
-    uint64_t at_ms = groups->permits.jobs->queue.released ? 0 : MIN_OF(send_ms, check_ms);
-    return MAX_OF(at_ms, groups->net->self->now_ms);
+    struct groups *groups = context;
+    struct self *self = groups->net->self;
+    groups_follow_fleet(groups);
+    send_to_owners(groups, self->now_ms);
+    process_tables(groups, self->now_ms);
+    for (size_t i = 0; i < groups->permits.count; i++)
+        timer_start(&self->timers, timer, groups->permits.groups[i]->send_ms, exchange_permits, groups);
+    for (size_t i = 0; i < groups->count; i++)
+        timer_start(&self->timers, timer, groups->tables[i]->check_ms, exchange_permits, groups);
+    const uint64_t view_ms = timer_is_running(timer) ? groups->view.until_ms : self->now_ms + GROUPS_IDLE_MS;
+    timer_start_lazy(&self->timers, timer, view_ms, exchange_permits, groups);
+}
+
+void groups_init(struct groups *groups, struct net *net, struct jobs *jobs)
+{
+    *groups = (struct groups){.net = net, .permits = {.jobs = jobs}};
+    timer_start_lazy(&net->self->timers, &groups->permits.timer, 0, exchange_permits, groups);
 }

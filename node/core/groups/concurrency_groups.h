@@ -49,7 +49,6 @@ struct groups {
     struct groups_view view;
     struct permit_table **tables; // owned, sorted by group name
     size_t count, capacity;
-    uint64_t check_ms; // earliest time at which a permit table needs processing
 };
 
 void groups_init(struct groups *groups, struct net *net, struct jobs *jobs);
@@ -63,9 +62,7 @@ const struct node_id *groups_find_owner(struct groups *groups, const char *group
 // Handles a permit message from a peer. Returns false if the message is malformed.
 bool groups_received(struct groups *groups, const struct node_id *from, enum message_type type,
                      struct bytes body);
-// Grants permits in the concurrency groups that this node owns, and sends this node's own permit requests.
-// Call it before starting queued runs.
-void groups_tick(struct groups *groups);
-uint64_t groups_deadline_ms(const struct groups *groups);
+// Hands over the groups that have a new owner. Call as soon as the membership or the directory has changed.
+void groups_follow_fleet(struct groups *groups);
 
 #endif

@@ -99,7 +99,8 @@ void permits_add(struct permits *permits, const struct job *job, struct queue_en
     queue_set_gate(&permits->jobs->queue, entry, &permit->gate);
     tree_add(&permit->group->permits, &permit->by_rank, permit);
     permit->group->waiting_count += !permit->is_held;
-    permits->send_ms = permit->group->send_ms = 0;
+    permit->group->send_ms = 0;
+    timer_hasten(&permits->jobs->self->timers, &permits->timer);
 }
 
 const struct permit *permits_of(const struct queue_entry *entry)
@@ -126,7 +127,8 @@ void permits_sweep(struct permits *permits)
         queue->released = permit->gate.next;
         (void)tree_remove(&permit->group->permits, permit);
         permit->group->waiting_count -= !permit->is_held;
-        permits->send_ms = permit->group->send_ms = 0;
+        permit->group->send_ms = 0;
+        timer_hasten(&permits->jobs->self->timers, &permits->timer);
         permit_free(permit);
     }
 }
@@ -158,7 +160,7 @@ struct permit_list permits_list(struct permits *permits, const char *name, uint6
         return list;
     list_group(group, &list);
     group->send_ms = self->now_ms + (group->waiting_count ? PERMITS_RETRY_MS : PERMITS_REPEAT_MS);
-    permits->send_ms = MIN_OF(permits->send_ms, group->send_ms);
+    timer_hasten(&permits->jobs->self->timers, &permits->timer);
     if (!group->waiting_count || !group->silent_ms)
         group->silent_ms = group->waiting_count ? self->now_ms : 0;
     if (is_unanswered(group, self->now_ms))

@@ -14,6 +14,7 @@
 #define NODE_CORE_GROUPS_HELD_PERMITS_H
 
 #include "node/core/queue/queue_entry.h"
+#include "node/core/state/timer_queue.h"
 #include "proto/peer/permit_list_message.h"
 
 struct job;
@@ -61,8 +62,8 @@ struct permits {
     struct jobs *jobs;
     struct permits_group **groups; // owned, sorted by name
     size_t count, capacity;
-    uint64_t serial;  // last serial number assigned to a permit or a list
-    uint64_t send_ms; // earliest time at which a permit list must be sent for any group
+    uint64_t serial;      // last serial number assigned to a permit or a list
+    struct timeout timer; // started by groups_init(); hastened when a list or a permit table has changed
 };
 
 void permits_deinit(struct permits *permits);

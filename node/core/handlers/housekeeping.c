@@ -231,7 +231,6 @@ static void start_round(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
     stall_detection_tick(core);
-    custom_events_tick(&core->sources);
     triggers_finish_boot(&core->schedule);
     health_report_tick(&core->schedule);
     reconciler_survey(&core->api);

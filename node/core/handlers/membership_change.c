@@ -291,6 +291,13 @@ void fleet_pump(struct core *core)
     while (!fleet_is_out(&core->fleet) && gossip_next_output(core->fleet.gossip, &output))
         perform(core, &output);
     apply_directory(core);
+    const uint64_t changes = gossip_members(core->fleet.gossip)->change_count +
+                             core->self.directory.generation + fleet_is_out(&core->fleet);
+    if (changes != core->fleet_changes) {
+        core->fleet_changes = changes;
+        groups_follow_fleet(&core->groups);
+        timer_hasten(core->answers.watch.timers, &core->answers.watch.timer);
+    }
     if (core->self.now_ms >= core->fleet.recheck_ms)
         core->fleet.is_dirty = true;
     if (core->fleet.has_changed && core->self.now_ms >= core->jobs.owners.next_ms) {

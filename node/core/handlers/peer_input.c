@@ -171,6 +171,7 @@ static bool route_query(struct core *core, const struct node_id *from, uint8_t t
     case MESSAGE_UNSUPPORTED:
         return peer_reply_unsupported(&core->api, from, body);
     case MESSAGE_WATCH:
+        api_watch_start_timer(&core->api);
         return watch_tree_subscribe(&core->api, from, body);
     case MESSAGE_WATCH_EVENTS:
         return api_watch_receive(&core->api, from, body);

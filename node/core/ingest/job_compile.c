@@ -509,6 +509,7 @@ static void restart_at(struct ingest *ingest, struct job *job, uint64_t since)
 
 void jobs_on_time_jump(struct ingest *ingest)
 {
+    custom_events_start_pruning(ingest->sources);
     JOBS_FOR_EACH (i, ingest->jobs) {
         struct job *job = ingest->jobs->items[i];
         if (!job->row)

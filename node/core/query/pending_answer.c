@@ -143,6 +143,7 @@ void answer_close(struct answers *answers, struct answer *answer, uint32_t exit_
 
 void answer_drop_client(struct answers *answers, uint64_t client)
 {
+    timer_hasten(answers->watch.timers, &answers->watch.timer); // it may have been the last subscriber
     for (size_t i = answers->count; i-- > 0;)
         if (answers->items[i]->client == client && answers->items[i]->stage != ANSWER_LEAVING)
             answer_end(answers, answers->items[i]);

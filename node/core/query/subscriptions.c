@@ -36,6 +36,7 @@ static bool admit_update(struct subscriptions *watch, enum ledger_status status)
         return false;
     bool fits = watch->update_size < SUBSCRIPTIONS_SIZE_MAX &&
                 subscriptions_is_within(watch->queued_count, SUBSCRIPTIONS_UPDATES_PER_S, status);
+    timer_hasten(watch->timers, &watch->timer);
     watch->queued_count += fits;
     watch->local_drops += !fits;
     return fits;
@@ -105,6 +106,7 @@ void subscriptions_job(struct subscriptions *watch, const char *name)
 {
     if (!watch->is_watched)
         return;
+    timer_hasten(watch->timers, &watch->timer);
     if (watch->job_count < SUBSCRIPTIONS_UPDATES_PER_S &&
         watch->received_count < 2 * SUBSCRIPTIONS_RECEIVED_PER_S) {
         watch->received_count++;

@@ -6,6 +6,7 @@
 #ifndef NODE_CORE_QUERY_SUBSCRIPTIONS_H
 #define NODE_CORE_QUERY_SUBSCRIPTIONS_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/local/control_protocol.h"
 #include "proto/peer/message.h"
 
@@ -40,6 +41,8 @@ struct subscriptions_member { // a node's state as last sent to subscribers
 };
 
 struct subscriptions {
+    struct timer_queue *timers;       // borrowed
+    struct timeout timer;             // runs while there are subscribers, and sends what is due
     struct subscriptions_peer *peers; // owned
     size_t peer_count, peer_capacity;
     struct bytes *updates; // encoded replies; the array and its contents are owned

@@ -80,6 +80,12 @@ void timer_start(struct timer_queue *timers, struct timeout *timer, uint64_t at_
     wake_by(timers, timer, at_ms);
 }
 
+void timer_hasten(struct timer_queue *timers, struct timeout *timer)
+{
+    if (timer->slot)
+        timer_start(timers, timer, timers->run_ms, NULL, NULL);
+}
+
 void timer_stop(struct timer_queue *timers, struct timeout *timer)
 {
     if (!timer->slot)

@@ -41,6 +41,9 @@ void timer_start(struct timer_queue *timers, struct timeout *timer, uint64_t at_
 // Like timer_start(), for a lazy timer. A timer that was started both ways expires once, at the earlier time.
 void timer_start_lazy(struct timer_queue *timers, struct timeout *timer, uint64_t at_ms,
                       timer_callback *on_expiry, void *context);
+// Makes a running timer expire at once, and leaves a stopped one alone. For modules that do not know its
+// callback.
+void timer_hasten(struct timer_queue *timers, struct timeout *timer);
 // Returns the next whole second. Timers for it share a step, and run at most once per second.
 uint64_t timer_next_second_ms(uint64_t now_ms);
 bool timer_is_running(const struct timeout *timer);

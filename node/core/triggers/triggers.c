@@ -78,9 +78,9 @@ void triggers_tick(struct schedule *schedule)
 {
     struct trigger_check *check = &schedule->sources->check;
     event_trigger_list_arrived(schedule);
-    if (!check->check_ms || schedule->self->now_ms < check->check_ms)
+    if (!check->has_member_change)
         return;
-    check->check_ms = 0;
+    check->has_member_change = false;
     JOBS_FOR_EACH (i, schedule->jobs)
         if (has_triggers(schedule, schedule->jobs->items[i])) {
             triggers_list_members(schedule, schedule->jobs->items[i]);

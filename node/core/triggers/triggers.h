@@ -35,7 +35,7 @@ struct self;
 // Finds the boot jobs and starts the file watches. Called once the database is loaded and the runner is
 // ready.
 void triggers_ready(struct schedule *schedule);
-// Scans all jobs' triggers if a scan is due. Called after every event.
+// Lists the runs for new events and member changes. Called after every event.
 void triggers_tick(struct schedule *schedule);
 // Marks the current machine boot as handled once no job with a boot trigger is still waiting to run. Called
 // once per second.

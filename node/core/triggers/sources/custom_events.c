@@ -9,6 +9,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "proto/base/time_units.h"
 
 #include <stdlib.h>
 
@@ -92,10 +93,21 @@ void custom_events_recheck(struct trigger_sources *sources)
 // Expired events are kept this long, so that those without a run can be recorded (reconcile/unstarted_runs.c)
 enum { KEEP_MS = 40 * 1000 };
 
-void custom_events_tick(struct trigger_sources *sources)
+static void prune(void *context, struct timeout *timer)
 {
-    event_set_prune(&sources->self->events, clock_aging_ms(sources->self) - KEEP_MS);
+    struct trigger_sources *sources = context;
+    struct self *self = sources->self;
+    const int64_t until_ms = clock_aging_ms(self) - KEEP_MS;
+    event_set_prune(&self->events, until_ms);
     drop_from_disk(sources);
+    // The set changes only at whole minutes.
+    timer_start_lazy(&self->timers, timer, self->now_ms + (uint64_t)(MINUTE_MS - until_ms % MINUTE_MS), prune,
+                     sources);
+}
+
+void custom_events_start_pruning(struct trigger_sources *sources)
+{
+    timer_start_lazy(&sources->self->timers, &sources->custom_events.timer, 0, prune, sources);
 }
 
 struct reason custom_events_explain(const struct trigger_sources *sources, const struct hash *cause)

@@ -10,6 +10,7 @@
 #define NODE_CORE_TRIGGERS_SOURCES_CUSTOM_EVENTS_H
 
 #include "node/core/state/ingest_outcome.h"
+#include "node/core/state/timer_queue.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "proto/base/bytes.h"
 #include "proto/reason/reason.h"
@@ -32,7 +33,8 @@ struct custom_events {
     struct custom_events_listener *index;
     size_t index_count, index_capacity, pattern_count;
     bool is_index_stale;
-    uint64_t warned_ms; // monotonic time of the last "too many events" warning, or 0 if none
+    struct timeout timer; // drops expired events
+    uint64_t warned_ms;   // monotonic time of the last "too many events" warning, or 0 if none
 };
 
 // Stores a custom event's record; called by ingest_record(). Returns 0, or an ingest_outcome whose
@@ -41,7 +43,8 @@ int custom_events_add(struct trigger_sources *sources, struct bytes envelope, en
                       struct ingest_result *result);
 // Checks the signers of all events again. Call after the authority log or the directory changes.
 void custom_events_recheck(struct trigger_sources *sources);
-void custom_events_tick(struct trigger_sources *sources); // drops expired events; call once per second
+// Has expired events dropped from now on. Call at the start, and again after a clock jump.
+void custom_events_start_pruning(struct trigger_sources *sources);
 // Returns a description, for users, of the custom event that the hash `cause` identifies and of its sender.
 struct reason custom_events_explain(const struct trigger_sources *sources, const struct hash *cause);
 

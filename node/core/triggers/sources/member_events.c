@@ -109,7 +109,7 @@ static void add_event(struct trigger_sources *sources, enum definition_member_ch
     change->is_seen = true; // another node's claim may have come first, but must not date what fires here
     change->at_ms = sources->self->wall_ms;
     change->at_now_ms = sources->self->now_ms;
-    sources_check_at(sources, sources->self->now_ms);
+    sources->check.has_member_change = true;
 }
 
 static void log_event(struct trigger_sources *sources, enum reason_code code,

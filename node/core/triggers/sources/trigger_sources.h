@@ -1,5 +1,4 @@
-// trigger_sources.h - the state of all triggers that are not based on a calendar: their recent events, and
-// the timer for re-evaluating them.
+// trigger_sources.h - the state of all triggers that are not based on a calendar: their recent events.
 //
 // A job can be triggered when:
 // - this machine boots (ledger/boot_cause.h)
@@ -23,11 +22,11 @@
 #include "node/ledger/boot_cause.h"
 #include "proto/base/bytes.h"
 
-struct trigger_check {               // boot state and the trigger evaluation timer
+struct trigger_check {               // what the triggers have yet to handle
     uint8_t boot[BOOT_ID_SIZE];      // this machine's boot id, as read by the runner
     uint8_t boot_done[BOOT_ID_SIZE]; // last boot id for which all boot jobs were handled; persisted
     bool is_boot_new;                // boot jobs may still have to run for this boot
-    uint64_t check_ms;               // monotonic time of the next trigger evaluation, or 0 if none is planned
+    bool has_member_change;          // the triggers have yet to see a node that joined, left or died
 };
 
 struct trigger_sources {
@@ -46,10 +45,5 @@ struct trigger_sources {
 
 // Restores the id of the last boot whose boot jobs were all handled, as read from disk
 void sources_load(struct trigger_sources *sources, struct bytes boot_done);
-// Ensures that all jobs' triggers are evaluated no later than `now_ms`, a monotonic time that may lie in the
-// future.
-void sources_check_at(struct trigger_sources *sources, uint64_t now_ms);
-// Returns the monotonic time of the next trigger evaluation, or UINT64_MAX if none is planned.
-uint64_t sources_deadline_ms(const struct trigger_sources *sources);
 
 #endif

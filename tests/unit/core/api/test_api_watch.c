@@ -17,7 +17,7 @@ struct counts {
 
 static void count_updates(struct counts *got)
 {
-    api_watch_tick(&core->api);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
     for (const struct effect *effect; (effect = support_core_next(core, EFFECT_REPLY));) {
         struct arena arena = {0};
         struct control_reply reply;
@@ -58,7 +58,8 @@ static void flood_keeps_failures_and_counts_dropped_runs(void **state)
     assert_int_equal(got.runs[LEDGER_FAILED], 10);
     assert_in_range(got.runs[LEDGER_OK], SUBSCRIPTIONS_UPDATES_PER_S - 10, SUBSCRIPTIONS_UPDATES_PER_S);
     assert_int_equal(got.left_out, 990 - got.runs[LEDGER_OK]);
-    assert_int_equal(api_watch_deadline_ms(&core->api), UINT64_MAX);
+    const struct subscriptions *watch = &core->answers.watch; // nothing is left to send
+    assert_int_equal(timer_expiry_ms(watch->timers, &watch->timer), watch->second_ms + 1000);
 }
 
 static void send_updates(const struct node_id *from, struct control_reply reply, size_t times)
@@ -99,6 +100,7 @@ static void records_are_pushed_to_watchers_up_to_a_limit(void **state)
     (void)state;
     const struct node_id other = support_core_add_peer(core, SUPPORT_NODE + 1, NULL);
     subscriptions_lease(&core->answers.watch, &other, core->self.now_ms + SUBSCRIPTIONS_LEASE_MS);
+    api_watch_start_timer(&core->api);
     for (int i = 0; i < 2 * SUBSCRIPTIONS_RECORDS_PER_S; i++) {
         struct definition definition = support_definition((char[]){(char)('a' + i), 0});
         struct buffer envelope = {0};

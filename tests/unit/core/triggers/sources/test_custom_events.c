@@ -104,15 +104,16 @@ static void expired_events_are_deleted_from_the_store(void **state)
     assert_int_equal(ingest(1, &note), 0);
     text = reason_text(custom_events_explain(&core->sources, &note.id.hash).packed);
     assert_string_equal(text.text, "event main/usb from operator-2");
+    custom_events_start_pruning(&core->sources);
     support_core_advance(core, 600000);
-    custom_events_tick(&core->sources);
+    support_core_run_timers(core);
     // Events are dropped at a full minute, so that all nodes agree
     assert_null(support_core_next(core, EFFECT_STORE));
     support_core_advance(core, 60000 - core->self.wall_ms % 60000 + 39999); // and kept for another 40 s
-    custom_events_tick(&core->sources);
+    support_core_run_timers(core);
     assert_null(support_core_next(core, EFFECT_STORE));
     support_core_advance(core, 1);
-    custom_events_tick(&core->sources);
+    support_core_run_timers(core);
     const struct effect *dropped = support_core_next(core, EFFECT_STORE);
     assert_int_equal(dropped->is.write.kind, EFFECT_WRITE_RECORD_DROP);
     assert_memory_equal(&dropped->is.write.record, &note.id.hash, sizeof note.id.hash);
@@ -126,7 +127,7 @@ static void no_evaluation_while_loading(void **state)
     struct ingest_result note = {0};
     core->self.is_ready = false;
     assert_int_equal(ingest_from(&core->keys.alice, 1, INGEST_DISK, &note), 0);
-    assert_int_equal(sources_deadline_ms(&core->sources), UINT64_MAX);
+    assert_false(core->sources.check.has_member_change);
 }
 
 int main(void)

@@ -53,12 +53,12 @@ static void new_member_causes_one_join(void **state)
     (void)state;
     settle();
     const struct node_id other = support_core_add_peer(core, OTHER, NULL);
-    assert_int_equal(sources_deadline_ms(&core->sources), UINT64_MAX);
+    assert_false(core->sources.check.has_member_change);
     member_events_on_change(&core->sources, &other);
     member_events_on_change(&core->sources, &other);
     assert_change(0, &other, DEFINITION_MEMBER_JOIN, 0);
     // Triggers are evaluated immediately
-    assert_int_equal(sources_deadline_ms(&core->sources), core->self.now_ms);
+    assert_true(core->sources.check.has_member_change);
     member_events_on_change(&core->sources, &core->self.id);
     assert_int_equal(core->sources.member_events.change_count, 1);
 }

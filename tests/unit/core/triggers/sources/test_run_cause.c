@@ -128,17 +128,6 @@ static void unknown_event_cannot_be_described(void **state)
 
 // --- wake-ups and stored state ---
 
-static void earliest_wakeup_sets_the_deadline(void **state)
-{
-    (void)state;
-    assert_true(sources_deadline_ms(&core->sources) == UINT64_MAX);
-    sources_check_at(&core->sources, 500);
-    sources_check_at(&core->sources, 900);
-    assert_int_equal(sources_deadline_ms(&core->sources), 500);
-    sources_check_at(&core->sources, 300);
-    assert_int_equal(sources_deadline_ms(&core->sources), 300);
-}
-
 static void truncated_stored_boot_id_is_ignored(void **state)
 {
     (void)state;
@@ -157,7 +146,6 @@ int main(void)
         SUPPORT_CORE_TEST(each_trigger_kind_has_its_own_description),
         SUPPORT_CORE_TEST(claimed_causes_are_known_and_counted_per_hour),
         SUPPORT_CORE_TEST(unknown_event_cannot_be_described),
-        SUPPORT_CORE_TEST(earliest_wakeup_sets_the_deadline),
         SUPPORT_CORE_TEST(truncated_stored_boot_id_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
