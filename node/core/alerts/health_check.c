@@ -3,8 +3,6 @@
 #include "crdt/directory_node.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
-#include "crdt/table_job_merge.h"
-#include "crdt/table_record.h"
 #include "node/calendar/due_times.h"
 #include "node/core/alerts/overdue.h"
 #include "node/core/job/job_outcomes.h"

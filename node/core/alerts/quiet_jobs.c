@@ -7,7 +7,6 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/ledger/run_outcome.h"
-#include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
 
 // Returns true if the job's health follows from its own runs and calendar alone.

@@ -10,7 +10,6 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/query/query_targets.h"
-#include "node/core/reconcile/retired_schedules.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/webhooks.h"
 #include "node/ledger/history_page.h"

@@ -4,7 +4,6 @@
 // cached. A task that was never claimed has no record, and takes its outcome from the run of its chunk.
 #include "node/core/api/api.h"
 
-#include "crdt/job_table.h"
 #include "node/calendar/text/phrase.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"

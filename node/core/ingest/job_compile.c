@@ -11,7 +11,6 @@
 #include "node/calendar/due_times.h"
 #include "node/calendar/join_window.h"
 #include "node/calendar/time_zone_tzif.h"
-#include "node/calendar/trigger_error.h"
 #include "node/core/backlog/backlog_admission.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/ingest/ingest.h"

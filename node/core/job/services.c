@@ -4,7 +4,6 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/ledger/run_outcome.h"
-#include "proto/record/definition.h"
 
 enum { DOUBLING_COUNT_MAX = 8 };
 

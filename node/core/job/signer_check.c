@@ -11,7 +11,6 @@
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
-#include "proto/record/spread_settings.h"
 
 // Returns true if no owner would start the row's runs any more. That also holds while the job is stopped.
 static bool is_too_old(const struct jobs *jobs, const struct job *job, const struct event_row *row)

@@ -1,16 +1,12 @@
 #include "node/core/job/start_time_jitter.h"
 
 #include "crdt/job_table.h"
-#include "crdt/table_record.h"
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "proto/base/arena.h"
-#include "proto/base/ids.h"
 #include "proto/reason/reason.h"
-#include "proto/record/change_records.h"
 #include "proto/record/definition.h"
 
 bool start_time_is_caught_up(const struct attempts_key *key, int64_t claimed_ms)

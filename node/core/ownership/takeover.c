@@ -19,7 +19,6 @@
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/rollout_batches.h"
-#include "node/ledger/run_outcome.h"
 
 #include <stdio.h>
 #include <stdlib.h>

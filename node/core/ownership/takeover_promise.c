@@ -3,7 +3,6 @@
 
 #include "crdt/table_job_merge.h"
 #include "gossip/gossip.h"
-#include "gossip/members.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"

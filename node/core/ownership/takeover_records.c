@@ -16,7 +16,6 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/circuit_breaker.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/record/change_records.h"

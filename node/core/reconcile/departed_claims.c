@@ -15,7 +15,6 @@
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
-#include "node/core/replication/ledger_writer.h"
 #include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"
 #include "proto/reason/reason.h"

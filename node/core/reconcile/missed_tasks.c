@@ -7,20 +7,16 @@
 // of them takes the place of the replicas (job/node_sample.h).
 
 #include "crdt/event_set.h"
-#include "crdt/job_table.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/event.h"
 #include "node/core/job/executor_placement.h"
-#include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
-#include "node/core/replication/ledger_writer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
-#include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
 

@@ -14,7 +14,6 @@
 #include "node/calendar/due_times.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/blackout_state.h"
-#include "node/core/job/event_log.h"
 #include "node/core/job/evidence.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"

@@ -7,7 +7,6 @@
 // until they see its summary, in case they become the first.
 #include "crdt/node_directory.h"
 
-#include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"

@@ -4,11 +4,9 @@
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/query/pending_answer.h"
-#include "node/core/replication/ledger_writer.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
 #include "proto/record/ledger_records.h"
 
 static void write_range(struct schedule *schedule, struct job *job, struct trigger_state *state)

@@ -9,7 +9,6 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "proto/base/ids.h"
 #include "proto/base/time_units.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"

@@ -1,7 +1,6 @@
 #include "node/core/scheduler/poison_guard.h"
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/job_table.h"
 #include "gossip/gossip.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"

@@ -26,7 +26,6 @@
 #include "node/core/transport/table_sync.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
-#include "node/ledger/retry_backoff.h"
 #include "node/ledger/rollout_batches.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"

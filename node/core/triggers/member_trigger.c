@@ -12,7 +12,6 @@
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "proto/record/authority_records.h"
 #include "proto/record/definition.h"
 
 bool triggers_matches_member(const struct self *self, const struct definition *definition,

@@ -1,7 +1,6 @@
 #include "node/core/triggers/sources/pending_summaries.h"
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/table_job_merge.h"
 #include "node/core/effect.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/job_outcomes.h"
