@@ -22,7 +22,6 @@ void attempt_move(struct attempt_progress *progress, enum attempt_state to)
 
 void attempt_hold(struct attempt_progress *progress, enum attempt_hold hold, uint64_t now_ms)
 {
-    assert(hold != ATTEMPT_HOLD_NONE);
     attempt_move(progress, ATTEMPT_WAITING);
     if (progress->hold != hold)
         progress->held_ms = now_ms;

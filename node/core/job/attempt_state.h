@@ -40,7 +40,7 @@ struct attempt_progress { // all zero for a new claim
 
 // Changes the state. Asserts that the transition is allowed.
 void attempt_move(struct attempt_progress *progress, enum attempt_state to);
-// Moves the attempt to ATTEMPT_WAITING because it lacks `hold`. `now_ms` is the monotonic time.
+// Moves the attempt to ATTEMPT_WAITING and notes what it lacks, if anything. `now_ms` is the monotonic time.
 void attempt_hold(struct attempt_progress *progress, enum attempt_hold hold, uint64_t now_ms);
 // Returns true from the first START until the runner reports the command's start or end.
 bool attempt_is_starting(const struct attempt_progress *progress);

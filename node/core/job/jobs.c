@@ -288,6 +288,8 @@ bool jobs_pause_holds(const struct job *job, int64_t caused_ms)
 
 bool jobs_is_held(const struct job *job, const struct jobs_pending *pending)
 {
+    if (job->suspension && pending->start_ms >= job->suspension->until_ms)
+        return true; // the end of a timed pause is noticed up to a second late
     return jobs_pause_holds(job, pending->progress.caused_ms) &&
            (pending->attempt == 1 || attempts_is_rerun(&job->attempts, &pending->key, pending->attempt));
 }

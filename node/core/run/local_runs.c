@@ -89,7 +89,7 @@ struct jobs_pending runs_hold(const struct runs *runs, const struct job *job, co
     // FRAME_QUEUED makes the runner accept a start long after the due time.
     struct jobs_pending pending = {.key = run->key,
                                    .attempt = run->attempt,
-                                   .cause = FRAME_QUEUED,
+                                   .cause = (uint8_t)(hold ? FRAME_QUEUED : run->start.cause),
                                    .progress = run->progress,
                                    .start_ms = until_ms,
                                    .step_ms = coalesce_step_ms(job, &run->key)};

@@ -95,7 +95,7 @@ struct run *runs_find(const struct runs *runs, const struct run_id *id);
 // True if the run is active on this node, or has ended but its result is not on disk yet
 bool runs_has(const struct runs *runs, const struct run_id *id);
 // Returns a refused run as an attempt that waits again, until the Unix time `until_ms`. The caller adds that
-// to the job, and discards the run.
+// to the job, and discards the run. With ATTEMPT_HOLD_NONE it can become too late, like any claim.
 struct jobs_pending runs_hold(const struct runs *runs, const struct job *job, const struct run *run,
                               enum attempt_hold hold, int64_t until_ms);
 // Returns the run whose output log is waiting for the disk query with this id.

@@ -249,22 +249,36 @@ static void report_abandoned(struct schedule *schedule, const struct run *run, s
     subscriptions_result(&schedule->answers->watch, job, &result);
 }
 
-// Gives up a run that the runner has refused, instead of resending START, because its job was paused, was
-// changed or has moved to another owner.
+// Returns true if the run was claimed or dispatched under an ownership that has ended. Being the executor of
+// another attempt of the job does not give the run back to this node.
+static bool is_disowned(const struct job *job, const struct run *run)
+{
+    if (!job || !job->row)
+        return false;
+    if (!job->ownership.is_executor)
+        return !owner_state_may_start(&job->ownership);
+    const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
+    return !due || !attempts_find_assigned(due);
+}
+
+// Takes back a run that the runner has refused, instead of resending START, because its job was suspended,
+// was changed or has moved to another owner.
 static void withdraw(struct schedule *schedule, struct run *run)
 {
     struct job *job = job_of(schedule, run);
     // Only the job's owner may record an outcome. If another node owns the job now, that node will claim the
     // due time again, unless it takes the run to be in progress here.
-    bool may_close = job && owner_state_may_start(job);
+    bool may_close = job && owner_state_may_start(&job->ownership) && !is_disowned(job, run);
     if (may_close && start_time_is_expired(schedule->jobs, job, &run->key))
         schedule_close_expired(schedule, job, &run->key);
     else if (may_close && is_too_late(schedule, job, run))
         schedule_close(schedule, job, &run->key, LEDGER_MISSED, REASON_CONST(MACHINE_SUSPENDED));
-    else if (may_close)
-        schedule_close(schedule, job, &run->key, job->suspension ? job->suspension->status : LEDGER_SKIPPED,
-                       job->suspension ? job->suspension->reason
-                                       : REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
+    else if (may_close && job->suspension) { // it waits or is skipped like the job's other attempts
+        const struct jobs_pending pending = runs_hold(schedule->runs, job, run, run->progress.hold,
+                                                      MAX_OF(schedule->self->wall_ms, run->key.due_ms));
+        jobs_add_pending(job, &pending);
+    } else if (may_close)
+        schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
     else if (job && run->is_reported)
         report_abandoned(schedule, run, job);
     discard_run(schedule, run, job);
@@ -323,7 +337,7 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     if (frame->rule == 0 || is_edited || is_expired) {
         if (frame->rule == 0)
             run_events_resume(schedule);
-        if (!renew_start(schedule, run))
+        if (!run->is_cancelled && !renew_start(schedule, run))
             withdraw(schedule, run);
         return;
     }
@@ -487,9 +501,7 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
         reason = REASON_CONST(SCHEDULE_CHANGED_BEFORE_START);
     else if (run->is_cancelled)
         reason = REASON_CONST(CANCELLED_BEFORE_START);
-    else if (job->suspension)
-        reason = job->suspension->reason;
-    else if (is_too_late(schedule, job, run)) {
+    else if (job->suspension || is_too_late(schedule, job, run)) {
         withdraw(schedule, run);
         return;
     }
@@ -506,18 +518,6 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
     record_end(schedule, run, &end);
 }
 
-// Returns true if the run was claimed or dispatched under an ownership that has ended. Being the executor of
-// another attempt of the job does not give the run back to this node.
-static bool is_disowned(const struct job *job, const struct run *run)
-{
-    if (!job || !job->row)
-        return false;
-    if (!job->ownership.is_executor)
-        return !owner_state_may_start(job);
-    const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
-    return !due || !attempts_find_assigned(due);
-}
-
 // Advances a start that needs votes. Once binding votes were requested, no other node can start the run, so
 // it goes on even if the job has a new owner.
 static void check_votes(struct schedule *schedule, struct run *run)
@@ -532,7 +532,7 @@ static void check_votes(struct schedule *schedule, struct run *run)
         return;
     }
     if (!job || !job->row || job->suspension || run->is_cancelled) {
-        resend_start(schedule, run, job); // ends the run
+        resend_start(schedule, run, job); // ends or withdraws the run
         return;
     }
     vote_round_advance(run->round, schedule->voter);
