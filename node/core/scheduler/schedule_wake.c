@@ -106,9 +106,11 @@ bool schedule_may_resume(const struct schedule *schedule, const struct job *job,
 {
     const struct attempts_key whole = jobs_is_task(job, &key->target) ? attempts_parent_of(key) : *key;
     const struct attempts_row *due = attempts_find(&job->attempts, &whole);
+    const uint32_t limit = definition_parallel_count(jobs_definition(schedule->jobs, job));
+    // Counting is expensive when many runs are deferred, and one local attempt is enough for a serial job.
+    const bool is_busy_here = limit == 1 && job->run_count + job->pending.queued_count > 0;
     return !due || !vote_deferral_holds(job, due, true) ||
-           count_active(schedule, job, true, UINT32_MAX) <
-               definition_parallel_count(jobs_definition(schedule->jobs, job));
+           (!is_busy_here && count_active(schedule, job, true, limit) < limit);
 }
 
 // Returns true if `pending` is a backfill run and a regular attempt is also due, which takes precedence.
@@ -226,7 +228,8 @@ void schedule_job(struct schedule *schedule, struct job *job)
             local_due_rewind(&job->triggers[i]);
             wake_ms = MIN_OF(wake_ms, schedule_claim_time_ms(schedule, job, &job->triggers[i]));
         }
-        for (size_t i = 0; i < job->pending.count; i++)
+        // The attempts are sorted by start time, and none needs attention before its own.
+        for (size_t i = 0; i < job->pending.count && job->pending.items[i].start_ms < wake_ms; i++)
             wake_ms = MIN_OF(wake_ms, next_check_ms(schedule, job, &job->pending.items[i]));
     }
     if (wake_ms == INT64_MAX)
