@@ -20,6 +20,8 @@
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
+#include <stdlib.h>
+
 enum { HAND_BACK_MS = 60000 }; // how long an at-most-once attempt is returned to its owner
 
 static void send_reply(struct takeovers *takeovers, const struct message_dispatch *message,
@@ -160,20 +162,22 @@ static bool has_started(const struct takeovers *takeovers, const struct job *job
     return runs_has(takeovers->runs, &claim->run) || (attempt && attempt->status != LEDGER_OPEN);
 }
 
-static size_t count_unstarted(const struct job *job, const struct node_id *self, bool is_open)
+// Counts the dispatched attempts that have not started here and are open, or else have just been closed.
+static size_t count_unstarted(const struct job *job, const struct self *self, bool is_open)
 {
     size_t count = 0;
     for (size_t i = 0; i < job->attempts.count; i++)
         for (size_t k = 0; k < job->attempts.items[i].attempt_count; k++) {
             const struct attempt *attempt = &job->attempts.items[i].attempts[k];
-            count += (attempt->status == LEDGER_OPEN) == is_open && !attempt->has_started &&
-                     attempts_is_remote(attempt) && node_id_equal(&attempt->executor, self);
+            const bool is_recent = llabs(self->wall_ms - attempt->ended_ms) < EXECUTOR_UNSTARTED_MS;
+            count += (is_open ? attempt->status == LEDGER_OPEN : is_recent) && !attempt->has_started &&
+                     attempts_is_remote(attempt) && node_id_equal(&attempt->executor, &self->id);
         }
     return count;
 }
 
 // Returns true if this node must ignore, for now, the owner's request to run an attempt. That is the case if
-// the due time is too far ahead, or if this node already remembers too many attempts that never started. It
+// the due time is too far ahead, or if this node has just closed too many attempts that never started. It
 // is also the case if an earlier attempt for the due time is still running here, which a clone or malicious
 // node may have falsely reported as lost.
 static bool has_to_wait(const struct takeovers *takeovers, const struct job *job,
@@ -184,7 +188,7 @@ static bool has_to_wait(const struct takeovers *takeovers, const struct job *job
     const struct attempts_row *due = attempts_find(&job->attempts, &key);
     return (due && takeover_is_running_here(takeovers, due)) ||
            (clock_is_sure(self) && claim->occurrence.due_ms > clock_horizon_ms(self)) ||
-           count_unstarted(job, &self->id, false) >= EXECUTOR_UNSTARTED_COUNT_MAX;
+           count_unstarted(job, self, false) >= EXECUTOR_UNSTARTED_COUNT_MAX;
 }
 
 // Gives up an attempt that this node cannot run. `lost` makes the owner repeat an ordinary attempt, but is
@@ -195,16 +199,16 @@ static void give_up(struct takeovers *takeovers, struct job *job, const struct m
 {
     const struct ledger_claim *claim = &message->claim;
     const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
-    attempts_claim(&job->attempts, claim);
+    // The count keeps a hostile owner from filling the table with open claims.
+    if (count_unstarted(job, takeovers->self, true) < EXECUTOR_UNSTARTED_COUNT_MAX)
+        attempts_claim(&job->attempts, claim);
     const struct attempts_row *due = attempts_find(&job->attempts, &key);
-    const struct attempt *ended = attempts_last_ended(due);
-    const int64_t since_ms = MAX_OF(due->earliest_claim_ms, ended ? ended->ended_ms : 0);
+    const struct attempt *ended = due ? attempts_last_ended(due) : NULL;
+    const int64_t since_ms = MAX_OF(due ? due->earliest_claim_ms : claim->at_ms, ended ? ended->ended_ms : 0);
     // A node that accepts no work is not chosen again, so it needs no limit.
     const bool may_refuse =
         !fleet_takes_work(takeovers->fleet) || takeovers->self->wall_ms - HAND_BACK_MS < since_ms;
-    // The count keeps a hostile owner from filling the table with open claims.
-    if (job->spec.is_at_most_once && may_refuse &&
-        count_unstarted(job, &takeovers->self->id, true) <= EXECUTOR_UNSTARTED_COUNT_MAX)
+    if (job->spec.is_at_most_once && may_refuse)
         send_reply(takeovers, message, MESSAGE_DISPATCH_REFUSED);
     else
         close_unstarted(takeovers, job, claim,

@@ -22,8 +22,11 @@ enum {
     // After this node starts or resumes from suspend, requests to run an attempt are ignored for this long,
     // as they may be stale
     EXECUTOR_AWAKE_MS = 2000,
-    // Maximum remembered results per job for attempts that never started
+    // Per job, at most this many attempts are closed without a start in EXECUTOR_UNSTARTED_MS. Further
+    // dispatches
+    // wait, so that a hostile owner cannot make this node sign results at any rate.
     EXECUTOR_UNSTARTED_COUNT_MAX = BOUND(2048, 2),
+    EXECUTOR_UNSTARTED_MS = BOUND(300 * 1000, 300),
 };
 
 // Handles MESSAGE_DISPATCH, as executor or as owner. Returns false if it is malformed.

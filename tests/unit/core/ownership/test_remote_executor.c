@@ -83,6 +83,11 @@ static void results_for_unstarted_runs_are_limited(void **state)
         receive(&fixture, &fixture.owner, MESSAGE_DISPATCH_CANCEL);
     }
     assert_int_equal(core->ledger.writer.result_count, EXECUTOR_UNSTARTED_COUNT_MAX);
+    receive(&fixture, &fixture.owner, MESSAGE_DISPATCH_START);
+    assert_int_equal(fixture.job->pending.count, 0);
+    support_core_advance(core, EXECUTOR_UNSTARTED_MS);
+    receive(&fixture, &fixture.owner, MESSAGE_DISPATCH_START);
+    assert_int_equal(fixture.job->pending.count, 1);
 }
 
 static void takeover_always_queries_the_previous_owner(void **state)
