@@ -5,6 +5,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
@@ -27,8 +28,17 @@ static bool is_long_deleted(const struct ledger *ledger, const struct table_job 
                clock_aging_ms(ledger->self) - RETENTION_DELETED_MS;
 }
 
+// Returns true if the job's outcomes reach this node. Otherwise a claim that seems open may have ended long
+// ago.
+static bool gets_outcomes(const struct ledger *ledger, const struct job *job)
+{
+    return job->run_count || job->pending.count || job->evidence.replica_ms || job->spec.is_per_node ||
+           owner_is_replica(ledger->jobs, job);
+}
+
 // Returns the time under which the job's oldest run with a pending retry is filed, or 0. Only the record of
-// the failure tells the next owner about that retry (ledger/retry_backoff.h).
+// the failure tells the next owner about that retry (ledger/retry_backoff.h). An unfinished triggered run
+// counts too, to stay above the low-water mark.
 static int64_t hold_ms(const struct ledger *ledger, const struct job *job)
 {
     const int64_t expired_ms =
@@ -39,24 +49,47 @@ static int64_t hold_ms(const struct ledger *ledger, const struct job *job)
         const struct attempts_row *due = &job->attempts.items[i];
         const int64_t filed_ms = due->key.due_ms ? due->key.due_ms : attempts_first_claimed_ms(due);
         const struct run_task task = run_task_of_attempts(definition, due);
-        if (filed_ms && task.is_retrying && task.next.start_ms > expired_ms)
+        const bool is_open = !due->key.due_ms && task.next.open && filed_ms > expired_ms &&
+                             !jobs_is_task(job, &due->key.target) && gets_outcomes(ledger, job);
+        if (filed_ms && (task.is_retrying ? task.next.start_ms > expired_ms : is_open))
             oldest_ms = MIN_OF(oldest_ms, filed_ms);
     }
     return oldest_ms == INT64_MAX ? 0 : oldest_ms;
+}
+
+// Returns the time of the oldest claim whose outcome this node still expects, or INT64_MAX. It may store
+// others, as a former replica or because they share a record with later ones. Those would stay open for ever.
+static int64_t awaited_since_ms(const struct ledger *ledger, const struct job *job)
+{
+    if (!gets_outcomes(ledger, job))
+        return INT64_MAX;
+    int64_t oldest_ms = INT64_MAX;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const bool is_awaited = jobs_is_task(job, &due->key.target)
+                                    ? attempts_find_assigned(due)
+                                    : run_task_of_attempts(jobs_definition(ledger->jobs, job), due).next.open;
+        if (is_awaited)
+            oldest_ms = MIN_OF(oldest_ms, due->earliest_claim_ms);
+    }
+    return oldest_ms;
 }
 
 static void trim(struct ledger *ledger, struct trigger_sources *sources, const char *name)
 {
     CLEANUP(buffer_deinit) struct buffer needed = {0};
     completions_list_needed(sources, name, &needed);
+    const struct job *job = jobs_find(ledger->jobs, name);
     const struct jobs_retention history = jobs_retention(ledger->jobs, name);
-    const struct effect_write write = {.kind = EFFECT_WRITE_RETAIN,
-                                       .class = EFFECT_WRITE_MUST,
-                                       .job = name,
-                                       .value = buffer_view(&needed),
-                                       .before_ms = history.since_ms,
-                                       .after_ms = hold_ms(ledger, jobs_find(ledger->jobs, name)),
-                                       .keep_runs = history.drop_runs};
+    const struct effect_write write = {
+        .kind = EFFECT_WRITE_RETAIN,
+        .class = EFFECT_WRITE_MUST,
+        .job = name,
+        .value = buffer_view(&needed),
+        .before_ms = history.since_ms,
+        .after_ms = hold_ms(ledger, job),
+        .claimed_before_ms = job && job->row ? MIN_OF(history.since_ms, awaited_since_ms(ledger, job)) : 0,
+        .keep_runs = history.drop_runs};
     if (history.since_ms || history.drop_runs)
         outbox_write(&ledger->self->outbox, &write);
 }

@@ -392,11 +392,18 @@ static bool plan_task(const struct schedule *schedule, const struct job *job, bo
 // survive on a node that was offline, or in a record that it shares with later claims. `retry_ms` is the wall
 // time from which its next attempt can have run, or 0 for a first attempt.
 static bool is_below_low_water(const struct schedule *schedule, const struct job *job,
-                               const struct attempts_row *due, int64_t retry_ms)
+                               const struct attempts_row *due, const struct plan *plan, int64_t retry_ms)
 {
     const int64_t filed_ms = due->key.due_ms ? due->key.due_ms : attempts_first_claimed_ms(due);
-    if (job->spec.is_per_node || due->queued_ms || !job->low_water_ms)
+    if ((job->spec.is_per_node && due->key.due_ms) || due->queued_ms || !job->low_water_ms)
         return false;
+    const int64_t keep_ms =
+        clock_aging_ms(schedule->self) - jobs_retention(schedule->jobs, job->name).since_ms;
+    // An old triggered run is never called missed. The mark follows its first claim, which may be gone, and a
+    // returning node may have brought back its expired event or request.
+    if (!due->key.due_ms && plan->open && filed_ms < schedule->self->wall_ms - keep_ms &&
+        closing_status(schedule, job, due, plan) == LEDGER_MISSED)
+        return true;
     return MAX_OF(filed_ms, retry_ms) <= job->low_water_ms &&
            !event_set_find(&schedule->self->events, &due->key.cause) &&
            !jobs_find_request(schedule->jobs, &due->key.cause);
@@ -420,7 +427,7 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
         cause_kind(schedule->sources, job, &due->key) == FRAME_FILE && due->attempt_count &&
         node_id_equal(&due->attempts[0].executor, &schedule->self->id))
         return false;
-    if (is_below_low_water(schedule, job, due, ended ? at_ms : 0)) {
+    if (is_below_low_water(schedule, job, due, plan, ended ? at_ms : 0)) {
         schedule_close(schedule, job, &due->key,
                        plan->open && is_lost(schedule, job, plan->open) ? LEDGER_LOST : LEDGER_SKIPPED,
                        reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed);

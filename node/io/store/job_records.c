@@ -270,11 +270,13 @@ static int compute_digests(struct database *database, const struct effect_query 
     return outcome;
 }
 
-// Finds the newest due time that had records which a comparison from `windows->from_ms` on does not deliver.
+// Finds the newest due time that had outcomes which a comparison from `windows->from_ms` on does not deliver.
+// Claims do not count, because their runs may still be waiting.
 static int find_omitted(struct database *database, const char *job, struct message_windows *windows)
 {
-    static const char sql[] = "SELECT MAX(last) FROM (SELECT MAX(last) AS last FROM item WHERE job = ?1 AND "
-                              "last < ?2 UNION ALL SELECT last FROM history_end WHERE job = ?1)";
+    static const char sql[] =
+        "SELECT MAX(last) FROM (SELECT MAX(last) AS last FROM item WHERE job = ?1 AND "
+        "last < ?2 AND kind <> 64 UNION ALL SELECT last FROM history_end WHERE job = ?1)";
     return database_number(database, sql, SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(windows->from_ms)),
                            &windows->omitted_ms);
 }

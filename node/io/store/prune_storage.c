@@ -156,14 +156,35 @@ int prune_plan(struct database *database, const char *job, int64_t before_ms, ui
     return outcome;
 }
 
+// Deletes a batch of old claims that have no outcome. The low-water mark stays, as their runs may still be
+// going on.
+static int drop_open_claims(struct database *database, const char *job, int64_t before_ms)
+{
+    static const char sql[] =
+        "SELECT ledger, position FROM item i WHERE job = ?1 AND last < ?2 AND at < ?2 AND NOT " ANSWERS_CAUSE
+        " AND NOT " ENDED " LIMIT ?3";
+    struct references claims = {0};
+    int outcome = gather(
+        database,
+        database_prepare(database, sql,
+                         SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(before_ms), SQL_NUMBER(BATCH_ITEM_COUNT))),
+        &claims);
+    if (!outcome)
+        outcome = drop_rows(database, "DELETE FROM item WHERE ledger = ?1 AND position = ?2", &claims);
+    free(claims.items);
+    return outcome;
+}
+
 int prune_plan_write(struct database *database, const struct effect_write *write, struct prune_task *ret_task)
 {
     static const char hold[] =
         "INSERT INTO hold VALUES (?1, ?2, ?3) ON CONFLICT (job) DO UPDATE SET since = ?2, records = ?3";
-    const int outcome = database_run(
+    int outcome = database_run(
         database, write->after_ms || write->value.size ? hold : "DELETE FROM hold WHERE job = ?1",
         SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms ? write->after_ms : INT64_MAX),
                    SQL_BYTES(write->value)));
+    if (!outcome)
+        outcome = drop_open_claims(database, write->job, write->claimed_before_ms);
     return outcome ? outcome : prune_plan(database, write->job, write->before_ms, write->keep_runs, ret_task);
 }
 

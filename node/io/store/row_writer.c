@@ -337,10 +337,11 @@ static int purge(struct database *database, const struct node_id *signer)
 
 static int add_omitted(struct database *database, const struct effect_write *write)
 {
+    // Nodes file a triggered run under the time of whichever of its items they stored first.
     static const char sql[] =
-        "INSERT OR REPLACE INTO omitted SELECT ?1, ?2 WHERE NOT EXISTS (SELECT 1 FROM item WHERE job = ?1 "
-        "AND "
-        "last = ?2) AND NOT EXISTS (SELECT 1 FROM history_end WHERE job = ?1 AND last >= ?2)";
+        "INSERT OR REPLACE INTO omitted SELECT ?1, ?2 WHERE NOT EXISTS (SELECT 1 FROM history_end WHERE "
+        "job = ?1 AND last >= ?2) AND NOT EXISTS (SELECT 1 FROM item WHERE job = ?1 AND last BETWEEN "
+        "?2 - 86400000 AND ?2 + 86400000 AND (last = ?2 OR (at = ?2 AND cause IS NOT NULL)))";
     return database_run(database, sql, SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->before_ms)));
 }
 
