@@ -11,7 +11,8 @@ set(files append_log_open append_log_append append_log_append_buffered append_lo
           checksummed_file_write checksummed_file_read) # the runner's files are in memory (world/sim_files.h)
 list(TRANSFORM files PREPEND "LINKER:--wrap=")
 target_link_options(sim PUBLIC ${files} LINKER:--undefined=sim_files_open)
-target_link_options(sim PUBLIC LINKER:--wrap=message_promise_encode LINKER:--undefined=sim_node_step)
+target_link_options(sim PUBLIC LINKER:--wrap=message_promise_encode LINKER:--wrap=message_dispatch_encode
+                    LINKER:--undefined=sim_node_step)
 # These scenarios forge records, measure compression, or depend on real hashes. The others use the stand-ins below.
 set(with_real_crypto forged_records forged_dispatch hostile hostile_votes record_signers output_transfer remote_dispatch)
 foreach(source ${scenarios})
@@ -94,6 +95,13 @@ katydid_test(sim.voting NICE PROGRAM sim_seeds --at-most-once --seed 1 --count 2
 katydid_test(sim.voting_clock_set_back NICE PROGRAM sim_seeds --at-most-once --seed 275 --count 1)
 # Claimed due times pile up during a partition, and the job catches up on all of them.
 katydid_test(sim.voting_piled_up NICE PROGRAM sim_seeds --at-most-once --seed 7008 --count 1)
+# The only eligible node stops trusting its clock while a run collects votes.
+katydid_test(sim.voting_blocked NICE PROGRAM sim_seeds --at-most-once --seed 7019 --count 1)
+# A claimed run is due just after a timed pause has ended.
+katydid_test(sim.voting_after_pause NICE PROGRAM sim_seeds --at-most-once --seed 7043 --count 1)
+# With a short history (crossings/aging.h): every trigger of a burst, and the calendar triggers of a crossing.
+katydid_test(sim.bursts_aging NICE PROGRAM sim_seeds --bursts --seed 6024 --count 16 --parallel 2)
+katydid_test(sim.crossings_aging NICE PROGRAM sim_seeds --crossings --seed 6010 --count 11 --parallel 2)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)

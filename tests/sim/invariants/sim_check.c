@@ -29,6 +29,7 @@
 enum {
     DISTURBED_MS = 60 * 1000, // duplicates are tolerated for this long after a fault
     START_MS = 1000,          // maximum delivery time of a START frame
+    REMEMBERED_COUNT = 32,    // due times per trigger that a runner remembers on the smallest disk
     STEP_GRACE_MS = 3000,     // runs claimed before a clock step may start this long after it
 };
 
@@ -36,6 +37,8 @@ void sim_check_deinit(struct sim_check *check)
 {
     free(check->starts);
     free(check->holds);
+    free(check->dispatched.items);
+    free(check->balloted.items);
     free(check->connectivity.items);
     sim_propagation_deinit(&check->propagation);
 }
@@ -132,6 +135,7 @@ void sim_check_stepped(struct sim *sim, struct sim_node *node)
 {
     if (!node->core)
         return;
+    sim->check->clock_error_ms = MAX_OF(sim->check->clock_error_ms, (int64_t)llabs(node->wall_offset_ms));
     track_clones(sim, node);
     sim_queue_stepped(node);
     sim_group_stepped(node);
@@ -192,7 +196,9 @@ void sim_check_requested(struct sim *sim, struct sim_node *node, const struct fr
         sim_fail(sim, "%s requests a job that was never signed", node->identity->name);
         return;
     }
-    if (!sim_rule(sim, SIM_RULE_EARLY, start->due_ms <= sim_node_wall_ms(node) + start->clock_offset_ms))
+    // A node may correct its clock, but not by more than any two clocks have differed.
+    const int64_t correction_ms = MIN_OF(start->clock_offset_ms, 2 * sim->check->clock_error_ms);
+    if (!sim_rule(sim, SIM_RULE_EARLY, start->due_ms <= sim_node_wall_ms(node) + correction_ms))
         sim_fail(sim, "%s requests %s before its due time %s", node->identity->name, version->job,
                  text_of(start->due_ms, due));
     if (start->trigger != FRAME_TRIGGER_MANUAL && (start->due_ms || hash_is_zero(&start->cause_record)) &&
@@ -238,6 +244,20 @@ static bool has_just_lost_zones(const struct sim_node *node)
     return runner->zone_file && !runner->zone_file[0] && node->sim->now_ms <= noticed_ms + START_MS;
 }
 
+bool sim_check_is_overtaken(const struct sim_node *node, const struct frame_start *start)
+{
+    const struct sim_check *check = node->sim->check;
+    const struct sim_version *version =
+        SIM_IS_TINY && start->due_ms ? sim_jobs_version_of(node->sim, &start->definition) : NULL;
+    size_t count = 0;
+    for (size_t i = 0; version && i < check->start_count; i++) {
+        const struct sim_start *other = &check->starts[i];
+        count += other->due_ms > start->due_ms && node_id_equal(&other->id, &node->identity->id) &&
+                 strcmp(other->job, version->job) == 0;
+    }
+    return count >= REMEMBERED_COUNT;
+}
+
 static enum sim_exemption excuse_denial(const struct sim_node *node, const struct frame *denied)
 {
     const struct sim *sim = node->sim;
@@ -245,7 +265,8 @@ static enum sim_exemption excuse_denial(const struct sim_node *node, const struc
         return EXEMPT_DENIED_EDITED;
     if (has_just_lost_zones(node) && reason_code(denied->reason) == REASON_ZONE_NOT_LOADED)
         return EXEMPT_DENIED_ZONE_REMOVED;
-    if (SIM_IS_TINY && reason_code(denied->reason) == REASON_OLDER_THAN_JOURNAL)
+    if (sim_check_is_overtaken(node, &denied->start) &&
+        reason_code(denied->reason) == REASON_OLDER_THAN_JOURNAL)
         return EXEMPT_TINY_JOURNAL;
     if (sim->jobs->lacks_secret && reason_code(denied->reason) == REASON_SECRET_UNKNOWN)
         return EXEMPT_DENIED_NO_SECRET;
@@ -282,6 +303,9 @@ void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame
 static bool is_end_unknown(const struct sim *sim, const struct sim_start *start, size_t node)
 {
     const struct sim_node *from = sim->nodes[start->node];
+    if (from->core && MAX_OF(from->up_ms, sim->nodes[node]->up_ms) + START_MS < start->started_ms &&
+        sim->now_ms > start->ended_ms + START_MS)
+        return false; // neither node has crashed, so storing the result late is no excuse
     return start->is_end_lost ||
            (!start->is_acknowledged && (!from->core || from->up_ms > start->ended_ms)) ||
            (node != start->node && !sim_propagation_end(sim, start, node));
@@ -392,7 +416,7 @@ void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_
                                 .node = node->index,
                                 .id = node->identity->id,
                                 .generation = run->start.generation,
-                                .uses_fleet_time = run->start.clock_offset_ms != 0,
+                                .uses_fleet_time = check->clock_error_ms && run->start.clock_offset_ms != 0,
                                 .started_wall_ms = run->started_wall_ms,
                                 .started_ms = run->started_ms};
     snprintf(start->job, sizeof start->job, "%s", occurrence->job);

@@ -61,11 +61,15 @@ struct sim_ownership { // one node's ownership state for one job
     uint64_t answered;       // bit set of the nodes that have sent a promise for `epoch`
     struct run_id asked_run; // the last run that the node requested from its runner
     bool is_owner;
-    bool has_ballot;   // the node's runner has drawn a ballot for the job
     bool is_restored;  // a revocation has undone the deletion of this incarnation
     uint64_t process;  // network process that took the job over
     uint64_t taken_ms; // true time of the takeover
     uint64_t lost_ms;  // true time at which the node last lost ownership
+};
+
+struct sim_run_ids {
+    struct run_id *items; // owned
+    size_t count, capacity;
 };
 
 struct sim_check {
@@ -74,6 +78,7 @@ struct sim_check {
     size_t asked_count, denied_count; // START frames sent by cores; denials under rules 1-8
     size_t duplicate_count; // due times started again although the first run was alive or had succeeded
     int64_t lag_ms;         // tolerated time error of an isolated node with a wrong clock
+    int64_t clock_error_ms; // the largest error that any running node's clock has had
     bool is_time_unknown;   // a majority of clocks may be wrong, so fleet time may be wrong too
     int64_t propagation_ms; // maximum time for a change to reach every node
     bool is_strict;         // a duplicate run is a failure while all nodes are connected
@@ -84,6 +89,8 @@ struct sim_check {
     struct sim_connectivity connectivity; // empty unless sim_connectivity_start() was called
     struct sim_ownership *holds;          // owned; indexed by job, then node
     size_t hold_count;
+    struct sim_run_ids dispatched; // runs that a node was seen to send to another
+    struct sim_run_ids balloted;   // runs for which a runner was seen to draw a ballot
 };
 
 void sim_check_deinit(struct sim_check *check);
@@ -102,6 +109,9 @@ void sim_check_restored(struct sim *sim, const struct sim_node *node);
 void sim_check_cloned(struct sim *sim, const struct sim_node *copy, const struct sim_node *of);
 void sim_check_stepped(struct sim *sim, struct sim_node *node);
 void sim_check_requested(struct sim *sim, struct sim_node *node, const struct frame *start);
+// Returns whether the node has a tiny journal, and has started so many later due times that it may deny this
+// one.
+bool sim_check_is_overtaken(const struct sim_node *node, const struct frame_start *start);
 void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied);
 void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_run *run,
                        const struct ledger_occurrence *occurrence);

@@ -62,10 +62,8 @@ static const char *const TEXTS[EXEMPT_COUNT] = {
     [EXEMPT_VOTING_CHANGED] = "at-most-once run not started: the job was paused or rescheduled",
     [EXEMPT_VOTING_TOO_OLD] = "at-most-once run not caught up: a seal or a full store expired it",
     [EXEMPT_VOTING_INTERRUPTED] = "at-most-once run not caught up: its votes were cast amid a fault",
-    [EXEMPT_TINY_HISTORY] = "tiny: record not replicated, beyond ANTI_ENTROPY_ITEM_COUNT_MAX",
-    [EXEMPT_TINY_EXECUTOR] = "tiny: dispatched run not started (EXECUTOR_UNSTARTED_COUNT_MAX)",
-    [EXEMPT_TINY_UPSTREAM] = "tiny: downstream run lost (COMPLETIONS_COUNT_MAX, JOINS_*)",
-    [EXEMPT_TINY_JOURNAL] = "tiny: late run denied, below the watermark of the replay guard",
+    [EXEMPT_TINY_HISTORY] = "tiny: record not replicated, after more runs than anti-entropy compares",
+    [EXEMPT_TINY_JOURNAL] = "tiny: late run denied, after its node started 32 later due times of the job",
 };
 
 void sim_exemption_print(const uint64_t counts[EXEMPT_COUNT], bool includes_unused)

@@ -66,13 +66,11 @@ enum sim_exemption { // described in sim_exemption.c
     EXEMPT_VOTING_TOO_OLD,
     EXEMPT_VOTING_INTERRUPTED,
     EXEMPT_TINY_HISTORY,
-    EXEMPT_TINY_EXECUTOR,
-    EXEMPT_TINY_UPSTREAM,
     EXEMPT_TINY_JOURNAL,
     EXEMPT_COUNT
 };
 
-// True with tiny bounds. Some lists then lose waiting work, which EXEMPT_TINY_* excuse; never a wrong start.
+// True with tiny bounds. A simulation then reaches two limits of docs/limits.md, which EXEMPT_TINY_* excuse.
 #define SIM_IS_TINY BOUND(false, true)
 
 static inline enum sim_exemption sim_exempt_if(bool applies, enum sim_exemption exemption)

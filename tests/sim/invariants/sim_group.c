@@ -58,7 +58,7 @@ static uint32_t count_live(const struct sim *sim, const struct hash *group, bool
         for (size_t k = node->runner.open; node->runner.is_running && k < node->runner.run_count; k++) {
             const struct sim_run *run = node->runner.runs[k];
             count += run->state == SIM_RUN_LIVE && hash_equal(&run->group, group) &&
-                     (!only_reported || (!node->passive_ms && is_known(node, run)));
+                     (!only_reported || (!(node->clone && node->passive_ms) && is_known(node, run)));
         }
     }
     return count;

@@ -127,8 +127,6 @@ static bool mark(const struct sim *sim, struct sim_outcomes *outcomes, const str
                 continue;
             outcome->row_count++;
             outcome->is_forged |= row->status == LEDGER_OPEN && is_forged(sim, row);
-            outcome->is_dispatched |=
-                row->status == LEDGER_OPEN && row->has_run && strcmp(row->node, row->owner) != 0;
             outcome->is_unknowable |= awaits_departed_node(sim, row);
             outcome->status = MAX_OF(outcome->status, row->status);
         }
@@ -370,8 +368,6 @@ static enum sim_exemption excuse_open(const struct sim *sim, const char *job,
     // Each task may wait for the group and time out in turn, so the run advances although nothing starts.
     if (outcome->task_claimed_ms + TASK_PAUSE_MS > sim_wall_ms(sim) && was_group_full(sim, job))
         return EXEMPT_OUTCOME_GROUP_FULL;
-    if (SIM_IS_TINY && outcome->is_dispatched)
-        return EXEMPT_TINY_EXECUTOR;
     if (outcome->is_unknowable)
         return EXEMPT_OUTCOME_LEFT_UNHEARD;
     // A claim on a retired schedule stays open as long as its executor might still run it

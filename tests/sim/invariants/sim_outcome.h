@@ -13,7 +13,6 @@ struct sim_outcome { // outcome of one due time
     size_t row_count;        // history rows that cover it; more than one only after a partition
     size_t version;          // index of the schedule version in sim_jobs
     bool is_forged;          // has an open claim by a malicious node
-    bool is_dispatched;      // has an open claim for another node than the owner
     bool is_unknowable;      // may have run on a node that has since left the fleet unnoticed
     int64_t task_claimed_ms; // wall time of the latest claim of one of its tasks
 };

@@ -187,21 +187,30 @@ static void record_takeover(struct sim *sim, struct sim_node *node, const struct
 }
 
 // Returns true if a revocation has undone a deletion of the job. That deletion ended the node's promises.
-static bool was_deleted(const struct job *job)
+static bool was_deleted(const struct sim *sim, const struct job *job)
 {
+    const struct sim_name *name = sim_jobs_find(sim, name_short_job(job->name));
+    if (!name->is_deleted && name->incarnation == job->incarnation)
+        return false;
     for (const struct table_record *record = NULL; (record = table_job_next_record(job->row, record));)
         if (record->kind == TABLE_RECORD_DELETE && record->incarnation > job->incarnation)
             return true;
     return false;
 }
 
+// Returns true if the job needs no takeover.
+static bool is_per_node(const struct sim *sim, const struct job *job)
+{
+    return job->spec.is_per_node && sim_jobs_find(sim, name_short_job(job->name))->was_per_node;
+}
+
 static void track_job(struct sim *sim, struct sim_node *node, const struct job *job)
 {
     struct sim_ownership *hold = hold_of(sim, job->name, node->index);
-    if (!hold || !job->row || job->spec.is_per_node)
+    if (!hold || !job->row || is_per_node(sim, job))
         return;
-    if (job->incarnation > hold->incarnation || (!hold->is_restored && was_deleted(job)))
-        *hold = (struct sim_ownership){.incarnation = job->incarnation, .is_restored = was_deleted(job)};
+    if (job->incarnation > hold->incarnation || (!hold->is_restored && was_deleted(sim, job)))
+        *hold = (struct sim_ownership){.incarnation = job->incarnation, .is_restored = was_deleted(sim, job)};
     if (job->incarnation != hold->incarnation)
         return;
     bool is_owner = job->ownership.role == OWNER_STATE_OWNER;
@@ -243,11 +252,32 @@ static const struct attempt *find_dispatched(const struct sim_node *node, const 
                : NULL;
 }
 
-void sim_ownership_ballot_drawn(struct sim *sim, const struct sim_node *node, const char *job)
+static bool has_run(const struct sim_run_ids *runs, const struct run_id *run)
 {
-    struct sim_ownership *hold = hold_of(sim, job, node->index);
-    if (hold)
-        hold->has_ballot = true;
+    for (size_t i = runs->count; i-- > 0;)
+        if (run_id_equal(&runs->items[i], run))
+            return true;
+    return false;
+}
+
+void sim_ownership_ballot_drawn(struct sim *sim, const struct run_id *run)
+{
+    struct sim_run_ids *runs = &sim->check->balloted;
+    *APPEND(runs->items, runs->count, runs->capacity) = *run;
+}
+
+void sim_ownership_dispatched(struct sim *sim, const struct run_id *run)
+{
+    struct sim_run_ids *runs = &sim->check->dispatched;
+    *APPEND(runs->items, runs->count, runs->capacity) = *run;
+}
+
+static bool was_dispatched(const struct sim *sim, const struct run_id *run)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->nodes[i]->is_malicious)
+            return true; // forged messages are not recorded
+    return has_run(&sim->check->dispatched, run);
 }
 
 void sim_ownership_requested(struct sim *sim, struct sim_node *node, const char *name,
@@ -255,13 +285,15 @@ void sim_ownership_requested(struct sim *sim, struct sim_node *node, const char 
 {
     const struct job *job = jobs_find(&node->core->jobs, name);
     struct sim_ownership *hold = hold_of(sim, name, node->index);
-    if (!job || !job->row || job->spec.is_per_node || !hold || node->core->jobs.count > TRACKED_MAX)
+    if (!job || !job->row || !hold || is_per_node(sim, job) || node->core->jobs.count > TRACKED_MAX)
         return;
     const struct run *local = runs_find(&node->core->runs, run);
     // The first START was checked, and votes have fenced off all other nodes since.
-    if (hold->has_ballot && local && local->round)
+    if (local && local->round && has_run(&sim->check->balloted, run))
         return;
     const struct attempt *remote = find_dispatched(node, job, run);
+    if (remote && !sim_rule(sim, SIM_RULE_DISPATCH, was_dispatched(sim, run)))
+        sim_fail(sim, "%s requests %s, which no node has sent to it", node->identity->name, name);
     // The takeover reply already listed this run as running
     bool is_again = run_id_equal(run, &hold->asked_run);
     hold->asked_run = *run;

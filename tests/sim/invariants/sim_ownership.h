@@ -14,6 +14,8 @@ void sim_ownership_requested(struct sim *sim, struct sim_node *node, const char 
 // Records the reply that `node` sends to a takeover request.
 void sim_ownership_replied(struct sim *sim, const struct sim_node *node,
                            const struct message_promise_job *reply);
-void sim_ownership_ballot_drawn(struct sim *sim, const struct sim_node *node, const char *job);
+void sim_ownership_ballot_drawn(struct sim *sim, const struct run_id *run);
+// Records that a node asks another to start the run.
+void sim_ownership_dispatched(struct sim *sim, const struct run_id *run);
 
 #endif

@@ -4,8 +4,10 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/replication/replication.h"
 #include "proto/base/ids.h"
+#include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_clone.h"
 #include "tests/sim/world/sim_fleet.h"
+#include "tests/sim/world/sim_job.h"
 
 #include <sqlite3.h>
 #include <string.h>
@@ -73,16 +75,42 @@ static bool is_beyond_comparison(const struct sim_node *node, const char *job, s
     return is_beyond;
 }
 
+// Returns how many items the job's starts and due times from `since_ms` on account for: a claim and an
+// outcome each.
+static size_t count_expected_items(const struct sim *sim, const char *job, int64_t since_ms)
+{
+    const struct sim_name *name = sim_jobs_find(sim, name_short_job(job));
+    const size_t task_count = name->was_per_node || name->job.parts.kind
+                                  ? MAX_OF(sim->node_count, (size_t)name->job.parts.count)
+                                  : 1;
+    size_t count = 0;
+    for (size_t i = 0; i < sim->check->start_count; i++) {
+        const struct sim_start *start = &sim->check->starts[i];
+        count += sim->start_wall_ms + (int64_t)start->started_ms >= since_ms && strcmp(start->job, job) == 0;
+    }
+    for (size_t i = 0; i < sim->jobs->version_count; i++) {
+        const struct sim_version *version = &sim->jobs->versions[i];
+        for (int64_t due_ms = since_ms - 1; strcmp(version->job, job) == 0 &&
+                                            (due_ms = sim_version_next(version, due_ms)) <= sim_wall_ms(sim);)
+            count += task_count;
+    }
+    return 2 * count;
+}
+
 static enum sim_exemption excuse(const struct sim_node *node, const struct sim_node *replica, const char *job,
                                  sqlite3_stmt *item)
 {
     if (replica->is_malicious || is_forged(node->sim, item))
         return EXEMPT_MALICIOUS;
-    if (sqlite3_column_int64(item, 5) < node->sim->start_wall_ms - ANCIENT_MS)
+    if (node->sim->check->clock_error_ms > ANCIENT_MS &&
+        sqlite3_column_int64(item, 5) < node->sim->start_wall_ms - ANCIENT_MS)
         return EXEMPT_REPLICATED_ANCIENT;
     // Either side of a comparison ends it at its own limit
     return sim_exempt_if(
-        SIM_IS_TINY && (is_beyond_comparison(node, job, item) || is_beyond_comparison(replica, job, item)),
+        SIM_IS_TINY &&
+            count_expected_items(node->sim, job, sqlite3_column_int64(item, 5)) >=
+                ANTI_ENTROPY_ITEM_COUNT_MAX &&
+            (is_beyond_comparison(node, job, item) || is_beyond_comparison(replica, job, item)),
         EXEMPT_TINY_HISTORY);
 }
 
@@ -104,11 +132,24 @@ static void check_replica(struct sim *sim, const struct sim_node *node, const ch
     sqlite3_finalize(cause);
 }
 
+// The node chooses the replicas, but the simulator says how many different ones there must be.
+static bool are_enough(const struct sim *sim, const struct owner_rank *replicas)
+{
+    size_t peer_count = 0, count = 0;
+    for (size_t i = 0; i < sim->node_count; i++) {
+        const struct sim_node *node = sim->nodes[i];
+        peer_count += sim_node_is_up(node) && !node->identity->is_worker;
+        count += node_id_is_among(&node->identity->id, replicas->nodes, replicas->count);
+    }
+    return count >= MIN_OF(peer_count, sim_check_replica_count(sim));
+}
+
 void sim_replicas_check(struct sim *sim, const struct sim_node *node, const char *job)
 {
     struct owner_rank replicas = {0};
-    if (!replication_find_replicas(&node->core->ledger, job, &replicas))
-        return;
+    (void)replication_find_replicas(&node->core->ledger, job, &replicas);
+    if (!sim_rule(sim, SIM_RULE_OWNERS, are_enough(sim, &replicas)))
+        sim_fail(sim, "%s names too few replicas of %s", node->identity->name, job);
     for (size_t i = 0; i < replicas.count && !sim->failure[0]; i++) {
         const struct sim_node *replica = sim_clone_find(sim, &replicas.nodes[i]);
         if (!replica)

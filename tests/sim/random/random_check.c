@@ -105,10 +105,6 @@ static void check_ranks(struct random_run *world, const struct sim_name *name)
         if (!job || !job->row)
             continue;
         owner_rank(&core->jobs, job, NULL, 0, &rank);
-        // sim_replicas_check() examines the nodes that this ranking names, so none may be missing.
-        if (!sim_rule(sim, SIM_RULE_OWNERS,
-                      rank.count >= MIN_OF(count_members(world), sim_check_replica_count(sim))))
-            sim_fail(sim, "n%zu names %zu replicas of %s", i + 1, rank.count, name->full);
         if (is_first)
             first = rank;
         is_first = false;
@@ -218,7 +214,8 @@ static bool outcomes_agree(struct random_run *world, struct random_job *entry, s
         is_same &= entry->job.spread == DEFINITION_SPREAD_ALL || !sim_outcomes_differ(sim, &first, &outcomes);
         sim_outcomes_deinit(&outcomes);
     }
-    if (entry->job.spread == DEFINITION_SPREAD_ONE && first.is_complete && !sim->failure[0])
+    if (entry->job.spread == DEFINITION_SPREAD_ONE &&
+        (first.is_complete || count_members(world) == world->joined_count) && !sim->failure[0])
         check_monotonic(world, entry, &first);
     else
         sim_outcomes_deinit(&first);

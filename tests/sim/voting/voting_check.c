@@ -7,9 +7,6 @@ void voting_expect(struct voting_world *world, enum sim_rule rule, const struct 
                    const struct voting_occurrence *run, struct voting_verdict verdict)
 {
     struct sim *sim = world->sim;
-    if (SIM_IS_TINY && job->trigger >= BY_UPSTREAM && !run->started_ms && rule != SIM_RULE_ONCE &&
-        run->status <= LEDGER_LOST && !verdict.exemption)
-        verdict.exemption = EXEMPT_TINY_UPSTREAM;
     if (!sim_rule_unless(sim, rule, verdict.holds, verdict.exemption))
         sim_fail(sim, "main/%s@%lld (%s, %s) breaks the rule: %s", job->options.name,
                  (long long)(run->date_ms - sim->start_wall_ms), run->started_ms ? "started" : "not started",
@@ -93,7 +90,7 @@ static bool has_succeeded(const struct sim *sim, const struct voting_occurrence 
 
 // An operator repeats a run that is listed as not run, so that must be true. Only a restore may erase
 // records, except that a fleet that has lost the time may record a missed run under a date far ahead.
-static struct voting_verdict judge_outcome(const struct voting_world *world, const struct voting_job *job,
+static struct voting_verdict judge_outcome(const struct voting_world *world,
                                            const struct voting_occurrence *run)
 {
     if (run->status == LEDGER_OK)
@@ -101,8 +98,6 @@ static struct voting_verdict judge_outcome(const struct voting_world *world, con
     if (run->status == LEDGER_OPEN && world->was_time_lost && !run->ballot_ms &&
         run->ready_ms < world->far_clock_repaired_ms)
         return (struct voting_verdict){false, EXEMPT_VOTING_CLOCK};
-    if (SIM_IS_TINY && run->status == LEDGER_OPEN && voting_has_full_executor(world->sim, job, run))
-        return (struct voting_verdict){false, EXEMPT_TINY_EXECUTOR};
     unsigned informed = voting_nodes_of(world->sim, run);
     bool holds = false;
     if (run->status == LEDGER_OPEN)
@@ -131,7 +126,7 @@ static void check_run(struct voting_world *world, const struct voting_job *job,
                                               sim_exempt_if(world->vote_limit, EXEMPT_DURABLE_STORE_FULL)});
     if (run->ready_ms)
         voting_check_liveness(world, job, run);
-    voting_expect(world, SIM_RULE_RECORDED, job, run, judge_outcome(world, job, run));
+    voting_expect(world, SIM_RULE_RECORDED, job, run, judge_outcome(world, run));
 }
 
 // Returns the fault that may have erased the success of a run before any other node knew of it.

@@ -183,8 +183,12 @@ void voting_set_voters(struct voting_world *world, struct sim_node *at)
     const struct sim_record record = sim_votes_sign_list(at, voters, false);
     sim_log(sim, "witness: %s sets the voters %#x", at->identity->name, voters);
     world->totals[VOTING_LIST_CHANGES] += world->list_count > 0;
-    world->lists[world->list_count++] = (struct voting_list){
-        .id = record.id.hash, .voters = voters, .origin = bit_of(at), .set_ms = sim_wall_ms(sim)};
+    world->lists[world->list_count++] =
+        (struct voting_list){.id = record.id.hash,
+                             .parent = authority_log_get_head(&at->core->self.authority).id.hash,
+                             .voters = voters,
+                             .origin = bit_of(at),
+                             .set_ms = sim_wall_ms(sim)};
     world->restorable = 0;
     if (sim_client_put(sim, at, record) == SIM_PUT_REFUSED) {
         world->list_count--;

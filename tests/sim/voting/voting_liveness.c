@@ -15,7 +15,6 @@
 // None applies during a pause, while the poison-job guard holds the job back, or to a run whose schedule is
 // replaced in the 300 ms before it is due. Runs may be missed in a fleet that has lost the time.
 #include "crdt/voter_list.h"
-#include "node/core/ownership/remote_executor.h"
 #include "tests/sim/voting/voting_world.h"
 
 enum { PROMPT_MS = 10000, ROUND_MS = 3000, EARLY_MS = 250, BUSY_MARGIN_MS = 200, BALLOT_INTERVAL_MS = 5000 };
@@ -77,10 +76,29 @@ bool voting_is_calm(const struct voting_world *world, int64_t for_ms)
            was_calm(world, from_ms, INT64_MAX);
 }
 
+// Returns the id of the list that must be in force. At each fork of the authority log, the lower id wins.
+static struct hash winning_list(const struct voting_world *world)
+{
+    const struct voting_list *winner = world->lists;
+    for (const struct voting_list *parent = NULL; parent != winner;) {
+        parent = winner;
+        for (const struct voting_list *list = world->lists; list < world->lists + world->list_count; list++)
+            if (hash_equal(&list->parent, &parent->id) &&
+                (winner == parent || memcmp(&list->id, &winner->id, sizeof list->id) < 0))
+                winner = list;
+    }
+    return winner->id;
+}
+
 // Marks the new lists as known to all nodes. If the authority log has forked, moves the winner to the end.
 static void settle_lists(struct voting_world *world)
 {
-    const struct hash id = voter_list_current(sim_runner_authority(&world->sim->nodes[0]->runner)).id;
+    const struct hash id = winning_list(world);
+    for (size_t i = 0; i < world->sim->node_count; i++) {
+        const struct hash used = voter_list_current(sim_runner_authority(&world->sim->nodes[i]->runner)).id;
+        if (!sim_rule(world->sim, SIM_RULE_TABLES, hash_equal(&used, &id)))
+            sim_fail(world->sim, "n%zu does not use the voter list that must be in force", i + 1);
+    }
     struct voting_list *last = &world->lists[world->list_count - 1];
     for (struct voting_list *list = last; !list->settled_ms; list -= list > world->lists) {
         list->settled_ms = sim_wall_ms(world->sim);
@@ -212,7 +230,7 @@ static enum sim_exemption excuse_catch_up(const struct voting_world *world, cons
         (world->list_count > 1 && world->lists[world->list_count - 1].settled_ms > run->date_ms);
     if (voting_was_restored(world, run->origin, run->date_ms))
         return EXEMPT_VOTING_RESTORED;
-    if (SIM_IS_TINY && run->reason == REASON_OLDER_THAN_JOURNAL)
+    if (run->was_overtaken && run->reason == REASON_OLDER_THAN_JOURNAL)
         return EXEMPT_TINY_JOURNAL;
     if (run->was_too_old && may_be_too_old)
         return EXEMPT_VOTING_TOO_OLD;
@@ -233,41 +251,29 @@ static enum sim_exemption excuse_catch_up(const struct voting_world *world, cons
                          EXEMPT_VOTING_INTERRUPTED);
 }
 
-static bool is_quarantined(const struct voting_job *job, const struct voting_occurrence *run)
+// Counts the job's commands that died with their nodes, or whose results did.
+static size_t count_deaths(const struct sim *sim, const struct voting_job *job)
 {
-    bool has_lost = false;
-    for (const struct voting_occurrence *other = job->runs; other < run; other++)
-        has_lost |= other->status == LEDGER_LOST || job->options.parts.count;
-    return has_lost && (run->reason == REASON_QUARANTINED || run->reason == REASON_QUARANTINED_ON_NODE);
-}
-
-bool voting_has_full_executor(const struct sim *sim, const struct voting_job *job,
-                              const struct voting_occurrence *run)
-{
-    for (size_t i = 0; job->options.parts.count && i < sim->node_count; i++) {
-        size_t count = 0;
-        for (const struct voting_occurrence *other = job->runs; other < run; other++)
-            count += (other->executors & ~voting_nodes_of(sim, other)) >> i & 1;
-        if (count >= EXECUTOR_UNSTARTED_COUNT_MAX)
-            return true;
+    size_t count = 0;
+    for (size_t i = 0; i < sim->check->start_count; i++) {
+        const struct sim_start *start = &sim->check->starts[i];
+        count += (start->is_lost || start->is_end_lost) &&
+                 strcmp(name_short_job(start->job), job->options.name) == 0;
     }
-    return false;
+    return count;
 }
 
 // Returns an exemption from all three rules.
 static enum sim_exemption excuse_start(const struct voting_world *world, const struct voting_job *job,
                                        const struct voting_occurrence *run)
 {
-    uint64_t stop_count = 0;
-    for (size_t i = 0; i < world->sim->node_count; i++)
-        stop_count += world->sim->nodes[i]->runner.number / 2;
+    const bool is_quarantined =
+        run->reason == REASON_QUARANTINED || run->reason == REASON_QUARANTINED_ON_NODE;
     if (run->is_rescheduled)
         return EXEMPT_VOTING_CHANGED;
     if (world->was_time_lost && run->status == LEDGER_MISSED)
         return EXEMPT_VOTING_CLOCK;
-    if (SIM_IS_TINY && voting_has_full_executor(world->sim, job, run))
-        return EXEMPT_TINY_EXECUTOR;
-    return sim_exempt_if(stop_count >= 2 && is_quarantined(job, run), EXEMPT_MISSED_POISON);
+    return sim_exempt_if(is_quarantined && count_deaths(world->sim, job) >= 2, EXEMPT_MISSED_POISON);
 }
 
 void voting_check_liveness(struct voting_world *world, const struct voting_job *job,

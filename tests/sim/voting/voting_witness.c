@@ -42,8 +42,11 @@ static void note_moment(struct voting_world *world, enum voting_moment moment, c
 
 static void on_frame(struct sim_witness *witness, const struct sim_node *node, const struct frame *frame)
 {
-    (void)node;
     struct voting_world *world = world_of(witness);
+    if (frame->kind == FRAME_START && sim_check_is_overtaken(node, &frame->start)) {
+        const char *job = sim_jobs_version_of(world->sim, &frame->start.definition)->job;
+        voting_find_run(world, job, frame->start.due_ms, &frame->start.cause_record)->was_overtaken = true;
+    }
     if (frame->kind != FRAME_PROOF || FIND_BY(world->causes, world->cause_count, id, &frame->cause))
         return;
     CLEANUP(arena_deinit) struct arena arena = {0};

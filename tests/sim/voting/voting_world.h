@@ -31,7 +31,8 @@ struct voting_occurrence { // a run that is due, or would be after a success of 
     uint32_t shard_count;                       // as of the first start
     size_t last_starts[VOTING_SHARD_COUNT_MAX]; // per task: 1 + index in sim_check.starts, or 0
     bool was_too_old;                           // `runs` says that the voters refused its date
-    bool is_rescheduled;                        // it got a new schedule when it was due by some clocks only
+    bool was_overtaken;        // a runner was asked for it when sim_check_is_overtaken() held
+    bool is_rescheduled;       // it got a new schedule when it was due by some clocks only
     bool lacked_votes;         // at one of its starts, the vote was not on the disks of a majority
     enum ledger_status status; // as `runs` lists it
     enum reason_code reason;
@@ -52,6 +53,7 @@ struct voting_job {
 
 struct voting_list {
     struct hash id;
+    struct hash parent; // the entry of the authority log that the operator extended
     unsigned voters, origin;
     int64_t set_ms;
     int64_t settled_ms; // when every node must have had it, or 0
@@ -128,9 +130,6 @@ void voting_observe(struct voting_world *world); // records the state of the fle
 unsigned voting_healthy_nodes(const struct voting_world *world);
 bool voting_is_calm(const struct voting_world *world, int64_t for_ms); // all were healthy and connected
 bool voting_was_restored(const struct voting_world *world, unsigned nodes, int64_t since_ms);
-// Returns true if a node has drawn ballots in vain for so many earlier runs that it accepts no more shards.
-bool voting_has_full_executor(const struct sim *sim, const struct voting_job *job,
-                              const struct voting_occurrence *run);
 void voting_check_liveness(struct voting_world *world, const struct voting_job *job,
                            const struct voting_occurrence *run);
 

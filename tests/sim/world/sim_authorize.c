@@ -121,7 +121,7 @@ static void send_ballot(struct sim_runner *runner, const struct check *check)
     for (size_t i = 0; i < sizeof random; i++)
         random[i] = (uint8_t)sim_random(sim, 256);
     ballot_box_draw(&runner->real->ballots, &check->ballot, random, check->context->boottime_ns, &drawn);
-    sim_ownership_ballot_drawn(sim, runner->node, check->occurrence.job);
+    sim_ownership_ballot_drawn(sim, &check->run);
     if (sim->witness && sim->witness->on_ballot)
         sim->witness->on_ballot(sim->witness, runner->node, &check->occurrence, buffer_view(&drawn));
     sim_runner_send(runner,

@@ -3,6 +3,7 @@
 #include "node/core/core_state.h"
 #include "proto/base/ids.h"
 #include "tests/sim/invariants/sim_check.h"
+#include "tests/sim/world/sim_net.h"
 #include "tests/sim/world/sim_node.h"
 
 enum { KEPT_MS = 5000 }; // state this old has been written to disk
@@ -72,9 +73,20 @@ bool sim_clone_is_passive(const struct sim_node *node)
     return node->has_left || (node->core && node->core->fleet.clone.is_passive);
 }
 
+static bool has_been_up(const struct sim_node *node)
+{
+    return sim_node_is_up(node) && !sim_check_is_recent(node->sim, node->up_ms);
+}
+
 bool sim_clone_is_unsettled(const struct sim_node *node)
 {
-    return node->clone && !sim_clone_is_passive(node) && !sim_clone_is_passive(node->clone);
+    const struct sim *sim = node->sim;
+    if (!node->clone)
+        return false;
+    const bool have_met = has_been_up(node) && has_been_up(node->clone) &&
+                          !sim_check_was_disturbed(sim, sim->now_ms) &&
+                          sim_net_can_dial(sim, node->index, node->clone->index);
+    return !have_met && !sim_clone_is_passive(node) && !sim_clone_is_passive(node->clone);
 }
 
 struct sim_node *sim_clone_find(const struct sim *sim, const struct node_id *id)

@@ -17,8 +17,10 @@ void sim_clone_rejoin(struct sim_node *node, size_t number);
 
 // Checks after every step that a passive clone stays passive across restarts.
 void sim_clone_stepped(struct sim_node *node);
-bool sim_clone_is_passive(const struct sim_node *node);   // passive, or has left in order to rejoin
-bool sim_clone_is_unsettled(const struct sim_node *node); // has a clone, and neither machine is passive
+bool sim_clone_is_passive(const struct sim_node *node); // passive, or has left in order to rejoin
+// Returns whether the node and its clone may both be active. That ends once they have been up and connected
+// for a minute, or earlier if one becomes passive.
+bool sim_clone_is_unsettled(const struct sim_node *node);
 // Returns the active machine with this node id (the first, if two are active), or NULL if the id is unknown.
 struct sim_node *sim_clone_find(const struct sim *sim, const struct node_id *id);
 

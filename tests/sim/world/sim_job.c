@@ -295,6 +295,7 @@ struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
     bool is_new = !name->incarnation || name->is_deleted;
     bool is_new_schedule = is_new || !hash_equal(&schedule, &name->schedule);
     name->job = *job;
+    name->was_per_node |= job->spread == DEFINITION_SPREAD_ALL;
     definition.stamp = next_stamp(sim);
     definition.edited_from = is_new ? (struct hash){{0}} : name->definition;
     if (is_new) {

@@ -106,6 +106,7 @@ struct sim_name { // the latest signed state of a job
     struct hash *pauses; // owned; pauses that have not been lifted
     size_t pause_count, pause_capacity;
     bool is_deleted;
+    bool was_per_node; // some version has had --spread all
 };
 
 struct sim_jobs {

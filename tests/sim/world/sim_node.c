@@ -131,6 +131,8 @@ static void restart_network(struct sim *sim, void *context, uint64_t number)
 static void note_leaving(struct sim_node *node)
 {
     const struct sim *sim = node->sim;
+    if (!sim_rule(node->sim, SIM_RULE_MEMBERS, node->leaving_ms))
+        sim_fail(node->sim, "%s leaves the fleet unasked", node->identity->name);
     node->has_left = true;
     node->left_heard_by = 0;
     for (size_t i = 0; i < MIN_OF(sim->node_count, (size_t)64); i++)
@@ -250,6 +252,16 @@ size_t __wrap_message_promise_encode(const struct message_promise_job *jobs, siz
     for (size_t i = 0; stepping && i < written; i++)
         sim_ownership_replied(stepping->sim, stepping, &jobs[i]);
     return written;
+}
+
+// The same for each dispatch.
+void __real_message_dispatch_encode(const struct message_dispatch *dispatch, struct buffer *out);
+void __wrap_message_dispatch_encode(const struct message_dispatch *dispatch, struct buffer *out);
+void __wrap_message_dispatch_encode(const struct message_dispatch *dispatch, struct buffer *out)
+{
+    __real_message_dispatch_encode(dispatch, out);
+    if (stepping && dispatch->kind == MESSAGE_DISPATCH_START)
+        sim_ownership_dispatched(stepping->sim, &dispatch->claim.run);
 }
 
 void sim_node_step(struct sim_node *node, struct event *event)
