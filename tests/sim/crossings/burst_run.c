@@ -1,5 +1,6 @@
 #include "tests/sim/crossings/burst_run.h"
 
+#include "tests/sim/crossings/aging.h"
 #include "tests/sim/crossings/burst_world.h"
 #include "tests/sim/world/scenario.h"
 
@@ -78,6 +79,7 @@ static void define_jobs(struct burst_world *world)
                                                                   .waits = &TRIGGERS[BY_REQUEST].waits,
                                                                   .node = "n4",
                                                                   .work = {"for=10"}}));
+    aging_shorten_history(sim, job);
     burst_submit(world, sim_job_define(sim, job));
 }
 
@@ -95,6 +97,7 @@ static void set_up(struct burst_world *world)
         world->victim = owner;
     world->console = sim->nodes[(world->victim->index + 1) % BURST_SOURCE_NODE];
     burst_witness_init(world);
+    aging_begin(sim);
     if (world->trigger != BY_BOOT)
         return;
     sim_node_shut_down(world->victim);
@@ -243,8 +246,10 @@ static void list(struct burst_world *world, const struct control_request *reques
 static void check(struct burst_world *world)
 {
     struct listing listing = {0};
-    const size_t count = burst_model_count_outcomes(&world->history);
-    list(world, &(struct control_request){.kind = CONTROL_RUNS, .job = "main/job", .limit = 1000}, &listing);
+    const size_t count = aging_applies(world->sim) ? 0 : burst_model_count_outcomes(&world->history);
+    if (!aging_applies(world->sim))
+        list(world, &(struct control_request){.kind = CONTROL_RUNS, .job = "main/job", .limit = 1000},
+             &listing);
     list(world, &(struct control_request){.kind = CONTROL_QUEUE, .limit = 1000}, &listing);
     burst_model_check(&world->history, world->sim);
     if (!sim_rule(world->sim, SIM_RULE_ACCEPTED, !listing.open_count && listing.closed_count >= count))
@@ -268,6 +273,7 @@ struct sim_world_result burst_run(uint64_t seed)
     settle(&world);
     if (!world.sim->failure[0])
         check(&world);
+    aging_play(world.sim);
     struct sim_world_result result = sim_world_result_of(world.sim);
     result.job_count = 1U + (world.trigger == BY_UPSTREAM);
     result.fault_count = history->fault != BURST_CALM;

@@ -1,5 +1,6 @@
 #include "tests/sim/crossings/crossing_check.h"
 
+#include "tests/sim/crossings/aging.h"
 #include "tests/sim/crossings/reference_model.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_client.h"
@@ -368,7 +369,8 @@ void crossing_check(struct crossing_world *world, struct sim_node *node)
         check_attempts(&check, judged);
     }
     for (size_t job = 0; job < world->history.job_count; job++) {
-        check_listing(&check, node, job);
+        if (!aging_applies(world->sim))
+            check_listing(&check, node, job);
         check_healthy(&check, job);
     }
 }

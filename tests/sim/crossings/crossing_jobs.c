@@ -1,5 +1,6 @@
 // crossing_jobs.c - turns a case into jobs, each described once for the model and once for the fleet.
 #include "proto/record/authority_records.h"
+#include "tests/sim/crossings/aging.h"
 #include "tests/sim/crossings/crossing_world.h"
 #include "tests/sim/world/sim_client.h"
 
@@ -178,6 +179,7 @@ void crossing_draw_jobs(struct crossing_world *world, size_t focus)
         sim_log(sim, "witness: %s runs as %s on nodes %#x", job->name,
                 crossing_value_name(CROSSING_PLACEMENT, job->placement), job->nodes);
         set_policies(job, &definition->job);
+        aging_shorten_history(sim, &definition->job);
         if (job->parents)
             set_parents(job, definition);
         else

@@ -1,5 +1,6 @@
 #include "tests/sim/crossings/crossing_run.h"
 
+#include "tests/sim/crossings/aging.h"
 #include "tests/sim/crossings/crossing_check.h"
 #include "tests/sim/crossings/crossing_world.h"
 #include "tests/sim/crossings/reference_model.h"
@@ -288,10 +289,14 @@ struct sim_world_result crossing_run(uint64_t seed)
     world->history.has_default_grace = seed % DEFAULT_GRACE_SEEDS == 0;
     world->has_brief_events = seed % LASTING_EVENT_SEEDS != 0;
     crossing_witness_init(world);
+    aging_begin(world->sim);
     play(world);
     if (!world->sim->failure[0])
         crossing_check(world, pick_node(world));
-    check_placement_edit(world);
+    if (aging_applies(world->sim))
+        aging_play(world->sim);
+    else
+        check_placement_edit(world);
     struct sim_world_result result = sim_world_result_of(world->sim);
     result.job_count = world->history.job_count;
     result.fault_count = world->crossing.values[CROSSING_DISTURBANCE] != DISTURB_NONE;
