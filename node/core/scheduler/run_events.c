@@ -536,7 +536,11 @@ static void check_votes(struct schedule *schedule, struct run *run)
         return;
     }
     vote_round_advance(run->round, schedule->voter);
-    if (run->round->state == VOTE_ROUND_WON) {
+    // A run that the new owner awaits cannot go back to waiting, so it asks a new list of voters at once.
+    const struct hash list = voter_list_current(&schedule->self->authority).id;
+    const bool asks_again = run->round->state == VOTE_ROUND_FAILED && !is_ours && run->is_reported &&
+                            !hash_equal(&run->round->list.id, &list);
+    if (run->round->state == VOTE_ROUND_WON || asks_again) {
         if (run->start.cause == FRAME_SCHEDULED || run->start.cause == FRAME_CATCH_UP)
             run->start.cause = is_too_late(schedule, job, run) ? FRAME_QUEUED : run->start.cause;
         resend_start(schedule, run, job);
