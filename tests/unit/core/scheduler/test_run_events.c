@@ -143,13 +143,15 @@ static void refused_start_of_paused_job_is_not_resent(void **state)
 {
     (void)state;
     report(start(support_definition("backup")), (struct frame){.kind = FRAME_DENIED, .rule = 0});
-    FORCE(job->suspension) = base_alloc(1, sizeof *job->suspension);
-    FORCE(*job->suspension) = (struct job_suspension){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
+    job->suspension = base_alloc(1, sizeof *job->suspension);
+    *job->suspension =
+        (struct job_suspension){.status = LEDGER_SKIPPED, .until_ms = INT64_MAX, .reason = "paused by ann"};
     support_core_advance(core, 30000);
     support_core_run_timers(core);
     assert_null(support_core_next_frame(core, FRAME_START));
-    assert_int_equal(result()->status, LEDGER_SKIPPED);
-    assert_string_equal(result()->reason, "paused by ann");
+    assert_int_equal(core->ledger.writer.skip_count, 1);
+    assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_SKIPPED);
+    assert_string_equal(core->ledger.writer.skips[0].reason, "paused by ann");
     assert_int_equal(core->runs.count, 0);
 }
 
