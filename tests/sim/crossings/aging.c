@@ -144,11 +144,13 @@ void aging_play(struct sim *sim)
     age(sim, 0);
     for (size_t i = 0; i < sim->node_count; i++)
         sim_node_set_time_source(sim->nodes[i], true);
+    const uint64_t age_h = AGES_H[sim_random(sim, COUNT_OF(AGES_H))];
     if (!sim->failure[0])
-        age(sim, HOURS(AGES_H[sim_random(sim, COUNT_OF(AGES_H))]));
+        age(sim, HOURS(age_h));
     sim_run(sim, MINUTES(sim->jobs->name_count + 2));
+    // A former replica deletes its open claims by age only, and holds that of a retry for two days.
     for (size_t i = 0; i < sim->jobs->name_count && !sim->failure[0]; i++)
-        if (sim->jobs->names[i].job.keep_ms)
+        if (sim->jobs->names[i].job.keep_ms && (!sim->jobs->names[i].job.retry_times || age_h > 48))
             scenario_request(sim->nodes[0],
                              &(struct control_request){
                                  .kind = CONTROL_RUNS, .job = sim->jobs->names[i].full, .limit = 1000},
