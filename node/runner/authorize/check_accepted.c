@@ -9,8 +9,6 @@ enum {
 void check_charge(const struct check *check, struct rate_limit *limit)
 {
     const struct frame_start *start = check->start;
-    if (check->upstream)
-        rate_limit_add_after(limit, &check->after);
     if (check_is_manual(check))
         return;
     const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];

@@ -331,6 +331,25 @@ static int verify_upstream_signer(struct check *check, const struct proofs_resul
     return check_deny(check, REASON_UPSTREAM_SIGNER_REFUSED, signer->name, result->job);
 }
 
+// Applies the job's rate, if it has one, to the runs that `upstream` has triggered ("" for a join). A retry
+// is no further run.
+static int verify_upstream_rate(struct check *check, const struct definition_trigger *trigger,
+                                const char *upstream)
+{
+    const struct replay_guard *guard = check->context->replay_guard;
+    const struct hash source = job_hash_of(upstream, 0);
+    check->key.source = bytes_load(source.b, sizeof check->key.source);
+    if (!check->definition.rate)
+        return 0;
+    const size_t limit = starts_per_hour(check, trigger);
+    check->key.reserved_count = (uint16_t)MIN_OF(limit * trigger->job_count,
+                                                 (size_t)UINT16_MAX); // a small disk must not lower the count
+    if (replay_guard_attempt(guard, &check->key) ||
+        replay_guard_count_since(guard, &check->key, check->context->wall_ms - CHECK_HOUR_MS) < limit)
+        return 0;
+    return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, upstream, limit);
+}
+
 // Verifies a start caused by the results of upstream jobs. Each must be signed by a node that may run its
 // job, and their hash must equal the `cause` in the start request. The runner does not check that a wildcard
 // excludes other wildcard-triggered jobs. If the upstream job may run here, a compromised network process can
@@ -370,14 +389,8 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
         if (outcome)
             return outcome;
     }
-    check->after =
-        (struct rate_limit_after){check->job_hash, {{0}}, check->start->cause_record, check->context->now_ms};
-    if (!trigger->all)
-        check->after.upstream = job_hash_of(results[0].job, 0);
-    if (check->definition.rate &&
-        !rate_limit_allows_after(check->context->rate_limit, &check->after, starts_per_hour(check, trigger)))
-        return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, trigger->all ? "" : results[0].job,
-                          starts_per_hour(check, trigger));
+    if (verify_upstream_rate(check, trigger, trigger->all ? "" : results[0].job))
+        return CHECK_DENIED;
     check->upstream = proof;
     check->upstream_count = count;
     return verify_upstream_time(check, ended_ms);

@@ -342,7 +342,7 @@ static int rule_capacity(struct check *check)
     if (outcome != 0)
         return outcome;
     if (check->starts_per_hour &&
-        replay_guard_count_since(check->context->replay_guard, check->key.series,
+        replay_guard_count_since(check->context->replay_guard, &check->key,
                                  check->context->wall_ms - CHECK_HOUR_MS) >= check->starts_per_hour)
         return check_deny(check, REASON_TRIGGER_RATE_LIMIT, check->starts_per_hour);
     size_t live = processes_count_live(processes, &check->job_hash);

@@ -91,7 +91,6 @@ struct check {
     struct ledger_root upstream_root;    // their root, or the start of their window
     struct ballot ballot;                // for an at-most-once job, as described by rule 6; otherwise zero
     struct hash receipt;                 // of that ballot, once it has a majority
-    struct rate_limit_after after;       // rate limit entry of a dependency-triggered run
     const struct proofs_event *event;    // event that triggers the run, or NULL
     const struct directory_node *member; // node whose membership change triggers the run, or NULL
     size_t starts_per_hour; // maximum starts per hour for this trigger and task, or 0 for no limit

@@ -8,7 +8,6 @@
 void rate_limit_deinit(struct rate_limit *limit)
 {
     free(limit->intervals);
-    free(limit->afters);
     *limit = (struct rate_limit){0};
 }
 
@@ -47,31 +46,4 @@ uint64_t rate_limit_paid_ns(const struct rate_limit *limit, const struct hash *j
     uint64_t saved_ns = period_ns * (item && item->paid_ns ? RATE_LIMIT_SAVED_MAX : 1);
     uint64_t from_ns = now_ns > saved_ns ? now_ns - saved_ns : 0;
     return item ? MAX_OF(item->paid_ns, from_ns) : from_ns;
-}
-
-bool rate_limit_allows_after(const struct rate_limit *limit, const struct rate_limit_after *start, size_t max)
-{
-    size_t started = 0;
-    for (size_t i = 0; i < limit->after_count; i++) {
-        const struct rate_limit_after *before = &limit->afters[i];
-        if (before->at_ms + HOUR_MS <= start->at_ms || !hash_equal(&before->job, &start->job) ||
-            !hash_equal(&before->upstream, &start->upstream))
-            continue;
-        if (hash_equal(&before->cause, &start->cause))
-            return true;
-        started++;
-    }
-    return started < max;
-}
-
-void rate_limit_add_after(struct rate_limit *limit, const struct rate_limit_after *start)
-{
-    while (limit->after_count && (limit->after_count >= RATE_LIMIT_AFTER_COUNT_MAX ||
-                                  limit->afters[0].at_ms + HOUR_MS <= start->at_ms))
-        SORTED_REMOVE(limit->afters, limit->after_count, 0);
-    for (size_t i = 0; i < limit->after_count; i++)
-        if (hash_equal(&limit->afters[i].cause, &start->cause) &&
-            hash_equal(&limit->afters[i].job, &start->job))
-            return;
-    *APPEND(limit->afters, limit->after_count, limit->after_capacity) = *start;
 }

@@ -1,4 +1,4 @@
-// start_rate_limit.h - rate limits for starts that no calendar bounds: intervals and dependency triggers.
+// start_rate_limit.h - rate limits for the starts of intervals, which no calendar bounds.
 //
 // An interval that counts from the end of a run has due times that cannot be recomputed from the definition.
 // The runner only enforces that two starts are at least one period apart, measured in time since boot, which
@@ -9,20 +9,13 @@
 // reports. That offset may be forged, so a token bucket applies: each start costs one period of time since
 // boot. The bucket holds up to RATE_LIMIT_SAVED_MAX starts (the most that can queue up) and initially allows
 // two. Fill-in runs (core/triggers/interval_fill_in.h) draw on the same bucket.
-//
-// Dependency-triggered starts of the last hour are counted in a list, once per occurrence regardless
-// of retries. When the list is full the oldest entry is dropped; the global start rate limit in
-// start_check.h still applies.
 #ifndef NODE_RUNNER_AUTHORIZE_START_RATE_LIMIT_H
 #define NODE_RUNNER_AUTHORIZE_START_RATE_LIMIT_H
 
 #include "node/runner/exec/replay_guard.h"
 #include "proto/base/limits.h"
 
-enum {
-    RATE_LIMIT_SAVED_MAX = 256,
-    RATE_LIMIT_AFTER_COUNT_MAX = 4 * LIMIT_RATE_MAX,
-};
+enum { RATE_LIMIT_SAVED_MAX = 256 };
 
 struct rate_limit_interval { // the last start of an interval trigger
     struct hash job;         // identifies the job; same value as job_hash in struct check
@@ -35,19 +28,10 @@ struct rate_limit_interval { // the last start of an interval trigger
     uint64_t period_ns;
 };
 
-struct rate_limit_after { // one start of a dependency (`after`) trigger
-    // Hashes of the started job and of its upstream job (zero if it waits for several)
-    struct hash job, upstream;
-    struct hash cause;
-    uint64_t at_ms; // monotonic
-};
-
 struct rate_limit {
     // Owned, unordered. An entry is dropped RATE_LIMIT_SAVED_MAX periods after its last start.
     struct rate_limit_interval *intervals;
     size_t interval_count, interval_capacity;
-    struct rate_limit_after *afters; // owned, oldest first
-    size_t after_count, after_capacity;
 };
 
 void rate_limit_deinit(struct rate_limit *limit); // safe on a zeroed struct
@@ -59,10 +43,5 @@ struct rate_limit_interval *rate_limit_find_interval(const struct rate_limit *li
 uint64_t rate_limit_paid_ns(const struct rate_limit *limit, const struct hash *job, uint16_t trigger,
                             uint64_t period_ns, uint64_t now_ns);
 void rate_limit_record_interval(struct rate_limit *limit, const struct rate_limit_interval *started);
-
-// Returns false if this upstream job has triggered the job `max` times in the hour before start->at_ms.
-bool rate_limit_allows_after(const struct rate_limit *limit, const struct rate_limit_after *start,
-                             size_t max);
-void rate_limit_add_after(struct rate_limit *limit, const struct rate_limit_after *start);
 
 #endif

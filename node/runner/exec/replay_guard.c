@@ -8,7 +8,10 @@
 #include "proto/record/ledger_records.h"
 #include "proto/record/spread_settings.h"
 
-enum { SLOT_COUNT_MIN = 64 };
+enum {
+    SLOT_COUNT_MIN = 64,
+    SHARED_SEARCH_COUNT = 256, // newest shared parts that a new entry may reuse; a miss only costs memory
+};
 
 struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occurrence)
 {
@@ -53,27 +56,85 @@ void replay_guard_deinit(struct replay_guard *guard)
     for (size_t i = 0; i < guard->count; i++)
         free(guard->entries[i].attempts);
     free(guard->entries);
+    free(guard->shared);
     free(guard->slots);
     *guard = (struct replay_guard){0};
 }
 
 // --- the table ---
 
-// Returns the slot that refers to the entry of `key`, or the empty slot where it would be inserted.
-static uint32_t *find_slot(const struct replay_guard *guard, const struct replay_guard_key *key)
+struct replay_guard_key replay_guard_entry_key(const struct replay_guard *guard,
+                                               const struct replay_guard_entry *entry)
+{
+    const struct replay_guard_shared *shared = &guard->shared[entry->shared];
+    struct replay_guard_key key = {.series = shared->series,
+                                   .pool = shared->pool,
+                                   .source = shared->source,
+                                   .due_ms = entry->due_ms,
+                                   .expires_ms = shared->expires_ms,
+                                   .reserved_count = shared->reserved_count,
+                                   .dating = entry->dating};
+    memcpy(key.occurrence, entry->occurrence, sizeof key.occurrence);
+    return key;
+}
+
+// Returns the index of the shared part of `key`, which is added if necessary.
+static uint32_t share_key(struct replay_guard *guard, const struct replay_guard_key *key)
+{
+    for (size_t i = guard->shared_count; i-- > 0 && guard->shared_count - i <= SHARED_SEARCH_COUNT;) {
+        struct replay_guard_shared *shared = &guard->shared[i];
+        if (shared->series != key->series || shared->pool != key->pool || shared->source != key->source ||
+            shared->reserved_count != key->reserved_count)
+            continue;
+        shared->expires_ms = MAX_OF(shared->expires_ms, key->expires_ms);
+        return (uint32_t)i;
+    }
+    *APPEND(guard->shared, guard->shared_count, guard->shared_capacity) = (struct replay_guard_shared){
+        key->series, key->pool, key->source, key->expires_ms, key->reserved_count};
+    return (uint32_t)guard->shared_count - 1;
+}
+
+static void set_key(struct replay_guard *guard, struct replay_guard_entry *entry,
+                    const struct replay_guard_key *key)
+{
+    memcpy(entry->occurrence, key->occurrence, sizeof entry->occurrence);
+    entry->due_ms = key->due_ms;
+    entry->dating = key->dating;
+    entry->shared = share_key(guard, key);
+}
+
+// Frees the shared parts that no entry refers to.
+static void collect_shared(struct replay_guard *guard)
+{
+    AUTO_FREE struct replay_guard_shared *old = guard->shared;
+    AUTO_FREE uint32_t *moved = base_alloc(guard->shared_count + 1, sizeof *moved); // the new index plus 1
+    guard->shared = NULL;
+    guard->shared_count = guard->shared_capacity = 0;
+    for (size_t i = 0; i < guard->count; i++) {
+        const uint32_t at = guard->entries[i].shared;
+        if (!moved[at]) {
+            *APPEND(guard->shared, guard->shared_count, guard->shared_capacity) = old[at];
+            moved[at] = (uint32_t)guard->shared_count;
+        }
+        guard->entries[i].shared = moved[at] - 1;
+    }
+}
+
+// Returns the slot that refers to the entry of `occurrence`, or the empty slot where it would be inserted.
+static uint32_t *find_slot(const struct replay_guard *guard, const uint8_t *occurrence)
 {
     // The key is already a hash, so some of its bytes serve as the table index.
-    for (size_t i = (size_t)bytes_load(key->occurrence + 10, 4);; i++) {
+    for (size_t i = (size_t)bytes_load(occurrence + 10, 4);; i++) {
         uint32_t *slot = &guard->slots[i & (guard->slot_count - 1)];
-        if (!*slot || memcmp(guard->entries[*slot - 1].key.occurrence + 1, key->occurrence + 1,
-                             sizeof key->occurrence - 1) == 0)
+        if (!*slot || memcmp(guard->entries[*slot - 1].occurrence + 1, occurrence + 1,
+                             sizeof guard->entries->occurrence - 1) == 0)
             return slot;
     }
 }
 
 static struct replay_guard_entry *find(const struct replay_guard *guard, const struct replay_guard_key *key)
 {
-    const uint32_t slot = guard->slot_count ? *find_slot(guard, key) : 0;
+    const uint32_t slot = guard->slot_count ? *find_slot(guard, key->occurrence) : 0;
     return slot ? &guard->entries[slot - 1] : NULL;
 }
 
@@ -87,33 +148,36 @@ static void rebuild(struct replay_guard *guard)
         else
             free(guard->entries[i].attempts);
     guard->count = count;
+    collect_shared(guard);
     if (count < guard->capacity / 4) {
         AUTO_FREE struct replay_guard_entry *old = guard->entries;
         guard->capacity = count + 1;
         guard->entries = memcpy(base_alloc(guard->capacity, sizeof *old), old, count * sizeof *old);
     }
     guard->slot_count = SLOT_COUNT_MIN;
-    while (guard->slot_count < 2 * count)
+    while (guard->slot_count < count + count / 2)
         guard->slot_count *= 2;
     free(guard->slots);
     guard->slots = base_alloc(guard->slot_count, sizeof *guard->slots);
     for (size_t i = 0; i < count; i++)
-        *find_slot(guard, &guard->entries[i].key) = (uint32_t)i + 1;
+        *find_slot(guard, guard->entries[i].occurrence) = (uint32_t)i + 1;
 }
 
 static uint8_t task_attempt(const struct replay_guard_entry *entry, uint8_t task)
 {
     if (entry->attempts)
         return entry->attempts[task];
-    return task == entry->key.occurrence[0] ? entry->attempt : 0;
+    return task == entry->occurrence[0] ? entry->attempt : 0;
 }
 
-// Makes `key` cover the date and the lifetime of `other` too.
-static void extend(struct replay_guard_key *key, const struct replay_guard_key *other)
+// Makes `key` cover the date and the lifetime of `entry` too.
+static void extend(const struct replay_guard *guard, struct replay_guard_key *key,
+                   const struct replay_guard_entry *entry)
 {
-    key->due_ms = MAX_OF(key->due_ms, other->due_ms);
-    key->expires_ms = MAX_OF(key->expires_ms, other->expires_ms);
-    key->pool = key->pool ? key->pool : other->pool;
+    const struct replay_guard_shared *shared = &guard->shared[entry->shared];
+    key->due_ms = MAX_OF(key->due_ms, entry->due_ms);
+    key->expires_ms = MAX_OF(key->expires_ms, shared->expires_ms);
+    key->pool = key->pool ? key->pool : shared->pool;
 }
 
 static struct replay_guard_entry *put(struct replay_guard *guard, struct replay_guard_key key,
@@ -122,22 +186,24 @@ static struct replay_guard_entry *put(struct replay_guard *guard, struct replay_
     assert(attempt > 0 && attempt <= UINT8_MAX);
     if (guard->count * 4 >= guard->slot_count * 3)
         rebuild(guard);
-    uint32_t *slot = find_slot(guard, &key);
-    if (!*slot) {
-        *APPEND(guard->entries, guard->count, guard->capacity) = (struct replay_guard_entry){.key = key};
+    uint32_t *slot = find_slot(guard, key.occurrence);
+    if (*slot) {
+        extend(guard, &key, &guard->entries[*slot - 1]);
+    } else {
+        *APPEND(guard->entries, guard->count, guard->capacity) =
+            (struct replay_guard_entry){.occurrence = {key.occurrence[0]}};
         *slot = (uint32_t)guard->count;
     }
     struct replay_guard_entry *entry = &guard->entries[*slot - 1];
     const uint8_t task = key.occurrence[0], last = task_attempt(entry, task);
-    if (!entry->attempts && task != entry->key.occurrence[0]) {
+    if (!entry->attempts && task != entry->occurrence[0]) {
         entry->attempts = base_alloc(REPLAY_GUARD_TASK_COUNT, sizeof *entry->attempts);
-        entry->attempts[entry->key.occurrence[0]] = entry->attempt;
+        entry->attempts[entry->occurrence[0]] = entry->attempt;
     }
     entry->attempt = MAX_OF(last, (uint8_t)attempt);
     if (entry->attempts)
         entry->attempts[task] = entry->attempt;
-    extend(&key, &entry->key);
-    entry->key = key;
+    set_key(guard, entry, &key);
     entry->at_ms = at_ms;
     return entry;
 }
@@ -160,7 +226,7 @@ void replay_guard_restore(struct replay_guard *guard, const struct replay_guard_
 
 static bool is_watermark(const struct replay_guard_entry *entry)
 {
-    return entry->key.dating == REPLAY_GUARD_WATERMARK;
+    return entry->dating == REPLAY_GUARD_WATERMARK;
 }
 
 uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct replay_guard_key *key)
@@ -179,15 +245,15 @@ bool replay_guard_was_early(const struct replay_guard *guard, const struct repla
                             int64_t offset_ms)
 {
     const struct replay_guard_entry *entry = find(guard, key);
-    return entry && entry->key.dating == REPLAY_GUARD_BY_SCHEDULE &&
-           entry->at_ms + offset_ms + REPLAY_GUARD_EARLY_MS < entry->key.due_ms;
+    return entry && entry->dating == REPLAY_GUARD_BY_SCHEDULE &&
+           entry->at_ms + offset_ms + REPLAY_GUARD_EARLY_MS < entry->due_ms;
 }
 
 static bool is_covered(const struct replay_guard *guard, uint64_t group, int64_t due_ms)
 {
     const struct replay_guard_key key = replay_guard_watermark_of(group);
     const struct replay_guard_entry *watermark = find(guard, &key);
-    return watermark && due_ms <= watermark->key.due_ms;
+    return watermark && due_ms <= watermark->due_ms;
 }
 
 bool replay_guard_is_forgotten(const struct replay_guard *guard, const struct replay_guard_key *key)
@@ -196,12 +262,15 @@ bool replay_guard_is_forgotten(const struct replay_guard *guard, const struct re
            (is_covered(guard, key->series, key->due_ms) || is_covered(guard, key->pool, key->due_ms));
 }
 
-size_t replay_guard_count_since(const struct replay_guard *guard, uint64_t series, int64_t after_ms)
+size_t replay_guard_count_since(const struct replay_guard *guard, const struct replay_guard_key *key,
+                                int64_t after_ms)
 {
     size_t count = 0;
     for (size_t i = 0; i < guard->count; i++) {
         const struct replay_guard_entry *entry = &guard->entries[i];
-        count += entry->key.series == series && entry->at_ms > after_ms && !is_watermark(entry);
+        const struct replay_guard_shared *shared = &guard->shared[entry->shared];
+        count += shared->series == key->series && shared->source == key->source && entry->at_ms > after_ms &&
+                 !is_watermark(entry);
     }
     return count;
 }
@@ -248,10 +317,11 @@ static struct groups sort_into_groups(const struct replay_guard *guard, bool by_
     size_t count = 0;
     for (size_t i = 0; i < guard->count; i++) {
         struct replay_guard_entry *entry = &guard->entries[i];
-        const uint64_t group = by_pool ? entry->key.pool : entry->key.series;
-        const bool is_first = is_watermark(entry) && entry->key.series == group;
+        const struct replay_guard_shared *shared = &guard->shared[entry->shared];
+        const uint64_t group = by_pool ? shared->pool : shared->series;
+        const bool is_first = is_watermark(entry) && shared->series == group;
         if (group)
-            groups.members[count++] = (struct member){group, is_first ? INT64_MIN : entry->key.due_ms, entry};
+            groups.members[count++] = (struct member){group, is_first ? INT64_MIN : entry->due_ms, entry};
     }
     qsort(groups.members, count, sizeof *groups.members, compare_members);
     for (size_t at = 0; at < count;) {
@@ -282,18 +352,19 @@ static size_t fair_share(const struct groups *groups, size_t spare_max)
 
 // Merges all but the newest `kept_count` members into the group's watermark, which takes the first one's
 // place.
-static void cut_down(const struct group *group, size_t kept_count)
+static void cut_down(struct replay_guard *guard, const struct group *group, size_t kept_count)
 {
     if (group->count <= kept_count)
         return;
-    struct replay_guard_entry watermark = {.key = replay_guard_watermark_of(group->members->group),
-                                           .attempt = 1};
+    struct replay_guard_key key = replay_guard_watermark_of(group->members->group);
+    struct replay_guard_entry watermark = {.attempt = 1};
     for (size_t i = 0; i < group->count - kept_count; i++) {
         struct replay_guard_entry *entry = group->members[i].entry;
-        extend(&watermark.key, &entry->key);
+        extend(guard, &key, entry);
         watermark.at_ms = MAX_OF(watermark.at_ms, entry->at_ms);
         entry->attempt = 0;
     }
+    set_key(guard, &watermark, &key);
     free(group->members->entry->attempts);
     *group->members->entry = watermark;
 }
@@ -311,11 +382,12 @@ static int64_t newest_since_ms(const struct replay_guard *guard, size_t count)
 }
 
 // Removes a series if all its members have expired and were started before `kept_since_ms`.
-static bool remove_if_expired(const struct group *series, int64_t wall_ms, int64_t kept_since_ms)
+static bool remove_if_expired(const struct replay_guard *guard, const struct group *series, int64_t wall_ms,
+                              int64_t kept_since_ms)
 {
     for (size_t i = 0; i < series->count; i++) {
         const struct replay_guard_entry *entry = series->members[i].entry;
-        if (entry->key.expires_ms > wall_ms || entry->at_ms >= kept_since_ms)
+        if (guard->shared[entry->shared].expires_ms > wall_ms || entry->at_ms >= kept_since_ms)
             return false;
     }
     for (size_t i = 0; i < series->count; i++)
@@ -340,13 +412,14 @@ static void cut_down_series(struct replay_guard *guard, size_t count_max, int64_
     const size_t disk_share = guard->disk_count_max ? fair_share(&groups, guard->disk_count_max) : share;
     for (size_t i = 0; i < groups.count; i++) {
         const struct group *series = &groups.items[i];
-        if (remove_if_expired(series, wall_ms, kept_since_ms))
+        if (remove_if_expired(guard, series, wall_ms, kept_since_ms))
             continue;
-        const size_t reserved_count = series->members[series->count - 1].entry->key.reserved_count;
+        const size_t reserved_count =
+            guard->shared[series->members[series->count - 1].entry->shared].reserved_count;
         const size_t allowed_count = MIN_OF(share, MAX_OF(disk_share, reserved_count));
         const size_t recent_count =
             count_recent(series, MIN_OF(wall_ms - REPLAY_GUARD_AGE_MS, kept_since_ms));
-        cut_down(series, MIN_OF(allowed_count, recent_count));
+        cut_down(guard, series, MIN_OF(allowed_count, recent_count));
     }
     rebuild(guard);
 }
@@ -358,7 +431,7 @@ static void cut_down_pools(struct replay_guard *guard, size_t count_max)
     CLEANUP(groups_deinit) struct groups groups = sort_into_groups(guard, true);
     const size_t share = fair_share(&groups, count_max);
     for (size_t i = 0; i < groups.count; i++)
-        cut_down(&groups.items[i], share);
+        cut_down(guard, &groups.items[i], share);
     rebuild(guard);
 }
 
@@ -374,11 +447,11 @@ void replay_guard_forget_ahead(struct replay_guard *guard, int64_t wall_ms)
 {
     for (size_t i = 0; i < guard->count; i++) {
         struct replay_guard_entry *entry = &guard->entries[i];
-        if (entry->key.due_ms <= wall_ms)
+        if (entry->due_ms <= wall_ms)
             continue;
-        if (entry->key.dating == REPLAY_GUARD_BY_SCHEDULE)
+        if (entry->dating == REPLAY_GUARD_BY_SCHEDULE)
             entry->attempt = 0;
-        entry->key.due_ms = wall_ms;
+        entry->due_ms = wall_ms;
         entry->at_ms = wall_ms - HOUR_MS; // no longer counts towards a rate limit
     }
     rebuild(guard);

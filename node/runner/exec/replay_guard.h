@@ -42,18 +42,29 @@ struct replay_guard_key {
     // The group that is cut down if there are too many series: one kind of trigger in one namespace. It is 0
     // in entries from 1.0.0, which are left to expire.
     uint64_t pool;
+    uint64_t source; // hash of the upstream job, which has its own rate, or 0; not in the journal
     int64_t due_ms;
     int64_t expires_ms;      // wall time from which the other runner rules deny every attempt
     uint16_t reserved_count; // entries that the series keeps regardless of `disk_count_max`
     uint8_t dating;          // enum replay_guard_dating
 };
 
+// The fields of a key that the entries of a series usually have in common, and that are stored once.
+struct replay_guard_shared {
+    uint64_t series, pool, source;
+    int64_t expires_ms; // the latest of all those entries
+    uint16_t reserved_count;
+};
+
 struct replay_guard_entry {
-    struct replay_guard_key key;
+    uint8_t occurrence[16];
+    int64_t due_ms;
     int64_t at_ms; // wall time of the last attempt
     // Owned; the last attempt of each task, by the first byte of its key. NULL while only one has started.
     uint8_t *attempts;
-    uint8_t attempt;   // the last attempt of the task in `key`; 0 marks an entry that is being removed
+    uint32_t shared;   // index into the guard's `shared`
+    uint8_t dating;    // enum replay_guard_dating
+    uint8_t attempt;   // the last attempt of the task in `occurrence`; 0 marks an entry that is being removed
     bool is_inherited; // an earlier runner made the start
 };
 
@@ -66,6 +77,8 @@ struct replay_guard {
     size_t count, capacity;
     uint32_t *slots; // owned hash table with open addressing: an index into `entries` plus 1, or 0
     size_t slot_count;
+    struct replay_guard_shared *shared; // owned
+    size_t shared_count, shared_capacity;
     size_t evict_at_count;
 };
 
@@ -75,6 +88,10 @@ struct replay_guard {
 struct replay_guard_key replay_guard_key_of(const struct ledger_occurrence *occurrence);
 // Returns the key of a watermark that is to be restored.
 struct replay_guard_key replay_guard_watermark_of(uint64_t group);
+
+// Returns the key of one of the guard's entries. It may expire later than the key that was added.
+struct replay_guard_key replay_guard_entry_key(const struct replay_guard *guard,
+                                               const struct replay_guard_entry *entry);
 
 void replay_guard_deinit(struct replay_guard *guard); // safe on a zeroed struct
 
@@ -89,8 +106,10 @@ bool replay_guard_was_early(const struct replay_guard *guard, const struct repla
                             int64_t offset_ms);
 // Returns true if a watermark covers the occurrence, so that it may already have started.
 bool replay_guard_is_forgotten(const struct replay_guard *guard, const struct replay_guard_key *key);
-// Counts the occurrences of one series whose last attempt started after wall time `after_ms`.
-size_t replay_guard_count_since(const struct replay_guard *guard, uint64_t series, int64_t after_ms);
+// Counts the occurrences with the series and source of `key` whose last attempt started after wall time
+// `after_ms`.
+size_t replay_guard_count_since(const struct replay_guard *guard, const struct replay_guard_key *key,
+                                int64_t after_ms);
 
 // Records that `attempt` (1 to 255) starts at wall time `at_ms`, and evicts if the table has grown enough.
 void replay_guard_add(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,

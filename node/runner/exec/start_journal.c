@@ -216,7 +216,7 @@ static void load_entry(void *context, struct bytes payload)
 static void add_task_ranges(struct buffer *out, const struct replay_guard_entry *entry)
 {
     if (!entry->attempts) {
-        const uint8_t range[] = {entry->key.occurrence[0], entry->key.occurrence[0], entry->attempt};
+        const uint8_t range[] = {entry->occurrence[0], entry->occurrence[0], entry->attempt};
         buffer_add(out, range, sizeof range);
         return;
     }
@@ -234,9 +234,10 @@ static void write_guard(struct append_log *fresh, const struct replay_guard *gua
     CLEANUP(buffer_deinit) struct buffer out = {0};
     for (size_t i = 0; i < guard->count; i++) {
         const struct replay_guard_entry *entry = &guard->entries[i];
+        const struct replay_guard_key key = replay_guard_entry_key(guard, entry);
         buffer_clear(&out);
         buffer_add_u8(&out, ENTRY_GUARD);
-        add_key(&out, &entry->key);
+        add_key(&out, &key);
         buffer_add_u64(&out, (uint64_t)entry->at_ms);
         add_task_ranges(&out, entry);
         append_log_append_buffered(fresh, buffer_view(&out));

@@ -137,7 +137,7 @@ static void setting_the_clock_back_repeats_only_due_times(void **state)
     assert_true(replay_guard_is_forgotten(&guard, &past));
     assert_true(allows(ahead, 1));
     assert_false(allows(request, 1));
-    assert_int_equal(replay_guard_count_since(&guard, request.series, NOW - HOUR_MS), 0);
+    assert_int_equal(replay_guard_count_since(&guard, &request, NOW - HOUR_MS), 0);
 }
 
 static void expiry_keeps_the_newest_entries(void **state)
