@@ -68,6 +68,14 @@ class Chaos(unittest.TestCase):
         for job in ("frequent", "pinned", "everywhere", "sharded", "voted-frequent", "voted-sharded"):
             self.check_found(chaos_rules.missed_runs, lambda: self.forget(job))
 
+    def test_a_skip_is_excused_only_if_the_job_was_busy(self):
+        due = chaos_rules.due_times(self.evidence, self.evidence["jobs"]["slow"])[1]
+        rerun = {**first_execution(self.evidence, "slow"), "due": due - 15, "started": due - 3, "ended": due + 1}
+        self.evidence["executions"] = [rerun]
+        for row in self.evidence["views"]["n1"]["rows"]["slow"]:
+            row["reason_code"] = "busy_running"
+        self.check_found(chaos_rules.missed_runs, lambda: rerun.update(ended=due - 1))
+
     def test_a_lost_request_or_dependent_run_is_found(self):
         for job in ("on-request", "third-step", "voted-event", "voted-step"):
             self.check_found(chaos_rules.lost_requests, lambda: self.forget(job))

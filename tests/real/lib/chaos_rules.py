@@ -23,6 +23,7 @@ SAFE_AFTER_S = 10  # a run that ended this long before a fault must never be rep
 SETTLE_S = 15  # this long after a fault began or ended, no due time may be missed
 NOTICE_S = {"lan": 0, "wan": 15, "metered": 80}  # a node with this profile may notice a change this much later
 START_S = 5  # a due time counts as undisturbed if nothing changes for this long after it
+REACTION_S = 0.25  # between the start or end of a run and its line in the witness
 MEMORY_RUN_MIN_S = 600  # caches are still filling in a shorter run
 MEMORY_GROWTH_MAX = 1.15
 
@@ -120,11 +121,21 @@ def required_runs(evidence):
                 yield from ((name, due, shard, node) for shard in shards)
 
 
+def was_busy(evidence, job, due):
+    """Returns True if the witness saw an earlier run in progress at `due`, such as a rerun after a failover."""
+    return any(run["job"] == job and run["due"] < due and run["started"] - REACTION_S < due < run["ended"] + REACTION_S
+               for run in evidence["executions"] if run["ended"])
+
+
 def missed_runs(evidence):
+    """Every required run starts, unless it is recorded as skipped because the job was busy, and the job really was."""
     started = occurrences(evidence)
     for job, due, shard, node in (key for key in required_runs(evidence) if key not in started):
         rows = evidence["views"][evidence["nodes"][0]]["rows"].get(job, [])
-        recorded = {f"{row['outcome']}: {row['reason']}" for at, row in history.due_times(rows) if at == round(due * 1000)}
+        rows = [row for at, row in history.due_times(rows) if at == round(due * 1000)]
+        if any(row["reason_code"] == "busy_running" for row in rows) and was_busy(evidence, job, due):
+            continue
+        recorded = {f"{row['outcome']}: {row['reason']}" for row in rows}
         yield (f"{job} due {history.text_of(round(due * 1000))} did not start"
                + (f" on {node}" if node else f" in shard {shard}" if shard != "-" else "") + f" {sorted(recorded)}")
 
