@@ -520,7 +520,7 @@ static void read_reply(struct codec *codec, void *out)
     struct control_reply *reply = out;
     const void *part;
     if (reply->kind == CONTROL_REPLY_END) {
-        codec_check(codec, reply->last);
+        codec_check(codec, reply->last || reply->next_ms);
     } else if (reply->kind == CONTROL_REPLY_RECORD) {
         codec_read(codec, &RECORD, codec->message, reply);
         codec_check(codec, reply->is.record.size > 0);

@@ -552,7 +552,8 @@ struct control_batch_task {
 };
 
 enum control_reply_kind {
-    CONTROL_REPLY_END = 1, // a reply without a payload; only `last`, `exit_status` and `text` are set
+    // A reply without a payload. Unless it is the `last`, it says that a long search has reached `next_ms`.
+    CONTROL_REPLY_END = 1,
     CONTROL_REPLY_STATUS,
     CONTROL_REPLY_MEMBER,
     CONTROL_REPLY_RECORD,

@@ -298,8 +298,10 @@ static bool read_reply(struct client *client, struct control_reply *ret_reply)
 static bool next(struct client *client, struct control_reply *ret_reply)
 {
     struct control_reply reply;
-    if (client->is_ended || !read_reply(client, &reply))
-        return false;
+    do {
+        if (client->is_ended || !read_reply(client, &reply))
+            return false;
+    } while (reply.kind == CONTROL_REPLY_END && !reply.last); // a report of progress
     if (reply.last) {
         arena_deinit(&client->end_arena);
         client->end_arena = client->arena;

@@ -205,8 +205,8 @@ struct run_task api_task_of(const struct api *api, const struct history_item *ro
 struct run_outcome api_outcome_of(const struct api *api, const struct history_item *run);
 // Returns how many nodes of a job that runs on every node are offline, or 0 for any other job.
 uint32_t api_count_offline(const struct api *api, const struct job *job);
-// Returns the first job after the name `after` that the request covers and that has such a node, or NULL. The
-// task of an offline node has no record, so a disk query for failures does not find its run.
+// Returns the first job after the name `after` that a request for failures covers and that has such a node,
+// or NULL. The task of an offline node has no record, so a disk query for failures does not find its run.
 const struct job *api_find_with_offline(const struct api *api, const struct answer *answer,
                                         const char *after);
 // Returns the wall time after which a node that has not started its task of a per-node run never will.
@@ -237,7 +237,6 @@ void api_logs_done(struct api *api, struct answer *answer);
 // Returns true if a run that a search has found may have output. The request then goes on with that run.
 bool api_logs_accept(struct api *api, struct answer *answer, const struct history_item *due);
 
-enum { API_SEARCH_MS = 45 * 1000 }; // time limit of a search; less than a client waits for a reply
 // Starts a search of the whole history (api_search.c). Returns false if the request has no filter for one.
 bool api_search(struct api *api, struct answer *answer, const struct control_request *request);
 // Offers a row of the current page. Returns false if that has ended the search; `answer` may then be freed.

@@ -195,7 +195,8 @@ uint32_t api_count_offline(const struct api *api, const struct job *job)
 
 const struct job *api_find_with_offline(const struct api *api, const struct answer *answer, const char *after)
 {
-    for (size_t i = jobs_count_up_to(api->jobs, after); !answer->local && i < api->jobs->count; i++) {
+    for (size_t i = jobs_count_up_to(api->jobs, after);
+         answer->failed && !answer->local && i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
         if ((answer->job[0] ? strcmp(answer->job, job->name) == 0 : !transient_is_job(job->name)) &&
             api_count_offline(api, job))

@@ -68,23 +68,6 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
     peer_query_fleet(api->ingest, answer, &query);
 }
 
-// Adds the newest runs of the next job that has an offline node to a search for failures. Returns false if
-// there is none left. The answer says anyway that it is incomplete without that node.
-static bool query_offline_runs(struct api *api, struct answer *answer)
-{
-    const struct job *job = api_find_with_offline(api, answer, answer->searched);
-    if (!job || api->self->now_ms - answer->began_ms >= API_SEARCH_MS)
-        return false;
-    snprintf(answer->searched, sizeof answer->searched, "%s", job->name);
-    struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
-                                 .job = answer->searched,
-                                 .since_ms = answer->since_ms,
-                                 .until_ms = api->self->wall_ms,
-                                 .limit = MIN_OF(answer->limit, (uint32_t)ANSWER_RUNS_LIMIT_MAX)};
-    peer_query_fleet(api->ingest, answer, &query);
-    return true;
-}
-
 bool api_query_last_run(struct api *api, struct answer *answer, const struct job *job)
 {
     struct answer_last_run *last = &answer->last_run;
@@ -134,8 +117,6 @@ void api_runs_done(struct api *api, struct answer *answer)
 {
     const int64_t deleted_ms = answer->history_end.deleted_ms;
     answer->reaches_end = deleted_ms && deleted_ms >= answer->since_ms;
-    if (answer->failed && !answer->run_prefix[0] && query_offline_runs(api, answer))
-        return;
     api_split_history(api, answer);
     api_sort_history(api, answer, &answer->history);
     if (!answer->run_prefix[0])

@@ -38,6 +38,9 @@ bool api_search(struct api *api, struct answer *answer, const struct control_req
         filter->kind = RUN_FILTER_DUPLICATES;
     else if (answer->node[0] && fleet_find_node(api->fleet, request->node, &filter->node))
         filter->kind = RUN_FILTER_NODE;
+    else if (request->kind == CONTROL_RUNS && hash_is_zero(&request->cause) &&
+             api_find_with_offline(api, answer, ""))
+        filter->kind = RUN_FILTER_IRREGULAR;
     else
         return false;
     api_window_page(api, answer, request->at_ms ? request->at_ms : api->self->wall_ms, PAGE_LIMIT_MIN);
@@ -99,13 +102,8 @@ void api_search_page_done(struct api *api, struct answer *answer)
     answer->page = NULL;
     if (answer->next_ms <= 0)
         finish(api, answer, answer->since_ms);
-    else if (api->self->now_ms - answer->began_ms < API_SEARCH_MS)
-        peer_query_fleet(api->ingest, answer, &query);
     else
-        answer_close(api->answers, answer, 1,
-                     "the history could not be searched within %d s; `katydid runs JOB --since TIME` "
-                     "searches less of it",
-                     API_SEARCH_MS / 1000);
+        peer_query_fleet(api->ingest, answer, &query);
 }
 
 // Returns true if the stores may have passed a match because of `node`: it is a namesake of the wanted node,

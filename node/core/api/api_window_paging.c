@@ -19,22 +19,36 @@ enum {
     // Record limit used if a single millisecond has more records than a normal page
     WINDOW_RAISED_LIMIT = 10000,
     WINDOW_GROWTH = 8,
+    WINDOW_PROGRESS_MS = 20 * 1000,    // between reports of progress; a client waits 60 s for a reply
     WINDOW_STEP_COUNT = BOUND(128, 2), // due times sorted or sent in one step
     WINDOW_LINE_COUNT_MAX = BOUND(500, 8),
 };
 
-void api_window_page(struct api *api, struct answer *answer, int64_t until_ms, uint32_t limit)
+// Adds records to the page: first those that the request asks for, then all of each job in
+// `answer->searched`.
+static void query_page(struct api *api, struct answer *answer)
 {
-    struct history_page *page = history_page_new(answer->since_ms, until_ms, limit);
+    const struct history_page *page = answer->page;
     struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
-                                 .job = answer->job,
-                                 .since_ms = page->since_ms,
+                                 .job = answer->searched[0] ? answer->searched : answer->job,
+                                 .since_ms = MAX_OF(page->since_ms, history_page_cutoff_ms(page)),
                                  .until_ms = page->until_ms,
                                  .limit = page->limit,
-                                 .failed = answer->failed && !api_find_with_offline(api, answer, "")};
-    history_page_free(answer->page);
-    answer->page = page;
+                                 .failed = answer->failed && !answer->searched[0]};
+    if (api->self->now_ms >= MAX_OF(answer->began_ms, answer->search.reported_ms) + WINDOW_PROGRESS_MS) {
+        answer->search.reported_ms = api->self->now_ms;
+        answer_reply(api->answers, answer->client,
+                     &(struct control_reply){.kind = CONTROL_REPLY_END, .next_ms = page->until_ms});
+    }
     peer_query_fleet(api->ingest, answer, &query);
+}
+
+void api_window_page(struct api *api, struct answer *answer, int64_t until_ms, uint32_t limit)
+{
+    history_page_free(answer->page);
+    answer->page = history_page_new(answer->since_ms, until_ms, limit);
+    answer->searched[0] = 0;
+    query_page(api, answer);
 }
 
 void api_window(struct api *api, struct answer *answer, const struct control_request *request)
@@ -47,6 +61,12 @@ void api_window(struct api *api, struct answer *answer, const struct control_req
 void api_window_done(struct api *api, struct answer *answer)
 {
     const struct history_page *page = answer->page;
+    const struct job *job = api_find_with_offline(api, answer, answer->searched);
+    if (job) {
+        snprintf(answer->searched, sizeof answer->searched, "%s", job->name);
+        query_page(api, answer);
+        return;
+    }
     if (history_page_is_crowded(page) && page->limit < WINDOW_RAISED_LIMIT) {
         uint32_t limit = MIN_OF(page->limit * WINDOW_GROWTH, (uint32_t)WINDOW_RAISED_LIMIT);
         api_window_page(api, answer, page->until_ms, limit);

@@ -144,6 +144,7 @@ struct answer_search {        // progress of a search of the whole history (api/
     struct hash_index seen;   // the runs that have been sent, or counted (api/run_counter.h)
     uint32_t page_limit;      // of the latest page
     int64_t page_ms;          // the period that it covered
+    uint64_t reported_ms;     // monotonic time of the last report of progress to the client, or 0
 };
 
 #define ANSWER_NO_CLIENT UINT64_MAX

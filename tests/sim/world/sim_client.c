@@ -64,6 +64,7 @@ void sim_client_reply(struct sim *sim, uint64_t client, struct bytes message, bo
         const struct event event = {.kind = EVENT_CONTROL_DRAINED, .is.control.client = client};
         sim_node_post(answer->node, 1, &event, (struct bytes){0});
     }
+    answer->progress_count += reply.kind == CONTROL_REPLY_END && !last;
     if (reply.kind != CONTROL_REPLY_END) {
         GROW(answer->messages, answer->count + 1, answer->capacity);
         answer->messages[answer->count] = (struct buffer){0};

@@ -14,7 +14,8 @@ struct sim_answer { // the replies to one request
     uint64_t client;
     struct sim_node *node;
     bool is_done;
-    uint32_t exit_status; // 3 if the node died before answering
+    size_t progress_count; // reports of progress
+    uint32_t exit_status;  // 3 if the node died before answering
     char text[256];
     struct reason history_end; // from the final END
     struct buffer *messages;   // owned; encoded replies, without the final END

@@ -177,6 +177,42 @@ static void runs_that_lack_an_offline_node_are_found_on_a_slow_disk(void **state
     scenario_end(sim);
 }
 
+// A node is offline during a manual run, and 300 later ones are for another node. The search takes minutes.
+static void old_run_that_lacks_an_offline_node_is_found_however_long_it_takes(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(6, 3, "2026-09-22 10:00:00");
+    char names[26][2] = {""};
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        names[i][0] = (char)('a' + i);
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = names[i],
+                                                         .every_ms = HOURS(2400),
+                                                         .spread = DEFINITION_SPREAD_ALL,
+                                                         .work = {"for=10"}});
+    }
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(sim->nodes[2]);
+    sim_run(sim, MINUTES(1));
+    scenario_run_now(sim->nodes[0], "a");
+    for (size_t i = 0; i < 300; i++) {
+        sim_run(sim, SECONDS(2));
+        assert_int_equal(
+            sim_client_put(sim, sim->nodes[0], sim_job_run_on(sim, "a", &sim->nodes[0]->core->self.id)),
+            SIM_PUT_ADDED);
+    }
+    sim_run(sim, MINUTES(1));
+    sim->nodes[0]->disk.min_ms = sim->nodes[0]->disk.max_ms = 900;
+    sim->nodes[1]->disk.min_ms = sim->nodes[1]->disk.max_ms = 900;
+    struct sim_answer *answer = sim_client_send(
+        sim, sim->nodes[0],
+        &(struct control_request){.kind = CONTROL_RUNS, .job = "", .run = "", .failed = true, .limit = 20});
+    sim_run(sim, MINUTES(5));
+    assert_true(answer->is_done);
+    assert_int_equal(answer->count, 2);
+    assert_in_range(answer->progress_count, 3, 15);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,6 +220,7 @@ int main(void)
         cmocka_unit_test(unfinished_run_is_found_behind_ranges_of_later_ones),
         cmocka_unit_test(slow_count_is_awaited_while_it_makes_progress),
         cmocka_unit_test(runs_are_found_by_key_behind_20000_others),
+        cmocka_unit_test(old_run_that_lacks_an_offline_node_is_found_however_long_it_takes),
         cmocka_unit_test(runs_that_lack_an_offline_node_are_found_on_a_slow_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
