@@ -71,21 +71,36 @@ const struct event_set_item *event_set_find(const struct event_set *set, const s
     return tree_find(&set->by_id, id);
 }
 
+struct bytes event_set_envelope(const struct event_set_item *item)
+{
+    return bytes_of(item + 1, item->envelope_size);
+}
+
+static const struct hash *delivery_of(const struct event_set_item *item)
+{
+    assert(item->has_delivery);
+    return (const struct hash *)item->name - 1;
+}
+
+bool event_set_has_delivery(const struct event_set_item *item, const struct hash *delivery)
+{
+    return item->has_delivery && hash_equal(delivery_of(item), delivery);
+}
+
 // --- insertion and removal -----------------------------------------------------
 
 // Returns the wall time at which the event leaves the set.
 static int64_t kept_until_ms(const struct event_set_item *item)
 {
-    return hash_is_zero(&item->delivery)
-               ? item->expires_ms
-               : MAX_OF(item->expires_ms, stamp_wall_ms(item->stamp) + EVENT_SET_DELIVERY_MS);
+    return !item->has_delivery ? item->expires_ms
+                               : MAX_OF(item->expires_ms, stamp_wall_ms(item->stamp) + EVENT_SET_DELIVERY_MS);
 }
 
 static void link_copy(const struct event_set *set, struct event_set_item *item)
 {
     item->next_copy = item;
-    for (size_t i = hash_is_zero(&item->delivery) ? 0 : set->count; i-- > 0;)
-        if (hash_equal(&set->items[i]->delivery, &item->delivery)) {
+    for (size_t i = item->has_delivery ? set->count : 0; i-- > 0;)
+        if (event_set_has_delivery(set->items[i], delivery_of(item))) {
             item->next_copy = set->items[i]->next_copy;
             set->items[i]->next_copy = item;
             return;
@@ -107,7 +122,7 @@ static void drop_at(struct event_set *set, size_t at)
     unlink_copy(item);
     tree_remove(&set->by_id, &item->id);
     uncount_signer(set, &item->signer);
-    set->size_bytes -= item->is_from_worker ? 0 : item->envelope.size;
+    set->size_bytes -= item->is_from_worker ? 0 : (size_t)item->envelope_size;
     fingerprint_remove(&set->live, &item->id.hash);
     record_queue_add(&set->dropped, &item->id);
     set->generation++;
@@ -143,7 +158,7 @@ static void insert_item(struct event_set *set, struct event_set_item *item)
     *SORTED_INSERT(set->items, set->count, set->capacity, at) = item;
     tree_add(&set->by_id, &item->by_id, &item->id);
     count_signer(set, &item->signer);
-    set->size_bytes += item->is_from_worker ? 0 : item->envelope.size;
+    set->size_bytes += item->is_from_worker ? 0 : (size_t)item->envelope_size;
     fingerprint_add(&set->live, &item->id.hash);
     set->generation++;
 }
@@ -185,6 +200,7 @@ struct arrival {
     const struct public_key *key;
     struct event_set_item item; // the decoded event, not yet in the set
     char name[NAME_JOB_SIZE];
+    struct hash delivery;
     bool is_trusted; // loaded from local disk, so the signature is not checked
 };
 
@@ -202,10 +218,13 @@ static int parse_event(struct arrival *arrival, struct bytes input)
     struct event_set_item *item = &arrival->item;
     item->signer = arrival->envelope.signer;
     item->stamp = event.stamp;
-    item->authority_number = event.authority_number;
+    item->authority_number = (uint32_t)MIN_OF(event.authority_number, (uint64_t)UINT32_MAX);
+    static_assert(LIMIT_RECORD_SIZE_MAX <= 0xffffff, "the size has 24 bits");
+    item->envelope_size = input.size & 0xffffff;
     item->expires_ms = event.expires_ms;
     item->is_webhook = event.is_webhook;
-    item->delivery = event.delivery;
+    item->has_delivery = !hash_is_zero(&event.delivery);
+    arrival->delivery = event.delivery;
     name_join_job(event.namespace_name, event.name, arrival->name);
     item->name = arrival->name;
     int64_t at_ms = stamp_wall_ms(event.stamp);
@@ -227,7 +246,8 @@ static int identify(const struct event_set *set, struct arrival *arrival)
     arrival->key = node ? &node->key : &operator_->key;
     arrival->item.id = envelope_id(&arrival->envelope, &trust->log->fleet, arrival->key);
     const struct event_set_item *stored = event_set_find(set, &arrival->item.id.hash);
-    bool is_same = stored && (arrival->is_trusted || bytes_equal(stored->envelope, arrival->envelope.raw));
+    bool is_same =
+        stored && (arrival->is_trusted || bytes_equal(event_set_envelope(stored), arrival->envelope.raw));
     return is_same ? EVENT_SET_KNOWN : 0;
 }
 
@@ -274,10 +294,12 @@ static int add_event(struct event_set *set, struct arrival *arrival, struct byte
     if (outcome)
         return outcome;
     const size_t name_size = strlen(arrival->name) + 1;
-    struct event_set_item *item = base_alloc(1, sizeof *item + name_size + input.size);
+    const size_t delivery_size = arrival->item.has_delivery ? sizeof arrival->delivery : 0;
+    struct event_set_item *item = base_alloc(1, sizeof *item + input.size + delivery_size + name_size);
     *item = arrival->item;
-    item->name = memcpy(item + 1, arrival->name, name_size);
-    item->envelope = bytes_of(memcpy((char *)(item + 1) + name_size, input.data, input.size), input.size);
+    char *tail = memcpy(item + 1, input.data, input.size);
+    memcpy(tail + input.size, &arrival->delivery, delivery_size);
+    item->name = memcpy(tail + input.size + delivery_size, arrival->name, name_size);
     insert_item(set, item);
     return 0;
 }

@@ -29,18 +29,18 @@ struct event_set_item {
     struct tree_node by_id; // must be the first member
     struct record_id id;
     struct node_id signer;
-    bool is_from_node; // true if signed by a node, false if by an operator
-    bool is_from_worker;
-    bool is_webhook;
-    struct hash delivery; // as in struct event_record
-    struct event_set_item
-        *next_copy; // circular list of the events with this `delivery`; itself if that is zero
-    bool is_denied; // the signer has since lost permission, so the event triggers nothing
     uint64_t stamp;
-    uint64_t authority_number;
     int64_t expires_ms;
-    const char *name; // "namespace/name"; stored after this struct, like the envelope
-    struct bytes envelope;
+    struct event_set_item
+        *next_copy;            // circular list of the events with this delivery id; itself if it has none
+    const char *name;          // "namespace/name"; stored after this struct, the envelope and the delivery id
+    uint32_t authority_number; // saturated; no authority log is that long
+    uint32_t envelope_size : 24;
+    bool is_from_node : 1; // true if signed by a node, false if by an operator
+    bool is_from_worker : 1;
+    bool is_webhook : 1;
+    bool has_delivery : 1; // the record has a delivery id
+    bool is_denied : 1;    // the signer has since lost permission, so the event triggers nothing
 };
 
 struct event_set_signer {
@@ -104,6 +104,10 @@ void event_set_prune(struct event_set *set, int64_t wall_ms);
 
 // Returns the event with this record id, or NULL.
 const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id);
+// Returns the signed record of an item in the set. It is valid for as long as the item.
+struct bytes event_set_envelope(const struct event_set_item *item);
+// Returns true if an item in the set has this delivery id. No item has the id zero.
+bool event_set_has_delivery(const struct event_set_item *item, const struct hash *delivery);
 // Pops the id of a discarded record, which the caller should delete from disk. Returns false if there is
 // none.
 bool event_set_pop_dropped(struct event_set *set, struct record_id *ret_id) WARN_UNUSED;

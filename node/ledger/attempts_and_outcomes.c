@@ -642,23 +642,27 @@ void attempts_evict_oldest(struct attempt_table *table, const struct node_id *no
     evict_first(table, found, found_count, count);
 }
 
-static bool may_condense(const struct attempt_table *table, const struct attempts_row *due, int64_t before_ms)
+static bool may_condense(const struct attempt_table *table, const struct attempts_row *due,
+                         uint32_t prompt_triggers, int64_t before_ms)
 {
-    const bool is_plain_success = OWN(due, status) == LEDGER_OK && due->attempt_count == 1 &&
-                                  due->attempts->has_started && !was_assigned(due);
-    return (is_plain_success ||
-            (due->settled_ms < before_ms && (due->firm_skip || OWN(due, status) > LEDGER_LOST))) &&
-           !due->is_provisional && is_settled(due, before_ms) && !find_parent(table, due);
+    if (!finished_accepts(&due->key) || due->is_provisional || !is_settled(due, before_ms) ||
+        find_parent(table, due))
+        return false;
+    if (due->settled_ms < before_ms)
+        return (due->firm_skip || OWN(due, status) > LEDGER_LOST) &&
+               !attempts_next_task(table, &due->key, due);
+    return run_kind_of_key(&due->key) == RUN_EVENT && prompt_triggers >> due->key.trigger & 1 &&
+           OWN(due, status) == LEDGER_OK && due->attempt_count == 1 && due->attempts->has_started &&
+           !was_assigned(due);
 }
 
-void attempts_condense(struct attempt_table *table, uint32_t triggers, int64_t before_ms, size_t keep)
+void attempts_condense(struct attempt_table *table, uint32_t prompt_triggers, int64_t before_ms, size_t keep)
 {
     AUTO_FREE struct finished *found = base_alloc(table->count + 1, sizeof *found);
     size_t found_count = 0;
     for (size_t i = 0; i < table->count; i++) {
         const struct attempts_row *due = &table->items[i];
-        if (run_kind_of_key(&due->key) == RUN_EVENT && due->key.trigger < LIMIT_TRIGGER_COUNT_MAX &&
-            triggers >> due->key.trigger & 1 && may_condense(table, due, before_ms))
+        if (may_condense(table, due, prompt_triggers, before_ms))
             found[found_count++] = (struct finished){due->settled_ms, i};
     }
     evict_first(table, found, found_count, found_count - MIN_OF(found_count, keep));

@@ -4,7 +4,7 @@
 // Claims, results and skip records may arrive in any order, from this node, its disk or peers; the same set
 // always gives the same table. An occurrence's status is the highest among its attempts and skip records and
 // never decreases. Open occurrences are kept. attempts_evict() evicts settled ones, which remain on disk;
-// event-triggered ones leave a trace in finished_causes.h. Occurrences of per-node
+// those without a due time leave a trace in finished_causes.h. Occurrences of per-node
 // jobs on other nodes go only to disk.
 //
 // Each attempt carries the epoch under which it was claimed (ownership/takeover.h). The highest epoch wins
@@ -95,7 +95,7 @@ struct attempt_table {
     WRITTEN_BY(attempts, struct attempts_row *, items); // owned, sorted by key
     WRITTEN_BY(attempts, size_t, count);
     WRITTEN_BY(attempts, size_t, capacity);
-    // Owned; NULL until an event-triggered run is evicted
+    // Owned; NULL until a run without a due time is evicted
     WRITTEN_BY(attempts, struct finished_causes *, finished);
     // Owned; NULL until an at-most-once attempt fails (failure_receipts.h)
     WRITTEN_BY(attempts, struct receipts *, receipts);
@@ -155,9 +155,10 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
 // Removes up to `count` finished occurrences whose attempts all count for `node` (attempts_count_of), those
 // that finished first. Fan-out runs and their tasks are left to attempts_evict().
 void attempts_evict_oldest(struct attempt_table *table, const struct node_id *node, size_t count);
-// Moves the finished runs of the triggers in the bit set `triggers` to `table->finished`, except the newest
-// `keep`. A plain success goes at once, and any other run if it ended before `before_ms`.
-void attempts_condense(struct attempt_table *table, uint32_t triggers, int64_t before_ms, size_t keep);
+// Moves the runs without a due time that ended before `before_ms` to `table->finished`, except the newest
+// `keep` and those that were lost. A plain success of a trigger in the bit set `prompt_triggers` goes at
+// once.
+void attempts_condense(struct attempt_table *table, uint32_t prompt_triggers, int64_t before_ms, size_t keep);
 
 struct attempts_key attempts_parent_of(const struct attempts_key *key); // the key of a task's fan-out run
 // Iterates over the tasks of a fan-out run. Pass NULL as `last` to start; returns NULL at the end.

@@ -1,5 +1,6 @@
 #include "node/ledger/finished_causes.h"
 
+#include "node/ledger/occurrence_id.h"
 #include "proto/base/base.h"
 #include "proto/base/sorted_array.h"
 
@@ -9,7 +10,8 @@
 
 enum { SKEW_MS = 5000 }; // a run is dated by its owner's clock, which may be behind that of its cause
 #define TIME_MASK ((INT64_C(1) << 44) - 1)
-static_assert(LIMIT_TRIGGER_COUNT_MAX <= 16 && LEDGER_OK < 16, "the fields have four bits");
+static_assert(LIMIT_TRIGGER_COUNT_MAX <= 16 && LEDGER_OK < 16, "the values must fit their fields");
+static_assert((OCCURRENCE_RUN_REQUEST & 31) == FINISHED_REQUEST, "a trigger is cut to five bits");
 
 void finished_free(struct finished_causes *finished)
 {
@@ -18,9 +20,10 @@ void finished_free(struct finished_causes *finished)
     free(finished);
 }
 
-static bool is_cached(const struct attempts_key *key)
+bool finished_accepts(const struct attempts_key *key)
 {
-    return run_kind_of_key(key) == RUN_EVENT && key->trigger < LIMIT_TRIGGER_COUNT_MAX;
+    return !key->due_ms && run_kind_of_key(key) != RUN_CALENDAR &&
+           (key->trigger < LIMIT_TRIGGER_COUNT_MAX || key->trigger == OCCURRENCE_RUN_REQUEST);
 }
 
 static struct finished_run run_of(const struct attempts_key *key)
@@ -28,13 +31,13 @@ static struct finished_run run_of(const struct attempts_key *key)
     return (struct finished_run){.prefix = bytes_load(key->cause.b, 8) ^ bytes_load(key->target.b, 8) ^
                                            bytes_load(key->target.b + NODE_ID_SIZE - 8, 8),
                                  .version = key->schedule_version & (FINISHED_VERSION_COUNT - 1),
-                                 .trigger = key->trigger & 15U,
+                                 .trigger = key->trigger & 31U,
                                  .has_target = run_target_of(&key->target) != RUN_ANY_NODE};
 }
 
 static int series_of(const struct finished_run *run)
 {
-    return run->version << 5 | run->trigger << 1 | run->has_target;
+    return run->version << 6 | run->trigger << 1 | run->has_target;
 }
 
 static int compare(const void *left, const void *right)
@@ -47,7 +50,7 @@ const struct finished_run *finished_find(const struct finished_causes *finished,
                                          const struct attempts_key *key)
 {
     size_t at;
-    if (!finished || !is_cached(key))
+    if (!finished || !finished_accepts(key))
         return NULL;
     const struct finished_run run = run_of(key);
     return sorted_find(SORTED(finished->items, finished->count, compare), &run, &at) ? &finished->items[at]
@@ -88,7 +91,7 @@ void finished_add(struct finished_causes **finished, const struct attempts_row *
     struct finished_run run = run_of(&row->key);
     const int64_t claimed_ms = attempts_first_claimed_ms(row);
     size_t at;
-    if (!is_cached(&row->key) || row->is_provisional)
+    if (!finished_accepts(&row->key) || row->is_provisional)
         return;
     struct finished_causes *cache = *finished = *finished ? *finished : base_alloc(1, sizeof **finished);
     run.at_ms = (uint64_t)MIN_OF(claimed_ms ? claimed_ms : row->settled_ms, TIME_MASK) & TIME_MASK;

@@ -136,7 +136,7 @@ static bool may_be_on_disk_only(const struct self *self, const struct job *job, 
     const int64_t at_ms = stamp_wall_ms(row->stamp), up_ms = (int64_t)(self->now_ms - self->booted_ms);
     if (row->kind == BACKLOG_UPSTREAM && at_ms < self->wall_ms - up_ms - CLOCK_LOADED_MS)
         return true;
-    return row->kind != BACKLOG_REQUEST && finished_may_lack(job->attempts.finished, at_ms);
+    return finished_may_lack(job->attempts.finished, at_ms);
 }
 
 void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row row)

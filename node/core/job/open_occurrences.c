@@ -91,9 +91,9 @@ static bool has_run(const struct jobs *jobs, const struct job *job, const struct
     if (open_is_range(item))
         return false;
     const struct attempts_key key = open_key(jobs, job, item);
-    return item->trigger == OCCURRENCE_RUN_REQUEST
-               ? FIND_BY(job->attempts.items, job->attempts.count, key.cause, &item->cause) != NULL
-               : attempts_is_known(&job->attempts, &key);
+    return attempts_is_known(&job->attempts, &key) ||
+           (item->trigger == OCCURRENCE_RUN_REQUEST &&
+            FIND_BY(job->attempts.items, job->attempts.count, key.cause, &item->cause));
 }
 
 // --- persistence ---

@@ -46,7 +46,7 @@ static bool next_condensed(const struct takeovers *takeovers, const struct job *
             tree_find_after(&takeovers->self->events.by_id, &ret_row->key.cause);
         if (event && bytes_load(event->id.hash.b, TAG_SIZE) == run->prefix)
             ret_row->key.cause = event->id.hash;
-        if (!run->has_target && is_recent_event(takeovers, job, ret_row))
+        if (!run->has_target && run->trigger != FINISHED_REQUEST && is_recent_event(takeovers, job, ret_row))
             return true;
     }
     return false;

@@ -256,7 +256,7 @@ static bool is_disowned(const struct job *job, const struct run *run)
     if (!job || !job->row)
         return false;
     if (!job->ownership.is_executor)
-        return !owner_state_may_start(&job->ownership);
+        return !owner_state_may_start(job);
     const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
     return !due || !attempts_find_assigned(due);
 }
@@ -268,7 +268,7 @@ static void withdraw(struct schedule *schedule, struct run *run)
     struct job *job = job_of(schedule, run);
     // Only the job's owner may record an outcome. If another node owns the job now, that node will claim the
     // due time again, unless it takes the run to be in progress here.
-    bool may_close = job && owner_state_may_start(&job->ownership) && !is_disowned(job, run);
+    bool may_close = job && owner_state_may_start(job) && !is_disowned(job, run);
     if (may_close && start_time_is_expired(schedule->jobs, job, &run->key))
         schedule_close_expired(schedule, job, &run->key);
     else if (may_close && is_too_late(schedule, job, run))

@@ -60,7 +60,7 @@ static void feed_event(struct self *self, const struct hash *id)
         return;
     if (item->is_from_node)
         runner_feed_node(self, &item->signer);
-    runner_feed_bytes(self, item->envelope);
+    runner_feed_bytes(self, event_set_envelope(item));
 }
 
 void runner_feed_record(struct self *self, const struct hash *id)

@@ -89,7 +89,7 @@ static struct bytes find_record(struct net *net, const struct hash *id)
     if (in_directory)
         return directory_record_bytes(in_directory);
     const struct event_set_item *event = event_set_find(&net->self->events, id);
-    return event ? event->envelope : (struct bytes){0};
+    return event ? event_set_envelope(event) : (struct bytes){0};
 }
 
 // Sends the records with these ids, skipping any that we do not have.

@@ -128,7 +128,7 @@ static void list_event(struct schedule *schedule, struct job *job, const struct 
         if (definition->triggers[i].kind != DEFINITION_EVENT || !matches_event(schedule, job, i, event))
             continue;
         int64_t delay_ms = (int64_t)definition->triggers[i].quiet_ms;
-        if (event->is_webhook && !hash_is_zero(&event->delivery) && job->spec.is_per_node &&
+        if (event->is_webhook && event->has_delivery && job->spec.is_per_node &&
             strchr(definition->webhook.gateways, ','))
             delay_ms = MAX_OF(delay_ms, (int64_t)COPY_WAIT_MS);
         backlog_add(

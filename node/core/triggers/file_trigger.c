@@ -94,7 +94,7 @@ static void cancel_batch(struct schedule *schedule, struct job *job, const struc
         cause_key(schedule->sources, job, frame->start.trigger, &frame->start.cause_record);
     const struct attempts_row *due = find_run(job, &key.cause);
     const struct attempt *open = due ? attempts_open_attempt(due) : NULL;
-    if (!due) {
+    if (!due && !attempts_is_known(&job->attempts, &key)) {
         schedule_close(schedule, job, &key, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
     } else if (open) {
         const struct run_id run = open->run;
@@ -111,7 +111,8 @@ static void handle_batch(struct schedule *schedule, struct job *job, const struc
     if (job->suspension || (due && is_in_progress(schedule, job, due)))
         return;
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    if (due || frame->batch != FRAME_BATCH_WAITING)
+    if (due || frame->batch != FRAME_BATCH_WAITING ||
+        cause_is_known(schedule->sources, job, frame->start.trigger, token))
         schedule_settle_files(schedule, token, is_handled(definition, due, frame->batch),
                               due && run_task_of_attempts(definition, due).status == LEDGER_OK);
     else

@@ -25,7 +25,7 @@ bool local_cause_has_task(const struct job *origin, const struct hash *cause, co
     struct attempts_key key = {
         .schedule_version = origin->spec.schedule_version, .target = *node, .cause = *cause};
     for (; key.trigger < origin->trigger_count; key.trigger++)
-        if (attempts_find(&origin->attempts, &key))
+        if (attempts_is_known(&origin->attempts, &key))
             return true;
     return false;
 }

@@ -105,7 +105,7 @@ static struct bytes find_record(const struct trigger_sources *sources, const str
         return (struct bytes){0};
     const struct event_set_item *event = event_set_find(&sources->self->events, &key->cause);
     if (event)
-        return event->envelope;
+        return event_set_envelope(event);
     const struct member_events_change *change = member_events_find(sources, &key->cause);
     return change ? bytes_of(change->record, sizeof change->record) : (struct bytes){0};
 }
@@ -268,21 +268,22 @@ int64_t cause_last_started_ms(const struct trigger_sources *sources, const struc
     return last_ms == INT64_MIN ? count_finished(job, trigger, 0).last_ms : last_ms;
 }
 
-// The other kinds of trigger look at the details of their earlier runs.
+// Only events and upstream results need no details of their recent runs. The runs of an alert channel are its
+// state, and stay.
 static void condense(const struct trigger_sources *sources, struct job *job)
 {
     const struct self *self = sources->self;
     const int64_t event_ms = self->events.count ? stamp_wall_ms(self->events.items[0]->stamp) : self->wall_ms;
     uint32_t triggers = 0;
-    for (uint16_t i = 0; job->spec.has_event_trigger && job->attempts.count > JOBS_SETTLED_KEEP_COUNT &&
-                         i < job->trigger_count;
+    finished_expire(job->attempts.finished, MIN_OF(event_ms, self->wall_ms) - ATTEMPTS_CAUSE_KEEP_MS);
+    if (job->attempts.count <= JOBS_SETTLED_KEEP_COUNT || job->spec.has_alert_trigger)
+        return;
+    for (uint16_t i = 0; job->spec.has_event_trigger && !job->spec.fanout_kind && i < job->trigger_count;
          i++) {
         const enum definition_trigger_kind kind = cause_trigger_kind(sources, job, i);
         triggers |= (uint32_t)(kind == DEFINITION_EVENT || kind == DEFINITION_AFTER) << i;
     }
-    if (triggers && !job->spec.fanout_kind)
-        attempts_condense(&job->attempts, triggers, self->wall_ms - CAUSE_LATE_MS, JOBS_SETTLED_KEEP_COUNT);
-    finished_expire(job->attempts.finished, MIN_OF(event_ms, self->wall_ms) - ATTEMPTS_CAUSE_KEEP_MS);
+    attempts_condense(&job->attempts, triggers, self->wall_ms - CAUSE_LATE_MS, JOBS_SETTLED_KEEP_COUNT);
 }
 
 void cause_keep_runs(const struct trigger_sources *sources, struct job *job)

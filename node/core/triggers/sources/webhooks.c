@@ -310,7 +310,7 @@ enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
             !directory_node_delivers(directory_find(&self->directory, &event->signer), event->name,
                                      definition, trigger))
             continue;
-        if (!hash_is_zero(&delivery) && hash_equal(&event->delivery, &delivery))
+        if (event_set_has_delivery(event, &delivery))
             return WEBHOOK_DUPLICATE;
         recent_count += stamp_wall_ms(event->stamp) > self->wall_ms - HOUR_MS;
     }

@@ -1,5 +1,6 @@
 // scenario_backlog.c - accepted work waits until it runs or is cancelled, and runs in order.
 #include "node/core/core_state.h"
+#include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/finished_causes.h"
@@ -193,6 +194,34 @@ static void finished_runs_leave_memory_and_are_not_repeated(void **state)
             sim_node_power_cut(scenario_owner(trial.sim, "job"));
             sim_run(trial.sim, SECONDS(20));
         }
+        assert_in_order(&trial, 0, SIZE_MAX);
+        end(&trial);
+    }
+}
+
+// The requests and events are offered again, first to the cache and then to the disk.
+static void manual_and_sharded_runs_leave_memory_too(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 2; i++) {
+        struct sim_job definition = {.work = {"for=10"}};
+        if (i) {
+            definition.parts.kind = SPREAD_SHARDS;
+            definition.parts.count = 2;
+        }
+        struct trial trial = begin(i ? EVENT : REQUEST, 3, definition);
+        cause_runs(&trial, 2 * JOBS_SETTLED_KEEP_COUNT);
+        sim_run(trial.sim, MINUTES(30));
+        struct core *core = scenario_owner(trial.sim, "job")->core;
+        struct job *job = jobs_find(&core->jobs, "main/job");
+        assert_int_equal(job->attempts.count, JOBS_SETTLED_KEEP_COUNT);
+        for (unsigned k = 0; k < 2; k++) {
+            triggers_reconsider(&core->schedule, job);
+            manual_runs_resume(&core->schedule, job->name);
+            sim_run(trial.sim, MINUTES(1));
+            finished_expire(job->attempts.finished, INT64_MAX);
+        }
+        assert_int_equal(outcomes_of(job)->failure.due_ms, 0);
         assert_in_order(&trial, 0, SIZE_MAX);
         end(&trial);
     }
@@ -521,6 +550,7 @@ int main(void)
         cmocka_unit_test(every_cause_runs_in_order_on_every_node),
         cmocka_unit_test(every_cause_runs_in_order_in_shards),
         cmocka_unit_test(backlog_outlasts_the_cache_of_results),
+        cmocka_unit_test(manual_and_sharded_runs_leave_memory_too),
         cmocka_unit_test(run_that_starts_at_once_writes_no_row),
         cmocka_unit_test(idle_job_rests),
         cmocka_unit_test(request_that_arrives_hours_late_runs_once),
