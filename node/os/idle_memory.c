@@ -12,6 +12,7 @@ enum {
     HEAP_KEPT_SIZE = 64 * 1024,      // free space retained at the top of the heap
     FIRST_RELEASE_MS = 20 * 1000,    // time until code pages are first released; startup is over by then
     RELEASE_PERIOD_MS = 60 * 1000,
+    TRIM_PERIOD_MS = 5 * 1000,
     STACK_KEPT_SIZE = 4 * 1024, // stack retained for the madvise call itself
     STACK_RELEASE_SIZE = 64 * 1024,
 };
@@ -65,13 +66,16 @@ static void release_stack(void)
 
 void memory_tick(uint64_t now_ms)
 {
-    static uint64_t release_ms;
+    static uint64_t release_ms, trim_ms;
+    if (now_ms >= trim_ms) {
+        trim_ms = now_ms + TRIM_PERIOD_MS;
+        memory_trim();
+    }
     if (!release_ms)
         release_ms = now_ms + FIRST_RELEASE_MS;
     if (now_ms < release_ms)
         return;
     release_ms = now_ms + RELEASE_PERIOD_MS;
-    memory_trim();
     release_stack();
     (void)dl_iterate_phdr(release_code, NULL);
 }

@@ -15,8 +15,8 @@
 void memory_prepare(void); // tunes malloc; call at startup, before creating threads
 // Returns free heap memory to the kernel. Thread-safe. Call it after a burst of work.
 void memory_trim(void);
-// Releases unused heap, code and stack pages once a minute, so that a process that is never idle does not
-// stay at its peak size. Call on each heartbeat, on the main thread.
+// Releases unused heap pages every 5 s, and code and stack pages once a minute, so that a process that is
+// never idle does not stay at its peak size. Call on each heartbeat, on the main thread.
 void memory_tick(uint64_t now_ms);
 
 #endif

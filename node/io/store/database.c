@@ -7,6 +7,7 @@
 
 #include "node/io/store/block_checksum.h"
 #include "node/io/store/checksum_vfs.h"
+#include "node/io/store/page_pool.h"
 #include "node/io/store/schema.h"
 
 enum {
@@ -104,6 +105,7 @@ int database_connect(struct database *database, const char *path, const struct s
     // Disable the initial bulk allocation of twenty pages, which SQLite would never release.
     (void)sqlite3_config(SQLITE_CONFIG_PAGECACHE, NULL, 0, 0);
     (void)sqlite3_config(SQLITE_CONFIG_LOOKASIDE, LOOKASIDE_SLOT_SIZE, LOOKASIDE_SLOT_COUNT);
+    page_pool_install();
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
     int result = sqlite3_open_v2(path, &database->connection, flags, checksum_vfs_register(options->vfs));
     int outcome = database_outcome(database, result);
@@ -165,6 +167,7 @@ void database_trim(struct database *database)
         }
     }
     sqlite3_db_release_memory(database->connection);
+    page_pool_trim();
 }
 
 static struct database_statement *get_entry(struct database *database, const char *sql)
