@@ -40,6 +40,11 @@ static void remove_item(struct replication *state, size_t at)
 {
     item_free(&state->items[at]);
     SORTED_REMOVE(state->items, state->count, at);
+    if (!state->count) { // a partition makes the list long
+        free(state->items);
+        state->items = NULL;
+        state->capacity = 0;
+    }
 }
 
 bool replication_add_holder(const struct ledger *ledger, const struct node_id *id,
@@ -379,5 +384,10 @@ void replication_settled(struct ledger *ledger)
             i++;
         else
             acknowledge(ledger, i, &receipt.to);
+    }
+    if (!state->receipt_count) { // a catch-up makes the list long
+        free(state->receipts);
+        state->receipts = NULL;
+        state->receipt_capacity = 0;
     }
 }
