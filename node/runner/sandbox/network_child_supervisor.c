@@ -240,7 +240,7 @@ static void launch_init(struct launch *launch, const struct child *child)
     while (environ[count])
         count++;
     *launch = (struct launch){.argv = base_alloc(child->argument_count + 3, sizeof *launch->argv),
-                              .environment = base_alloc(count + 2, sizeof *launch->environment)};
+                              .environment = base_alloc(count + 3, sizeof *launch->environment)};
     launch->argv[0] = "katydid";
     launch->argv[1] = CHILD_ARGUMENT;
     for (size_t i = 0; i < child->argument_count; i++)
@@ -267,6 +267,9 @@ static char **choose_environment(struct launch *launch)
     const char *library = getenv("LD_PRELOAD");
     bool has_library = library && library[0];
     size_t kept = 0;
+    // By default glibc caches up to 240 kB of freed blocks per thread, which memory_trim() cannot release.
+    static char tunables[] = "GLIBC_TUNABLES=glibc.malloc.tcache_count=1";
+    launch->environment[kept++] = tunables;
     if (launch->sanitizer_options[0])
         launch->environment[kept++] = launch->sanitizer_options;
     for (size_t i = 0; environ[i]; i++)
