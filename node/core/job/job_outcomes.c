@@ -305,9 +305,13 @@ void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct 
         add_retried(job, record);
         return;
     }
+    // A node that was cut off may have given the run up as lost, in a record with a later date.
+    const struct job_run_status *ended = job->outcomes->ended;
+    const int64_t ordered_ms =
+        is_same_run(ended, &record) && ended->status == LEDGER_LOST ? MAX_OF(due_ms, ended->due_ms) : due_ms;
     const enum ledger_status status = end_run(jobs, job, record);
     note_if_old(jobs, job, status, due_ms, ended_ms);
-    outcomes_add(job, status, due_ms, result->reason);
+    outcomes_add(job, status, ordered_ms, result->reason);
     if (result->status == LEDGER_SKIPPED)
         add_skipped(outcomes, ended_ms, ended_ms, result->reason);
     else if (!ledger_status_is(result->status, LEDGER_IS_NOT_RUN))
@@ -324,6 +328,9 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
         return;
     const int64_t due_ms = skip->status == LEDGER_BLOCKED ? first_ms : last_ms;
     const struct attempts_key key = attempts_key_of(&skip->occurrence, skip->last_due_ms);
+    const struct attempts_row *run = attempts_find(&job->attempts, &key);
+    if (skip->status == LEDGER_LOST && run && run->status == LEDGER_OK)
+        return;
     const enum ledger_status status = end_run(jobs, job, (struct job_run_status){key, last_ms, skip->status});
     note_if_old(jobs, job, status, due_ms, skip->at_ms);
     outcomes_add(job, status, due_ms, skip->reason);

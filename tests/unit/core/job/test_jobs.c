@@ -135,6 +135,33 @@ static void last_outcome_is_that_of_the_latest_due_time(void **state)
     assert_true(ledger_status_is(outcomes_of(&job)->last.status, LEDGER_IS_PROBLEM));
 }
 
+static void success_outranks_a_later_record_that_the_run_was_lost(void **state)
+{
+    (void)state;
+    for (int is_lost_first = 0; is_lost_first < 2; is_lost_first++) {
+        const struct definition definition = support_definition(is_lost_first ? "a" : "b");
+        struct job *job = support_core_job(core, &definition);
+        const struct ledger_occurrence run = jobs_occurrence(job, &(struct attempts_key){.cause = {{1}}});
+        const struct ledger_skip lost = {
+            .occurrence = run, .count = 1, .status = LEDGER_LOST, .reason = "", .at_ms = SUPPORT_WALL_MS};
+        const struct ledger_result ok = {.occurrence = run,
+                                         .count = 1,
+                                         .attempt = 1,
+                                         .status = LEDGER_OK,
+                                         .reason = "",
+                                         .started_ms = SUPPORT_WALL_MS - 6000,
+                                         .ended_ms = SUPPORT_WALL_MS - 5000};
+        if (is_lost_first)
+            outcomes_add_skip(&core->jobs, job, &lost);
+        attempts_result(&job->attempts, &ok, &core->self.id);
+        outcomes_add_result(&core->jobs, job, &ok);
+        if (!is_lost_first)
+            outcomes_add_skip(&core->jobs, job, &lost);
+        assert_int_equal(outcomes_of(job)->last.status, LEDGER_OK);
+        assert_true(outcomes_of(job)->failure.due_ms <= outcomes_of(job)->good_ms);
+    }
+}
+
 static void history_retention_follows_the_definition(void **state)
 {
     (void)state;
@@ -164,6 +191,7 @@ int main(void)
         SUPPORT_CORE_TEST(brief_time_zone_loading_raises_no_warning),
         SUPPORT_CORE_TEST(trigger_problem_is_reported_once_and_not_while_paused),
         SUPPORT_CORE_TEST(last_outcome_is_that_of_the_latest_due_time),
+        SUPPORT_CORE_TEST(success_outranks_a_later_record_that_the_run_was_lost),
         SUPPORT_CORE_TEST(history_retention_follows_the_definition),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
