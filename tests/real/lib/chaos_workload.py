@@ -95,7 +95,8 @@ class Workload:
         add_voted("voted-slow", "--every", "15s", steps=8, period_s=15)
         add_voted("voted-sharded", "--every", "15s", "--shards", "3", steps=1, period_s=15, tasks=3)
         add_voted("voted-retried", "--every", "10s", "--retry", "2", "--retry-delay", "1s", period_s=10, attempts=2)
-        add_voted("voted-after-slow", "--after", "slow", "--busy", "queue", upstream="slow")
+        # An owner that runs 1.0 would apply its default rate of 60 an hour
+        add_voted("voted-after-slow", "--after", "slow", "--rate", "1000", "--busy", "queue", upstream="slow")
 
     def request_runs(self, nodes):
         """Emits an event, requests manual runs, and adds one-time and daily jobs that are due in a few seconds.
