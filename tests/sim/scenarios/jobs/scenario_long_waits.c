@@ -1,0 +1,249 @@
+// scenario_long_waits.c - runs that wait, or causes that stay valid, for longer than the history is kept.
+#include "proto/reason/reason.h"
+#include "tests/sim/world/scenario.h"
+
+#define KEEP_MS MINUTES(10)
+
+static const char *const A[] = {"main/a"};
+static const struct definition_trigger AFTER_A = {.kind = DEFINITION_AFTER, .jobs = A, .job_count = 1};
+static const struct definition_trigger ON_GO = {.kind = DEFINITION_EVENT, .name = "main/go"};
+
+static struct sim *begin(size_t node_count)
+{
+    struct sim *sim = scenario_begin(1, node_count, "2026-09-22 10:00:20");
+    for (size_t i = 0; i < node_count; i++)
+        sim->nodes[i]->disk.prunes = true;
+    return sim;
+}
+
+// A job without a trigger is due at 10:01, and not again during the scenario.
+static void define(struct sim *sim, const char *name, struct sim_job job)
+{
+    job.name = name;
+    job.every_ms = job.waits ? 0 : HOURS(72);
+    job.anchor_ms = job.waits ? 0 : scenario_time("2026-09-22 10:01:00");
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(5));
+}
+
+static void put(struct sim *sim, struct sim_record record)
+{
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], record), SIM_PUT_ADDED);
+}
+
+static void reboot_all(struct sim *sim)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_power_cut(sim->nodes[i]);
+    sim_run(sim, SECONDS(1));
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim_node_switch_on(sim->nodes[i]);
+}
+
+static void end_with_starts(struct sim *sim, size_t expected_count)
+{
+    sim_run(sim, MINUTES(30));
+    const size_t count = scenario_starts(sim, "j");
+    scenario_end(sim);
+    assert_int_equal(count, expected_count);
+}
+
+// --- a replica that was offline during the run ---
+
+static struct sim *begin_without_replica(const struct definition_trigger *trigger)
+{
+    struct sim *sim = begin(2);
+    sim_node_power_cut(sim->nodes[1]);
+    sim_run(sim, SECONDS(15));
+    define(sim, "j", (struct sim_job){.waits = trigger, .keep_ms = KEEP_MS});
+    return sim;
+}
+
+static void check_failover_to_returned_replica(struct sim *sim)
+{
+    sim_run(sim, MINUTES(30));
+    assert_int_equal(scenario_starts(sim, "j"), 1);
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(10));
+    sim_node_power_cut(sim->nodes[0]);
+    end_with_starts(sim, 1);
+}
+
+static void returned_replica_does_not_repeat_a_request(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_without_replica(&ON_GO);
+    put(sim, sim_job_run_within(sim, "j", HOURS(24)));
+    sim_run(sim, HOURS(2));
+    check_failover_to_returned_replica(sim);
+}
+
+static void returned_replica_does_not_repeat_an_event(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_without_replica(&ON_GO);
+    put(sim, sim_job_emit(sim, "go", HOURS(24)));
+    check_failover_to_returned_replica(sim);
+}
+
+static void returned_replica_does_not_repeat_a_dependent_run(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_without_replica(&AFTER_A);
+    define(sim, "a", (struct sim_job){0});
+    check_failover_to_returned_replica(sim);
+}
+
+static void returned_replica_does_not_repeat_a_join(void **state)
+{
+    (void)state;
+    static const char *const both[] = {"main/a", "main/b"};
+    const struct definition_trigger join = {.kind = DEFINITION_AFTER,
+                                            .jobs = both,
+                                            .job_count = 2,
+                                            .all = true,
+                                            .period_ms = HOURS(72),
+                                            .anchor_ms = scenario_time("2026-09-22 10:01:00")};
+    struct sim *sim = begin_without_replica(&join);
+    define(sim, "a", (struct sim_job){0});
+    define(sim, "b", (struct sim_job){0});
+    check_failover_to_returned_replica(sim);
+}
+
+static void returned_owner_does_not_repeat_a_pruned_rerun(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2);
+    define(sim, "j", (struct sim_job){.waits = &ON_GO, .work = {"for=120000"}, .keep_ms = KEEP_MS});
+    put(sim, sim_job_emit(sim, "go", MINUTES(5)));
+    sim_run(sim, MINUTES(1));
+    struct sim_node *owner = scenario_owner(sim, "j");
+    sim_node_power_cut(owner);
+    sim_run(sim, MINUTES(30));
+    assert_int_equal(scenario_starts(sim, "j"), 2);
+    sim_node_switch_on(owner);
+    end_with_starts(sim, 2);
+}
+
+// --- fan-out runs ---
+
+static void rollout_that_outlasts_the_history_survives_a_reboot(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3);
+    define(sim, "j",
+           (struct sim_job){.parts = {.kind = SPREAD_ROLLING, .wait_ms = MINUTES(20)}, .keep_ms = KEEP_MS});
+    sim_run(sim, MINUTES(30));
+    assert_int_equal(scenario_starts(sim, "j"), 2);
+    reboot_all(sim);
+    end_with_starts(sim, 3);
+}
+
+static void finished_shard_of_an_open_run_is_not_started_again(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2);
+    define(sim, "j",
+           (struct sim_job){.waits = &ON_GO,
+                            .parts = {.kind = SPREAD_SHARDS, .count = 8},
+                            .work = {"spread=3000000"},
+                            .keep_ms = KEEP_MS});
+    scenario_run_now(sim->nodes[0], "j");
+    sim_run(sim, MINUTES(30));
+    assert_int_equal(scenario_starts(sim, "j"), 8);
+    sim_node_kill_network(scenario_owner(sim, "j"));
+    end_with_starts(sim, 8);
+}
+
+// --- claimed runs that wait, with the default history ---
+
+static void check_condition_wait_survives_a_restart(const struct definition_trigger *trigger)
+{
+    static const struct conditions_item charged = {.kind = CONDITIONS_BATTERY, .limit_centi = 3000};
+    const struct reason reading = reason_make(REASON_SENSOR_TOO_LOW, "battery", "12", " %", "30");
+    struct sim *sim = begin(1);
+    struct sim_node *node = sim->nodes[0];
+    node->runner.when_rule = FRAME_RULE_NOT_NOW;
+    node->runner.when_reading = reading.packed;
+    define(sim, "j", (struct sim_job){.waits = trigger, .when = {&charged, 1}, .wait_limit_ms = HOURS(10)});
+    define(sim, "a", (struct sim_job){0});
+    put(sim, sim_job_emit(sim, "go", HOURS(24)));
+    sim_run(sim, MINUTES(15));
+    sim_node_kill_network(node);
+    sim_run(sim, MINUTES(1));
+    node->runner.when_rule = 0;
+    end_with_starts(sim, 1);
+}
+
+static void event_waits_for_its_condition_across_a_restart(void **state)
+{
+    (void)state;
+    check_condition_wait_survives_a_restart(&ON_GO);
+}
+
+static void dependent_run_waits_for_its_condition_across_a_restart(void **state)
+{
+    (void)state;
+    check_condition_wait_survives_a_restart(&AFTER_A);
+}
+
+static void event_waits_for_its_group_across_a_restart(void **state)
+{
+    (void)state;
+    const struct definition_group group = {.name = "disk", .limit = 1};
+    struct sim *sim = begin(1);
+    define(sim, "a", (struct sim_job){.group = group, .work = {"for=1500000"}});
+    define(sim, "j", (struct sim_job){.group = group, .waits = &ON_GO, .wait_limit_ms = HOURS(10)});
+    sim_run(sim, MINUTES(2));
+    put(sim, sim_job_emit(sim, "go", HOURS(24)));
+    sim_run(sim, MINUTES(15));
+    assert_int_equal(scenario_starts(sim, "j"), 0);
+    sim_node_kill_network(sim->nodes[0]);
+    end_with_starts(sim, 1);
+}
+
+static void retry_outlives_its_event(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    define(sim, "j",
+           (struct sim_job){
+               .waits = &ON_GO, .work = {"fails=1"}, .retry_times = 1, .retry_delay_ms = MINUTES(80)});
+    put(sim, sim_job_emit(sim, "go", HOURS(1)));
+    sim_run(sim, HOURS(1));
+    end_with_starts(sim, 2);
+}
+
+static void retry_that_falls_due_during_an_outage_runs(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    define(sim, "j",
+           (struct sim_job){
+               .waits = &ON_GO, .work = {"fails=1"}, .retry_times = 1, .retry_delay_ms = MINUTES(5)});
+    put(sim, sim_job_emit(sim, "go", HOURS(24)));
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(sim->nodes[0]);
+    sim_run(sim, MINUTES(20));
+    sim_node_switch_on(sim->nodes[0]);
+    end_with_starts(sim, 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(returned_replica_does_not_repeat_a_request),
+        cmocka_unit_test(returned_replica_does_not_repeat_an_event),
+        cmocka_unit_test(returned_replica_does_not_repeat_a_dependent_run),
+        cmocka_unit_test(returned_replica_does_not_repeat_a_join),
+        cmocka_unit_test(returned_owner_does_not_repeat_a_pruned_rerun),
+        cmocka_unit_test(rollout_that_outlasts_the_history_survives_a_reboot),
+        cmocka_unit_test(finished_shard_of_an_open_run_is_not_started_again),
+        cmocka_unit_test(event_waits_for_its_condition_across_a_restart),
+        cmocka_unit_test(dependent_run_waits_for_its_condition_across_a_restart),
+        cmocka_unit_test(event_waits_for_its_group_across_a_restart),
+        cmocka_unit_test(retry_outlives_its_event),
+        cmocka_unit_test(retry_that_falls_due_during_an_outage_runs),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
