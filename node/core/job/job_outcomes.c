@@ -329,7 +329,7 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
     const int64_t due_ms = skip->status == LEDGER_BLOCKED ? first_ms : last_ms;
     const struct attempts_key key = attempts_key_of(&skip->occurrence, skip->last_due_ms);
     const struct attempts_row *run = attempts_find(&job->attempts, &key);
-    if (skip->status == LEDGER_LOST && run && run->status == LEDGER_OK)
+    if (skip->status == LEDGER_LOST && run && run_status_so_far(run) == LEDGER_OK)
         return;
     const enum ledger_status status = end_run(jobs, job, (struct job_run_status){key, last_ms, skip->status});
     note_if_old(jobs, job, status, due_ms, skip->at_ms);
