@@ -25,6 +25,9 @@ void event_set_deinit(struct event_set *set)
     for (size_t i = 0; i < set->count; i++)
         free(set->items[i]);
     free(set->items);
+    for (size_t i = 0; i < set->retired_count; i++)
+        free(set->retired[i]);
+    free(set->retired);
     free(set->signers);
     free(set->listed);
     record_queue_deinit(&set->dropped);
@@ -115,18 +118,39 @@ static void unlink_copy(struct event_set_item *item)
     previous->next_copy = item->next_copy;
 }
 
-static void drop_at(struct event_set *set, size_t at)
+// Takes an item out of the replicated set. The caller retires or discards it.
+static struct event_set_item *unlist(struct event_set *set, size_t at)
 {
     struct event_set_item *item = set->items[at];
     SORTED_REMOVE(set->items, set->count, at);
     unlink_copy(item);
-    tree_remove(&set->by_id, &item->id);
     uncount_signer(set, &item->signer);
     set->size_bytes -= item->is_from_worker ? 0 : (size_t)item->envelope_size;
     fingerprint_remove(&set->live, &item->id.hash);
-    record_queue_add(&set->dropped, &item->id);
     set->generation++;
+    return item;
+}
+
+static void retire(struct event_set *set, struct event_set_item *item)
+{
+    item->is_retired = true;
+    item->next_copy = item;
+    *APPEND(set->retired, set->retired_count, set->retired_capacity) = item;
+}
+
+static void discard(struct event_set *set, struct event_set_item *item)
+{
+    tree_remove(&set->by_id, &item->id);
+    record_queue_add(&set->dropped, &item->id);
     free(item);
+}
+
+static bool is_wanted(const struct event_set *set, const struct hash *id)
+{
+    for (size_t i = 0; i < COUNT_OF(set->wanted); i++)
+        if (hash_equal(&set->wanted[i], id))
+            return true;
+    return false;
 }
 
 // Returns the index of the item to evict to make space for another event from `signer`, or SIZE_MAX if there
@@ -150,13 +174,12 @@ static void insert_item(struct event_set *set, struct event_set_item *item)
 {
     size_t victim = find_victim(set, &item->signer);
     if (victim != SIZE_MAX)
-        drop_at(set, victim);
+        discard(set, unlist(set, victim));
     link_copy(set, item);
     const struct reconcile_item key = key_of(item);
     size_t at;
     (void)sorted_find(SORTED(set->items, set->count, compare), &key, &at);
     *SORTED_INSERT(set->items, set->count, set->capacity, at) = item;
-    tree_add(&set->by_id, &item->by_id, &item->id);
     count_signer(set, &item->signer);
     set->size_bytes += item->is_from_worker ? 0 : (size_t)item->envelope_size;
     fingerprint_add(&set->live, &item->id.hash);
@@ -277,13 +300,14 @@ static int add_event(struct event_set *set, struct arrival *arrival, struct byte
                      const int64_t *wall_ms, struct record_id *ret_id)
 {
     int outcome = parse_event(arrival, input);
-    if (!outcome && kept_until_ms(&arrival->item) <= set->pruned_ms)
+    const bool is_expired = !outcome && kept_until_ms(&arrival->item) <= set->pruned_ms;
+    if (is_expired && (identify(set, arrival) || !is_wanted(set, &arrival->item.id.hash)))
         outcome = EVENT_SET_EXPIRED;
     if (!outcome && wall_ms && arrival->item.stamp > stamp_of_wall_ms(*wall_ms + LIMIT_STAMP_AHEAD_MS))
         outcome = EVENT_SET_AHEAD;
     if (!outcome)
         outcome = identify(set, arrival);
-    if (!outcome)
+    if (!outcome && !is_expired)
         outcome = check_capacity(set, &arrival->item);
     if (!outcome)
         outcome = authorize(arrival->trust, &arrival->item);
@@ -300,7 +324,9 @@ static int add_event(struct event_set *set, struct arrival *arrival, struct byte
     char *tail = memcpy(item + 1, input.data, input.size);
     memcpy(tail + input.size, &arrival->delivery, delivery_size);
     item->name = memcpy(tail + input.size + delivery_size, arrival->name, name_size);
-    insert_item(set, item);
+    tree_add(&set->by_id, &item->by_id, &item->id);
+    item->is_needed = is_expired;
+    (is_expired ? retire : insert_item)(set, item);
     return 0;
 }
 
@@ -328,7 +354,7 @@ void event_set_recheck(struct event_set *set, const struct event_set_trust *trus
 {
     for (size_t i = set->count; i-- > 0;)
         if (authorize(trust, set->items[i]) != 0)
-            drop_at(set, i);
+            discard(set, unlist(set, i));
 }
 
 void event_set_prune(struct event_set *set, int64_t wall_ms)
@@ -339,7 +365,27 @@ void event_set_prune(struct event_set *set, int64_t wall_ms)
     set->pruned_ms = until_ms;
     for (size_t i = set->count; i-- > 0;)
         if (kept_until_ms(set->items[i]) <= until_ms)
-            drop_at(set, i);
+            retire(set, unlist(set, i));
+        else
+            set->items[i]->is_needed = false;
+    for (size_t i = set->retired_count; i-- > 0;) {
+        struct event_set_item *item = set->retired[i];
+        if (item->is_needed) {
+            item->is_needed = false;
+            continue;
+        }
+        set->retired[i] = set->retired[--set->retired_count];
+        discard(set, item);
+    }
+}
+
+void event_set_keep(struct event_set *set, const struct hash *id)
+{
+    struct event_set_item *item = tree_find(&set->by_id, id);
+    if (item)
+        item->is_needed = true;
+    else if (!is_wanted(set, id))
+        set->wanted[set->wanted_count++ % EVENT_SET_WANTED_COUNT] = *id;
 }
 
 bool event_set_pop_dropped(struct event_set *set, struct record_id *ret_id)

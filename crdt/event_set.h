@@ -19,7 +19,7 @@
 #include "proto/base/name_validation.h"
 #include "proto/record/change_records.h"
 
-enum { EVENT_SET_SIGNER_COUNT_MAX = LIMIT_EVENT_COUNT_MAX / 4 };
+enum { EVENT_SET_SIGNER_COUNT_MAX = LIMIT_EVENT_COUNT_MAX / 4, EVENT_SET_WANTED_COUNT = 16 };
 
 // An event with a delivery id stays in the set this long after its timestamp, even if it has expired, so that
 // a repetition is recognized.
@@ -41,6 +41,8 @@ struct event_set_item {
     bool is_webhook : 1;
     bool has_delivery : 1; // the record has a delivery id
     bool is_denied : 1;    // the signer has since lost permission, so the event triggers nothing
+    bool is_needed : 1;    // survives the next pruning
+    bool is_retired : 1;   // expired, and kept only for a run that has begun
 };
 
 struct event_set_signer {
@@ -52,6 +54,10 @@ struct event_set {
     struct tree by_id;
     struct event_set_item **items; // owned; ascending by (stamp, id)
     size_t count, capacity;
+    struct event_set_item **retired; // owned; these are in `by_id` only, so peers do not compare them
+    size_t retired_count, retired_capacity;
+    struct hash wanted[EVENT_SET_WANTED_COUNT]; // ring of ids that are accepted after their expiry
+    size_t wanted_count;
     struct event_set_signer *signers; // owned; event count per signer, sorted by id
     size_t signer_count, signer_capacity;
     size_t size_bytes; // of the envelopes, except those of workers, which must not keep others out
@@ -101,6 +107,9 @@ void event_set_recheck(struct event_set *set, const struct event_set_trust *trus
 // Drops expired events. The time is rounded down to the minute so that nodes with slightly different clocks
 // agree.
 void event_set_prune(struct event_set *set, int64_t wall_ms);
+// Says that an unfinished run needs the event with this id, which may be missing. If it has expired, the next
+// pruning retires it instead of dropping it, and event_set_add() accepts it as retired.
+void event_set_keep(struct event_set *set, const struct hash *id);
 
 // Returns the event with this record id, or NULL.
 const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id);

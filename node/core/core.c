@@ -106,6 +106,8 @@ static void load_row(struct core *core, const struct event_row *row)
         verified_records_add(&core->self.verified, row->envelope);
     if (row->kind != EVENT_ROW_META)
         ledger_apply_row(&core->ingest, row);
+    else if (strcmp(row->is.meta.key, "unpinned") == 0)
+        low_water_load_unpinned(&core->jobs, row->is.meta.value);
     else if (strcmp(row->is.meta.key, "drained") == 0)
         core->self.drained = row->is.meta.value.size > 0;
     else if (strncmp(row->is.meta.key, "epoch/", 6) == 0)

@@ -82,6 +82,7 @@ struct effect_write {
     bool is_disputable;
     // For EFFECT_WRITE_RETAIN: claims from before this Unix time are deleted even without an outcome
     int64_t claimed_before_ms;
+    bool holds_all; // for EFFECT_WRITE_RETAIN: the hold from `after_ms` on also covers successful due times
     uint32_t keep_runs;
 };
 

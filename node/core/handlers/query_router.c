@@ -3,6 +3,7 @@
 #include "node/core/alerts/health_report.h"
 #include "node/core/core_state.h"
 #include "node/core/ingest/ledger_apply.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/signer_check.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/replication/anti_entropy.h"
@@ -33,6 +34,10 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
     case QUERY_OUTCOMES:
         if (row->kind != EVENT_ROW_CLAIM)
             ledger_apply_late(&core->ingest, row, LATE_CLAIMS_DISK);
+        return;
+    case QUERY_LOW_WATER:
+        if (row->kind == EVENT_ROW_LIST)
+            low_water_load(&core->jobs, row->is.list);
         return;
     case QUERY_BACKLOG:
         backlog_on_row(&core->schedule.backlogs, query, row->is.list);
@@ -83,6 +88,7 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         catch_up_rows_done(&core->ledger);
         return;
     case QUERY_OPEN_CLAIMS:
+    case QUERY_LOW_WATER:
     case QUERY_OUTCOMES:
         return;
     case QUERY_BACKLOG:

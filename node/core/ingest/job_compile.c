@@ -27,6 +27,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/history_deletion.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/retention_timer.h"
 #include "node/core/run/coalesce_results.h"

@@ -289,6 +289,7 @@ struct jobs {
         excess_attempts; // approximate number of occurrences in memory beyond JOBS_SETTLED_KEEP_COUNT per job
     uint32_t *deferred;  // owned; indexes of the jobs that wait to be compiled (ingest/job_compile.h)
     size_t deferred_count, deferred_capacity;
+    int64_t unpinned_ms; // see low_water_load_unpinned()
     struct owners owners;
     // Queue of attempts that wait to start. An entry is owned by its job while it waits, and by its struct
     // run afterwards.

@@ -3,6 +3,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/jobs.h"
+#include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "node/ledger/history_end.h"
 
@@ -30,16 +31,43 @@ void low_water_load(struct jobs *jobs, struct bytes encoded)
         raise_mark(jobs, job, end.deleted_ms);
 }
 
+void low_water_load_unpinned(struct jobs *jobs, struct bytes value)
+{
+    for (size_t i = 0; i < MIN_OF(value.size, (size_t)15); i++)
+        jobs->unpinned_ms = jobs->unpinned_ms * 10 + (value.data[i] - '0');
+}
+
+static void store_omitted(struct jobs *jobs, const char *name, int64_t omitted_ms)
+{
+    outbox_write(&jobs->self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_OMITTED,
+                                                             .class = EFFECT_WRITE_MUST,
+                                                             .can_wait = true,
+                                                             .job = name,
+                                                             .before_ms = omitted_ms});
+}
+
 void low_water_adopt(struct jobs *jobs, struct job *job, int64_t mark_ms)
 {
     if (mark_ms <= job->low_water_ms || mark_ms > jobs->self->wall_ms)
         return;
     raise_mark(jobs, job, mark_ms);
-    outbox_write(&jobs->self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_OMITTED,
-                                                             .class = EFFECT_WRITE_MUST,
-                                                             .can_wait = true,
-                                                             .job = job->name,
-                                                             .before_ms = mark_ms});
+    store_omitted(jobs, job->name, mark_ms);
+}
+
+void low_water_note_omitted(struct jobs *jobs, const char *name, int64_t omitted_ms)
+{
+    if (omitted_ms <= 0 || omitted_ms > jobs->self->wall_ms || !jobs_row(jobs, name))
+        return;
+    store_omitted(jobs, name, omitted_ms);
+    // Calendar triggers have their cursors, and an owner has the mark from its takeover.
+    const struct job *job = jobs_find(jobs, name);
+    if (job && job->spec.has_event_trigger && job->ownership.role != OWNER_STATE_OWNER &&
+        omitted_ms > job->low_water_ms)
+        outbox_query(&jobs->self->outbox,
+                     &(struct effect_query){.query = query_id_new(jobs->self, QUERY_LOW_WATER),
+                                            .kind = EFFECT_QUERY_CAUSE,
+                                            .job = name,
+                                            .wants_end = true});
 }
 
 bool low_water_covers(const struct jobs *jobs, const struct job *job, int64_t at_ms)

@@ -3,7 +3,8 @@
 //
 // Up to the mark, a missing record does not show that a run never happened, so nothing is due, open or missed
 // there. The store raises the mark in the transaction that deletes the records (ledger/history_end.h). The
-// core needs it only when it has not seen those records: at startup, and when it takes a job over.
+// core needs it only when it has not seen those records: at startup, as a new replica, and when it takes a
+// job over.
 //
 // The mark does not apply to events and run requests, which may wait for days while later runs come and go.
 // The store keeps their runs instead, for as long as they can start one (io/store/prune_storage.h).
@@ -20,6 +21,13 @@ void low_water_load(struct jobs *jobs, struct bytes encoded);
 // Raises the job's mark to the Unix time that a peer has reported, and stores it. Ignores a time in the
 // future.
 void low_water_adopt(struct jobs *jobs, struct job *job, int64_t mark_ms);
+// Stores the Unix time up to which a peer has left history out of anti-entropy. That becomes the mark unless
+// this node has those runs.
+void low_water_note_omitted(struct jobs *jobs, const char *name, int64_t omitted_ms);
+// Takes the meta value "unpinned": the Unix time, in decimal, up to which release 1.0.0 has pruned this
+// node's history. It did not keep the runs of valid events and requests.
+void low_water_load_unpinned(struct jobs *jobs, struct bytes value);
+
 // Returns true if the run for a cause that another node has dated `at_ms` may have been deleted.
 bool low_water_covers(const struct jobs *jobs, const struct job *job, int64_t at_ms);
 

@@ -5,6 +5,7 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
+#include "node/core/job/run_version.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
@@ -14,6 +15,7 @@
 #include "node/core/scheduler/vote_deferral.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/table_sync.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "node/ledger/occurrence_id.h"
@@ -74,6 +76,11 @@ static bool has_cause(struct takeovers *takeovers, const struct job *job, const 
     case RUN_CALENDAR:
         return true;
     case RUN_EVENT:
+        if (run_version_trigger_kind(takeovers->jobs, job, key) ==
+            DEFINITION_EVENT) { // it may have expired here
+            event_set_keep(&takeovers->self->events, &key->cause);
+            sync_announced(takeovers->net, &job->ownership.promised.node, &key->cause);
+        }
         return cause_kind(sources, job, key) == FRAME_UPSTREAM ? completions_send(sources, job, key, NULL)
                                                                : cause_describe(sources, job, key, &start);
     default:

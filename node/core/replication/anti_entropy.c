@@ -4,6 +4,7 @@
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/replication/history_deletion.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
 #include "node/core/state/self.h"

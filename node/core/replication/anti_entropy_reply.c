@@ -2,6 +2,7 @@
 
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/node_sample.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
@@ -16,17 +17,6 @@
 static struct anti_entropy_request *find_request(struct ledger *ledger, const struct node_id *from)
 {
     return FIND_BY(ledger->anti_entropy.requests, ledger->anti_entropy.request_count, from, from);
-}
-
-static void note_omitted(struct ledger *ledger, const struct message_compare_job *job)
-{
-    const struct effect_write write = {.kind = EFFECT_WRITE_OMITTED,
-                                       .class = EFFECT_WRITE_MUST,
-                                       .can_wait = true,
-                                       .job = job->job,
-                                       .before_ms = job->omitted_ms};
-    if (job->omitted_ms > 0 && job->omitted_ms <= ledger->self->wall_ms && jobs_row(ledger->jobs, job->job))
-        outbox_write(&ledger->self->outbox, &write);
 }
 
 // Returns true if the peer is one of many nodes that hold only their own tasks of the job. Its digests would
@@ -62,7 +52,7 @@ static void query_disk(struct ledger *ledger, const struct node_id *from,
         query.skips_digests = holds_few_tasks(ledger, from, job->job);
         memcpy(scan.digest, job->digest, sizeof scan.digest);
         anti_entropy_begin(ledger, &scan, &query);
-        note_omitted(ledger, job);
+        low_water_note_omitted(ledger->jobs, job->job, job->omitted_ms);
     }
 }
 

@@ -6,20 +6,12 @@
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/replication/history_deletion.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/ledger/run_outcome.h"
-#include "proto/record/transient_job.h"
-
-static void forget(struct ledger *ledger, const char *name)
-{
-    outbox_write(
-        &ledger->self->outbox,
-        &(struct effect_write){.kind = EFFECT_WRITE_FORGET, .class = EFFECT_WRITE_MUST, .job = name});
-    settled_jobs_remove(&ledger->anti_entropy.settled, name);
-}
 
 static bool is_long_deleted(const struct ledger *ledger, const struct table_job *row)
 {
@@ -38,7 +30,8 @@ static bool gets_outcomes(const struct ledger *ledger, const struct job *job)
 
 // Returns the time under which the job's oldest run with a pending retry is filed, or 0. Only the record of
 // the failure tells the next owner about that retry (ledger/retry_backoff.h). An unfinished triggered run
-// counts too, to stay above the low-water mark.
+// counts too, to stay above the low-water mark, and so does a fan-out, whose finished tasks must not start
+// again.
 static int64_t hold_ms(const struct ledger *ledger, const struct job *job)
 {
     const int64_t expired_ms =
@@ -49,9 +42,12 @@ static int64_t hold_ms(const struct ledger *ledger, const struct job *job)
         const struct attempts_row *due = &job->attempts.items[i];
         const int64_t filed_ms = due->key.due_ms ? due->key.due_ms : attempts_first_claimed_ms(due);
         const struct run_task task = run_task_of_attempts(definition, due);
-        const bool is_open = !due->key.due_ms && task.next.open && filed_ms > expired_ms &&
-                             !jobs_is_task(job, &due->key.target) && gets_outcomes(ledger, job);
-        if (filed_ms && (task.is_retrying ? task.next.start_ms > expired_ms : is_open))
+        const bool is_fanout = task.next.open && attempts_next_task(&job->attempts, &due->key, NULL) &&
+                               due->earliest_claim_ms > ledger->self->wall_ms - LIMIT_ROLLOUT_MS_MAX;
+        const bool is_triggered = task.next.open && !due->key.due_ms && filed_ms > expired_ms &&
+                                  !jobs_is_task(job, &due->key.target);
+        const bool is_open = (is_fanout || is_triggered) && gets_outcomes(ledger, job);
+        if (filed_ms && (is_open || (task.is_retrying && task.next.start_ms > expired_ms)))
             oldest_ms = MIN_OF(oldest_ms, filed_ms);
     }
     return oldest_ms == INT64_MAX ? 0 : oldest_ms;
@@ -88,6 +84,7 @@ static void trim(struct ledger *ledger, struct trigger_sources *sources, const c
         .value = buffer_view(&needed),
         .before_ms = history.since_ms,
         .after_ms = hold_ms(ledger, job),
+        .holds_all = job && job->spec.fanout_kind,
         .claimed_before_ms = job && job->row ? MIN_OF(history.since_ms, awaited_since_ms(ledger, job)) : 0,
         .keep_runs = history.drop_runs};
     if (history.since_ms || history.drop_runs)
@@ -107,14 +104,6 @@ static const struct table_job *advance(struct ledger *ledger, const struct table
     return row;
 }
 
-bool retention_forget_expired(struct ledger *ledger, const char *name)
-{
-    if (!transient_has_expired(name, clock_aging_ms(ledger->self)))
-        return false;
-    forget(ledger, name);
-    return true;
-}
-
 void retention_trim_next(struct ledger *ledger, struct trigger_sources *sources)
 {
     const char *name = ledger->retention.next;
@@ -123,7 +112,7 @@ void retention_trim_next(struct ledger *ledger, struct trigger_sources *sources)
     const struct table_job *row = *name ? jobs_row(ledger->jobs, name) : NULL;
     for (row = row ? row : advance(ledger, NULL); row && count--; row = advance(ledger, row))
         if (is_long_deleted(ledger, row))
-            forget(ledger, name);
+            retention_forget(ledger, name);
         else
             trim(ledger, sources, name);
 }

@@ -26,7 +26,5 @@ struct retention {
 
 // Call once per minute.
 void retention_trim_next(struct ledger *ledger, struct trigger_sources *sources);
-// Deletes the history of the job if it is a transient one that has expired. Returns true in that case.
-bool retention_forget_expired(struct ledger *ledger, const char *name);
 
 #endif

@@ -127,6 +127,21 @@ static bool is_lost(const struct schedule *schedule, const struct job *job, cons
                          stall_of(schedule->fleet, &attempt->executor) == MEMBER_STALL_RUNNER);
 }
 
+// Returns how late a triggered run may be claimed again. A restart or failover does not shorten its wait.
+static int64_t event_window_ms(const struct schedule *schedule, const struct job *job,
+                               const struct plan *plan)
+{
+    const enum frame_cause kind = cause_kind(schedule->sources, job, &plan->key);
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &plan->key.cause);
+    if (kind == FRAME_UPSTREAM || (event && plan->attempt > 1))
+        return DEFINITION_WAIT_LIMIT_MS_MAX;
+    if (event)
+        return MAX_OF(event->expires_ms - plan->first_ms, (int64_t)CAUSE_LATE_MS);
+    // The agent may start long after the machine boots
+    const int64_t late_ms = kind == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
+    return MAX_OF(late_ms, (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms);
+}
+
 static int64_t window_ms(const struct schedule *schedule, const struct job *job, const struct plan *plan)
 {
     const struct attempts_key *key = &plan->key;
@@ -135,16 +150,10 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
         return DEFINITION_WAIT_LIMIT_MS_MAX;
     bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
                          job->triggers[key->trigger].compiled && run_version_is_of_schedule(job, key);
-    // An at-most-once run waits for a majority for as long as its event or request is valid.
-    const struct event_set_item *event = event_set_find(&schedule->self->events, &key->cause);
-    if (event && job->spec.is_at_most_once)
-        return MAX_OF(event->expires_ms - plan->first_ms, (int64_t)CAUSE_LATE_MS);
     if (!plan->may_have_run && vote_wait_lacks_cause(schedule, job, key))
         return DEFINITION_WAIT_LIMIT_MS_MAX;
-    // A run triggered by a boot may start later than one triggered by another event, because the agent may
-    // start long after the machine boots.
     if (run_kind_of_key(key) == RUN_EVENT)
-        return cause_kind(schedule->sources, job, key) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
+        return event_window_ms(schedule, job, plan);
     if (run_kind_of_key(key) == RUN_BACKFILL)
         return LIMIT_RUN_REQUEST_MS_MAX;
     const int64_t late_ms = misfire_late_ms(jobs_definition(schedule->jobs, job),
@@ -404,9 +413,10 @@ static bool is_below_low_water(const struct schedule *schedule, const struct job
     if (!due->key.due_ms && plan->open && filed_ms < schedule->self->wall_ms - keep_ms &&
         closing_status(schedule, job, due, plan) == LEDGER_MISSED)
         return true;
-    return MAX_OF(filed_ms, retry_ms) <= job->low_water_ms &&
-           !event_set_find(&schedule->self->events, &due->key.cause) &&
-           !jobs_find_request(schedule->jobs, &due->key.cause);
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &due->key.cause);
+    const struct table_run_request *request = jobs_find_request(schedule->jobs, &due->key.cause);
+    const int64_t pinned_until_ms = event ? event->expires_ms : request ? request->body.not_after_ms : 0;
+    return MAX_OF(filed_ms, retry_ms) <= job->low_water_ms && pinned_until_ms < schedule->self->wall_ms;
 }
 
 // Returns true if the planned attempt may already have ended on a node whose records we lack

@@ -314,7 +314,7 @@ static int64_t deadline_ms(const struct fanout *fanout)
         return fanout->rollout.started_ms ? until_ms : INT64_MAX;
     const struct event_set_item *event = event_set_find(&self->events, &key->cause);
     if (event)
-        return event->expires_ms;
+        return rollout_awaits_nodes(row_of(fanout)) ? event->expires_ms : MAX_OF(event->expires_ms, until_ms);
     // `exec --within` says for how long offline nodes may return
     if (request && transient_is_job(job->name) && rollout_awaits_nodes(row_of(fanout)))
         return request->body.not_after_ms;

@@ -277,6 +277,18 @@ void schedule_expire(struct schedule *schedule, struct job *job)
     jobs_truncate_pending(job, kept);
 }
 
+// An event's expiry limits when its run begins. Retries and further tasks may come later.
+static bool has_cause_expired(const struct schedule *schedule, const struct job *job,
+                              const struct jobs_pending *pending)
+{
+    const struct attempts_key *key = &pending->key;
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &key->cause);
+    if (event && event->is_retired)
+        return pending->attempt == 1 && !jobs_is_task(job, &key->target);
+    return run_kind_of_key(key) == RUN_EVENT &&
+           !cause_describe(schedule->sources, job, key, &(struct frame_start){0});
+}
+
 // Checks whether a pending attempt may still start. If not, records its outcome and returns true.
 static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                               bool may_be_poison)
@@ -284,7 +296,6 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
     const struct attempts_key *key = &pending->key;
     const char *blackout = cause_blackout_reason(schedule->sources, job, key);
     const struct attempts_row *due = attempts_find(&job->attempts, key);
-    struct frame_start start;
     if (due && run_status_so_far(due) == LEDGER_OK) // another node's run succeeded while this attempt waited
         return true;
     if (!job->suspension && vote_wait_expire(schedule, job, pending))
@@ -293,7 +304,7 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         schedule_skip(schedule, job, pending, reason_make(REASON_RETRY_REMOVED, pending->attempt).packed);
     else if (!run_version_find(schedule->jobs, job, key, pending->attempt, NULL))
         close_edited(schedule, job, pending);
-    else if (run_kind_of_key(key) == RUN_EVENT && !cause_describe(schedule->sources, job, key, &start))
+    else if (has_cause_expired(schedule, job, pending))
         schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
     else if (job->suspension && job->suspension->status == LEDGER_SKIPPED && !jobs_is_held(job, pending))
         schedule_skip(schedule, job, pending, job->suspension->reason);

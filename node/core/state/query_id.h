@@ -14,6 +14,7 @@ enum query_owner {
     QUERY_CATCH_UP,
     QUERY_OPEN_CLAIMS, // this and the next belong to ingest/late_claims.h
     QUERY_OUTCOMES,
+    QUERY_LOW_WATER,
     QUERY_TAKEOVER,
     QUERY_RUN_LOG,
     QUERY_JOIN,

@@ -178,7 +178,6 @@ static void list_request(struct schedule *schedule, struct job *job, const struc
                 (struct backlog_row){.kind = BACKLOG_REQUEST,
                                      .key = key,
                                      .stamp = request->stamp,
-
                                      .expires_ms = request->not_after_ms,
                                      .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
 }

@@ -32,8 +32,10 @@ static int select_active(struct result_set *set, const struct effect_query *quer
 
 int job_records_names(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
-    static const char next[] = "SELECT MIN(job) FROM (SELECT MIN(job) AS job FROM item WHERE job > ?1 UNION "
-                               "ALL SELECT MIN(job) FROM cursor WHERE job > ?1)";
+    static const char next[] =
+        "SELECT MIN(job) FROM (SELECT MIN(job) AS job FROM item WHERE job > ?1 UNION "
+        "ALL SELECT MIN(job) FROM cursor WHERE job > ?1 UNION ALL SELECT MIN(job) FROM pruned WHERE job > ?1 "
+        "UNION ALL SELECT MIN(job) FROM omitted WHERE job > ?1)";
     static const char next_run[] = "SELECT MIN(job) FROM (SELECT MIN(job) AS job FROM item WHERE job > ?1 "
                                    "UNION ALL SELECT MIN(job) FROM pruned WHERE job > ?1 "
                                    "UNION ALL SELECT MIN(job) FROM omitted WHERE job > ?1)";
@@ -185,6 +187,12 @@ static int find_records(struct database *database, const struct effect_query *qu
 {
     struct rows rows = {.oldest_ms = INT64_MAX};
     int outcome = gather_items(database, query->job, from_ms, &rows);
+    // Older runs are copied too while their event or request could start them again.
+    if (!outcome)
+        outcome = gather(database,
+                         "SELECT ledger, at FROM item INDEXED BY item_job WHERE EXISTS (" SCHEMA_CAUSES
+                         ") AND job = ?1 AND last < ?2 AND target = x'' AND cause IN (" SCHEMA_CAUSES ")",
+                         SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(from_ms)), &rows);
     // Add the cursor records, which say how far each trigger has been scheduled. They always go into the
     // newest time window, because a new cursor can replace one of any age.
     if (!outcome)

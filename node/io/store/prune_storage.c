@@ -39,7 +39,8 @@ enum {
 
 // True if waiting work may depend on item `i`, according to its job's hold.
 #define IS_HELD                                                                                              \
-    "EXISTS (SELECT 1 FROM hold h WHERE h.job = i.job AND (i.last >= h.since AND i.cause IS NOT NULL OR "    \
+    "EXISTS (SELECT 1 FROM hold h WHERE h.job = i.job AND (i.last >= h.since AND (h.holds_all OR i.cause "   \
+    "IS NOT NULL) OR "                                                                                       \
     "EXISTS (SELECT 1 FROM item e WHERE e.job = i.job AND e.last = i.last AND " SCHEMA_IS_AWAITED ")))"
 // True if deleting item `i` would raise the low-water mark to within a minute of a row of the backlog.
 #define FOLLOWS_BACKLOG                                                                                      \
@@ -177,12 +178,12 @@ static int drop_open_claims(struct database *database, const char *job, int64_t 
 
 int prune_plan_write(struct database *database, const struct effect_write *write, struct prune_task *ret_task)
 {
-    static const char hold[] =
-        "INSERT INTO hold VALUES (?1, ?2, ?3) ON CONFLICT (job) DO UPDATE SET since = ?2, records = ?3";
+    static const char hold[] = "INSERT INTO hold VALUES (?1, ?2, ?3, ?4) ON CONFLICT (job) DO UPDATE SET "
+                               "since = ?2, records = ?3, holds_all = ?4";
     int outcome = database_run(
         database, write->after_ms || write->value.size ? hold : "DELETE FROM hold WHERE job = ?1",
         SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms ? write->after_ms : INT64_MAX),
-                   SQL_BYTES(write->value)));
+                   SQL_BYTES(write->value), SQL_NUMBER(write->holds_all)));
     if (!outcome)
         outcome = drop_open_claims(database, write->job, write->claimed_before_ms);
     return outcome ? outcome : prune_plan(database, write->job, write->before_ms, write->keep_runs, ret_task);

@@ -84,7 +84,7 @@ static const char *const STEPS[] = {
      "ALTER TABLE state ADD redo_bytes INTEGER NOT NULL DEFAULT 0;"
      "ALTER TABLE state ADD repaired_at INTEGER NOT NULL DEFAULT 0;"
      "ALTER TABLE state ADD lost_at INTEGER NOT NULL DEFAULT 0;"
-     "ALTER TABLE state ADD lost_jobs TEXT;"),
+     "ALTER TABLE state ADD lost_jobs TEXT;" SCHEMA_MARK_UNPINNED),
     // For each job with waiting work, the time from which that work depends on its history (prune_storage.h).
     "CREATE TABLE hold (job TEXT PRIMARY KEY, since INTEGER NOT NULL) WITHOUT ROWID;",
     ("CREATE TABLE backlog (job TEXT NOT NULL, lane INTEGER NOT NULL, stamp INTEGER NOT NULL, cause BLOB NOT "
@@ -100,7 +100,8 @@ static const char *const STEPS[] = {
      " incarnation INTEGER NOT NULL, signer BLOB NOT NULL, PRIMARY KEY (job, time, cause, incarnation))"
      " WITHOUT ROWID;"
      // The ids of the job's records that unfinished downstream runs need
-     "ALTER TABLE hold ADD records BLOB;"),
+     "ALTER TABLE hold ADD records BLOB;"
+     "ALTER TABLE hold ADD holds_all INTEGER NOT NULL DEFAULT 0;"),
 };
 
 size_t schema_version(void)

@@ -65,6 +65,11 @@ bool schema_can_migrate(int64_t version); // true for the current version and th
 // database_run.
 int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
 
+// Notes how far release 1.0.0 has pruned, which also deleted the runs of valid events and run requests.
+#define SCHEMA_MARK_UNPINNED                                                                                 \
+    "INSERT OR REPLACE INTO meta SELECT 'unpinned', CAST(last AS BLOB) FROM pruned ORDER BY last DESC "      \
+    "LIMIT 1;"
+
 // Selects the ids of the stored run requests and events.
 #define SCHEMA_CAUSES "SELECT id FROM record WHERE kind IN (35, 80)"
 

@@ -5,10 +5,12 @@
 #include "crdt/hlc_stamp.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
+#include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/time_units.h"
 
 #include <stdlib.h>
@@ -93,11 +95,32 @@ void custom_events_recheck(struct trigger_sources *sources)
 // Expired events are kept this long, so that those without a run can be recorded (reconcile/unstarted_runs.c)
 enum { KEEP_MS = 40 * 1000 };
 
+// Keeps the events of the job's unfinished runs, because the runner must see one for each retry and task.
+static void keep_needed(struct trigger_sources *sources, const struct job *job)
+{
+    struct self *self = sources->self;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *run = &job->attempts.items[i];
+        if (!run_task_may_be_open(run) || !event_set_find(&self->events, &run->key.cause))
+            continue;
+        const struct run_task task = run_task_of_attempts(jobs_definition(sources->jobs, job), run);
+        const struct attempt *ended = attempts_last_ended(run);
+        // A loss is dated by its node's return, which may be too late for the runner
+        const int64_t start_ms =
+            ended && ended->status != LEDGER_LOST ? task.next.start_ms : run->earliest_claim_ms;
+        if (task.status == LEDGER_OPEN && start_ms > self->wall_ms - DEFINITION_WAIT_LIMIT_MS_MAX)
+            event_set_keep(&self->events, &run->key.cause);
+    }
+}
+
 static void prune(void *context, struct timeout *timer)
 {
     struct trigger_sources *sources = context;
     struct self *self = sources->self;
     const int64_t until_ms = clock_aging_ms(self) - KEEP_MS;
+    for (size_t i = 0; self->events.by_id.count && i < sources->jobs->count; i++)
+        if (sources->jobs->items[i]->spec.has_event_trigger)
+            keep_needed(sources, sources->jobs->items[i]);
     event_set_prune(&self->events, until_ms);
     drop_from_disk(sources);
     // The set changes only at whole minutes.

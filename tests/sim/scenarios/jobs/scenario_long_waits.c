@@ -1,4 +1,5 @@
 // scenario_long_waits.c - runs that wait, or causes that stay valid, for longer than the history is kept.
+#include "node/core/core_state.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 
@@ -214,6 +215,35 @@ static void retry_outlives_its_event(void **state)
     end_with_starts(sim, 2);
 }
 
+static void retry_outlives_its_event_across_a_reboot(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2);
+    define(sim, "j",
+           (struct sim_job){.waits = &ON_GO,
+                            .work = {"fails=1"},
+                            .retry_times = 1,
+                            .retry_delay_ms = MINUTES(30),
+                            .keep_ms = KEEP_MS});
+    put(sim, sim_job_emit(sim, "go", MINUTES(1)));
+    sim_run(sim, MINUTES(20));
+    reboot_all(sim);
+    sim_run(sim, MINUTES(25));
+    assert_int_equal(sim->nodes[0]->core->self.events.by_id.count, 0);
+    end_with_starts(sim, 2);
+}
+
+// Two of the nodes are not replicas, and get the expired event from the owner.
+static void rollout_outlives_its_event(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(5);
+    define(sim, "j",
+           (struct sim_job){.waits = &ON_GO, .parts = {.kind = SPREAD_ROLLING, .wait_ms = MINUTES(5)}});
+    put(sim, sim_job_emit(sim, "go", MINUTES(1)));
+    end_with_starts(sim, 5);
+}
+
 static void retry_that_falls_due_during_an_outage_runs(void **state)
 {
     (void)state;
@@ -243,6 +273,8 @@ int main(void)
         cmocka_unit_test(dependent_run_waits_for_its_condition_across_a_restart),
         cmocka_unit_test(event_waits_for_its_group_across_a_restart),
         cmocka_unit_test(retry_outlives_its_event),
+        cmocka_unit_test(retry_outlives_its_event_across_a_reboot),
+        cmocka_unit_test(rollout_outlives_its_event),
         cmocka_unit_test(retry_that_falls_due_during_an_outage_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

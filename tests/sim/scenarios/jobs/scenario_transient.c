@@ -5,6 +5,7 @@
 #include "node/core/core_state.h"
 #include "node/io/store/database.h"
 #include "node/io/store/prune_storage.h"
+#include "node/io/store/schema.h"
 #include "proto/record/transient_job.h"
 
 #define START "2026-09-22 10:50:00"
@@ -121,10 +122,12 @@ static void a_request_whose_outcome_was_deleted_does_not_run_again(void **state)
     assert_true(count(sim->nodes[0], MANUAL) > 0); // kept with its request; 1.0.0 would have deleted it
     assert_int_equal(database_execute(database, "DELETE FROM item WHERE cause IS NOT NULL"), 0);
     assert_int_equal(count(sim->nodes[0], MANUAL), 0);
+    assert_int_equal(database_execute(database, SCHEMA_MARK_UNPINNED), 0); // as the upgrade does
     sim_node_kill(sim->nodes[0]);
     sim_node_start(sim->nodes[0]);
     sim_run(sim, MINUTES(1));
-    assert_int_equal(count(sim->nodes[0], MANUAL), 0);
+    assert_int_equal(count(sim->nodes[0], MANUAL), 1); // the skip record that says why
+    assert_int_equal(count(sim->nodes[0], "SELECT COUNT(run) FROM item WHERE cause IS NOT NULL"), 0);
     scenario_end(sim);
 }
 
