@@ -143,8 +143,8 @@ static void refused_start_of_paused_job_is_not_resent(void **state)
 {
     (void)state;
     report(start(support_definition("backup")), (struct frame){.kind = FRAME_DENIED, .rule = 0});
-    job->suspension = base_alloc(1, sizeof *job->suspension);
-    *job->suspension =
+    FORCE(job->suspension) = base_alloc(1, sizeof *job->suspension);
+    FORCE(*job->suspension) =
         (struct job_suspension){.status = LEDGER_SKIPPED, .until_ms = INT64_MAX, .reason = "paused by ann"};
     support_core_advance(core, 30000);
     support_core_run_timers(core);
