@@ -40,6 +40,7 @@
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/triggers.h"
+#include "proto/base/time_units.h"
 #include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
 
@@ -303,9 +304,8 @@ static void storage_changed(struct core *core, enum event_storage storage)
     if (core->self.storage == storage)
         return;
     core->self.storage = storage;
-    outbox_notice(&core->self.outbox, storage == EVENT_STORAGE_OK ? EFFECT_INFO : EFFECT_ERROR, "%s",
-                  reason_text(reason_make(CODES[storage]).packed).text);
-    event_log_add(&core->self, NULL, NULL, CODES[storage]);
+    event_log_announce(&core->self, storage == EVENT_STORAGE_OK ? EFFECT_INFO : EFFECT_ERROR, NULL, NULL,
+                       reason_make(CODES[storage]).packed);
     takeover_settled(&core->takeovers);
     if (storage == EVENT_STORAGE_FAILED)
         api_disk_failed(&core->api);
@@ -316,18 +316,13 @@ static void storage_changed(struct core *core, enum event_storage storage)
 // Notes the store's report, and logs a recent repair, and the first deletion for lack of space on each day.
 static void store_space_changed(struct self *self, const struct event_store_space *space)
 {
-    const int64_t day_ms = INT64_C(24) * 3600 * 1000;
     if (self->store_space.size_max_bytes &&
-        space->dropped_ms / day_ms != self->store_space.dropped_ms / day_ms) {
-        const struct reason reason = reason_make(REASON_LOG_STORE_AT_LIMIT, space->size_max_bytes / 1024);
-        outbox_notice(&self->outbox, EFFECT_WARNING, "%s", reason_text(reason.packed).text);
-        event_log_write(self, NULL, NULL, reason.packed);
-    }
-    if (space->repaired_ms != self->store_space.repaired_ms && self->wall_ms - space->repaired_ms < day_ms) {
-        const struct reason reason = reason_make(REASON_LOG_STORAGE_REPAIRED, space->repaired_ms);
-        outbox_notice(&self->outbox, EFFECT_WARNING, "%s", reason_text(reason.packed).text);
-        event_log_write(self, NULL, NULL, reason.packed);
-    }
+        space->dropped_ms / DAY_MS != self->store_space.dropped_ms / DAY_MS)
+        event_log_announce(self, EFFECT_WARNING, NULL, NULL,
+                           reason_make(REASON_LOG_STORE_AT_LIMIT, space->size_max_bytes / 1024).packed);
+    if (space->repaired_ms != self->store_space.repaired_ms && self->wall_ms - space->repaired_ms < DAY_MS)
+        event_log_announce(self, EFFECT_WARNING, NULL, NULL,
+                           reason_make(REASON_LOG_STORAGE_REPAIRED, space->repaired_ms).packed);
     self->store_space = *space;
 }
 

@@ -23,11 +23,6 @@
 
 #include <stdio.h>
 
-bool health_is_responsible(const struct job *job)
-{
-    return job->ownership.role == OWNER_STATE_OWNER || job->ranking.records_skips;
-}
-
 // --- sleeping nodes ---
 
 // Returns true if every node that can run the job is allowed to sleep. For a job that runs on every node,
@@ -69,7 +64,7 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
         *ret = reason_make(REASON_JOB_DENIED, reason_make(REASON_OWNER_TOO_OLD, need, node).packed);
         return true;
     }
-    if (!problem && health_is_responsible(job) && services_is_crash_looping(schedule->jobs, job)) {
+    if (!problem && backlog_is_responsible(job) && services_is_crash_looping(schedule->jobs, job)) {
         *ret = reason_make(REASON_SERVICE_CRASH_LOOP, SERVICES_STABLE_MS, job->name);
         return true;
     }
@@ -334,7 +329,7 @@ static void check_job(const struct schedule *schedule, const struct job *job, en
                       struct health_check *ret)
 {
     struct health_summary *summary = &ret->summary;
-    const bool is_owner = health_is_responsible(job);
+    const bool is_owner = backlog_is_responsible(job);
     *summary = summarize(schedule, job);
     ret->problem.packed[0] = '\0';
     const bool is_asleep = job->problem && outcomes_is_outage(job->problem) && may_sleep(schedule, job);
@@ -385,7 +380,7 @@ static void check_webhook(const struct schedule *schedule, const struct job *job
     if (!job->spec.has_webhook || job->spec.is_paused || health_is_bad(ret->summary.state))
         return;
     const int64_t since_ms = webhooks_find_problem(schedule->sources, job->name, &ret->problem);
-    const bool checks_gateways = health_is_responsible(job) || audience == HEALTH_FOR_CLIENT;
+    const bool checks_gateways = backlog_is_responsible(job) || audience == HEALTH_FOR_CLIENT;
     if (!since_ms &&
         !(checks_gateways && webhooks_find_missing_gateway(schedule->sources, job, &ret->problem)))
         return;

@@ -39,8 +39,6 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
                       struct health_check *ret);
 // Returns the summary as a message about the job, without a problem text.
 struct message_health health_check_message(const struct job *job, const struct health_summary *summary);
-// Returns true if this node owns the job, or writes its skip records because no node can own it.
-bool health_is_responsible(const struct job *job);
 // Returns true if the node is offline, but still belongs to the fleet and matches the job.
 bool health_is_node_offline(const struct schedule *schedule, const struct job *job,
                             const struct directory_node *node);

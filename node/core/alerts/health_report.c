@@ -55,7 +55,7 @@ static bool is_self(const struct schedule *schedule, const struct node_id *id)
 
 static bool is_responsible(const struct job *job)
 {
-    return job->row && !job->spec.is_paused && health_is_responsible(job);
+    return !job->spec.is_paused && backlog_is_responsible(job);
 }
 
 // --- reading history ---
@@ -264,7 +264,7 @@ static bool needs_check(const struct schedule *schedule, const struct job *job)
         (own->open_ms && MAX_OF(outcomes->good_ms, outcomes->served_ms) >= own->open_ms &&
          own->state != HEALTH_PROBLEM))
         return true;
-    if (!health_is_responsible(job))
+    if (!backlog_is_responsible(job))
         return has_turn && (own->state != HEALTH_UNKNOWN || job->pending.count || job->run_count);
     return has_turn || own->bad_ms != MAX_OF(outcomes->failure.due_ms, outcomes->outage.due_ms);
 }
@@ -300,7 +300,7 @@ static void note_changes(const struct schedule *schedule, struct job *job,
 static bool can_report(const struct schedule *schedule, const struct job *job)
 {
     const uint64_t old_ms = outcomes_of(job)->old_failure_ms;
-    return job->row && !job->spec.is_paused && (jobs_health(job)->is_read || !health_is_responsible(job)) &&
+    return job->row && !job->spec.is_paused && (jobs_health(job)->is_read || !backlog_is_responsible(job)) &&
            !jobs_health(job)->wait_s && (!old_ms || schedule->self->now_ms - old_ms >= OLD_WAIT_MS) &&
            worker_may_speak(schedule->jobs, &schedule->self->id, MESSAGE_HEALTH, job->name);
 }
@@ -317,12 +317,12 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
     recall_offline_nodes(schedule, job);
     if (!health->channel_count || !job->row || job->spec.is_paused)
         return;
-    if (health_is_responsible(job))
+    if (backlog_is_responsible(job))
         read_disk(schedule, job);
     if (!needs_check(schedule, job))
         return;
     health_check_job(schedule, job, HEALTH_FOR_ALERTS, &check);
-    if (!health_is_responsible(job) && check.summary.state == HEALTH_FAILED &&
+    if (!backlog_is_responsible(job) && check.summary.state == HEALTH_FAILED &&
         check.summary.bad_ms > schedule->self->wall_ms - OVERDUE_REPLICA_MS)
         check.summary.state = HEALTH_UNKNOWN; // leave a new failure to the owner
     note_changes(schedule, job, &check.summary);
@@ -414,7 +414,7 @@ bool health_report_is_settled(const struct schedule *schedule, const struct job 
         return true;
     if (own->is_unreported || own->open_ms || own->problem_ms || health_is_bad(own->state))
         return false;
-    return health_is_responsible(job) ? own->is_read : own->state == HEALTH_UNKNOWN;
+    return backlog_is_responsible(job) ? own->is_read : own->state == HEALTH_UNKNOWN;
 }
 
 uint64_t health_report_rest_ms(const struct schedule *schedule, const struct job *job)

@@ -3,6 +3,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/alerts/health_check.h"
+#include "node/core/backlog/backlog.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
@@ -50,7 +51,7 @@ static int64_t first_due_ms(const struct jobs *jobs, const struct job *job, cons
     int64_t after_ms = jobs->self->wall_ms, due_ms = 0;
     if (fixed_delay_is(state) || !state->compiled || state->cursor.decided_ms > after_ms)
         return 0;
-    if (health_is_responsible(job) || job->evidence.replica_ms) // other nodes get no records
+    if (backlog_is_responsible(job) || job->evidence.replica_ms) // other nodes get no records
         after_ms = MIN_OF(after_ms, MAX_OF(state->cursor.decided_ms, outcomes_of(job)->last.due_ms));
     return due_next(state->compiled, after_ms, &due_ms) ? due_ms : INT64_MAX;
 }

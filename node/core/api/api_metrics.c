@@ -66,14 +66,11 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
 
 // --- replies from nodes ---
 
-// Returns a nonzero FNV-1a hash that identifies the job. Metrics are stored by job index, and this hash
-// reveals when a new job has reused the index of a deleted one.
+// Returns a nonzero hash that identifies the job. Metrics are stored by job index, and this hash reveals when
+// a new job has reused the index of a deleted one.
 static uint32_t tag_of(const struct job *job)
 {
-    uint32_t tag = 2166136261u ^ (uint32_t)job->incarnation;
-    for (const char *at = job->name; *at; at++)
-        tag = (tag ^ (uint8_t)*at) * 16777619u;
-    return tag | 1;
+    return (uint32_t)attempts_key_hash(job->name, job->incarnation, &(struct attempts_key){0}) | 1;
 }
 
 static struct answer_job_status *find_status(struct api *api, struct answer_metrics *metrics,
@@ -97,14 +94,11 @@ static struct answer_job_status *find_status(struct api *api, struct answer_metr
 // nodes' latest successes is kept.
 static void merge_report(struct api *api, struct answer_metrics *metrics, const struct message_health *report)
 {
-    const struct job *job = jobs_find(api->jobs, report->job);
+    const struct job *job = jobs_find_incarnation(api->jobs, report->job, report->incarnation);
     const struct health_summary *summary = &report->summary;
     bool is_plausible = MAX_OF(summary->good_ms, summary->bad_ms) <= api->self->wall_ms + SKEW_MAX_MS ||
                         !clock_is_sure(api->self);
-    struct answer_job_status *entry =
-        job && job->row && job->incarnation == report->incarnation && is_plausible
-            ? find_status(api, metrics, job)
-            : NULL;
+    struct answer_job_status *entry = job && job->row && is_plausible ? find_status(api, metrics, job) : NULL;
     if (!entry)
         return;
     (void)health_merge(&entry->summary, summary, job->spec.is_per_node);

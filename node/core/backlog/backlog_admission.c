@@ -207,7 +207,8 @@ static struct decision decide(struct pass *pass, const struct backlog_item *item
         return row->proof.size && schedule->self->now_ms < item->added_ms + BACKLOG_STORE_MS
                    ? waits(REASON_WAITS_FOR_NODE)
                    : leaves(BACKLOG_SET_ASIDE);
-    if (source->is_due && !source->is_due(schedule, job, row))
+    if ((source->may_cross_edit && cause_ran_before_edit(job, &row->key)) ||
+        (source->is_due && !source->is_due(schedule, job, row)))
         return leaves(BACKLOG_DROPPED);
     if (pass->state && blackout_skip_check(schedule, job, row->key.trigger, at_ms))
         return leaves(BACKLOG_DROPPED);

@@ -18,6 +18,7 @@ struct backlog_source {
     bool
         claims_early; // a paced run is claimed before its turn, because only its claim reaches the next owner
     bool is_local;    // no other node can have handled the cause
+    bool may_cross_edit; // the cause may have run under the previous schedule (cause_ran_before_edit())
     // Returns false if the cause no longer needs a run, for example because its signer was revoked.
     bool (*is_due)(struct schedule *schedule, const struct job *job, const struct backlog_row *row);
     // Returns why the run has to wait for something that only its trigger knows of, or REASON_NONE.

@@ -102,9 +102,7 @@ static void set_distrust(struct ingest *ingest, const char *reason)
     snprintf(clock->reason, sizeof clock->reason, "%s", reason);
     const struct reason entry =
         *reason ? reason_make(REASON_LOG_CLOCK_UNTRUSTED, reason) : reason_make(REASON_LOG_CLOCK_TRUSTED);
-    outbox_notice(&ingest->self->outbox, *reason ? EFFECT_WARNING : EFFECT_INFO, "%s",
-                  reason_text(entry.packed).text);
-    event_log_write(ingest->self, NULL, NULL, entry.packed);
+    event_log_announce(ingest->self, *reason ? EFFECT_WARNING : EFFECT_INFO, NULL, NULL, entry.packed);
     fleet_renew(ingest->fleet);
     fleet_dirty(ingest->fleet);
 }

@@ -140,11 +140,9 @@ void stall_detection_tick(struct core *core)
                                       : is_runner      ? MEMBER_STALL_RUNNER
                                                        : MEMBER_STALL_NONE;
     stall_update(&core->fleet, symptom);
-    if (symptom && symptom != before) {
-        const struct reason entry = reason_make(REASON_LOG_STALLED, stall_explain(symptom).packed);
-        outbox_notice(&core->self.outbox, EFFECT_WARNING, "%s", reason_text(entry.packed).text);
-        event_log_write(&core->self, NULL, NULL, entry.packed);
-    } else if (before && !core->fleet.stall.state) {
+    if (symptom && symptom != before)
+        event_log_announce(&core->self, EFFECT_WARNING, NULL, NULL,
+                           reason_make(REASON_LOG_STALLED, stall_explain(symptom).packed).packed);
+    else if (before && !core->fleet.stall.state)
         event_log_add(&core->self, NULL, NULL, REASON_LOG_STALL_ENDED);
-    }
 }

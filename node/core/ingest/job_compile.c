@@ -29,7 +29,6 @@
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/history_deletion.h"
 #include "node/core/replication/ledger_writer.h"
-#include "node/core/replication/retention_timer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/orphan_runs.h"

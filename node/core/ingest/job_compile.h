@@ -10,7 +10,6 @@
 
 struct frame;
 struct ingest;
-struct job;
 struct table_job;
 
 // Creates, rebuilds or removes the in-memory job to match its row in the job table. After a row changes, call

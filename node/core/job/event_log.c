@@ -31,6 +31,16 @@ void event_log_write(struct self *self, const struct job *job, const struct atte
     outbox_write(&self->outbox, &write);
 }
 
+void event_log_announce(struct self *self, enum effect_level level, const struct job *job,
+                        const struct attempts_key *key, const char *entry)
+{
+    event_log_write(self, job, key, entry);
+    if (job)
+        outbox_notice(&self->outbox, level, "job %s: %s", job->name, reason_text(entry).text);
+    else
+        outbox_notice(&self->outbox, level, "%s", reason_text(entry).text);
+}
+
 // Logs a change in another node's membership. That node's id is stored in the occurrence field, so that
 // `katydid why` leaves the entry out. Otherwise hundreds of nodes logging the same change would crowd out the
 // entries about the run.

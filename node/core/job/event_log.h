@@ -6,6 +6,7 @@
 #ifndef NODE_CORE_JOB_EVENT_LOG_H
 #define NODE_CORE_JOB_EVENT_LOG_H
 
+#include "node/core/effect.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 
@@ -19,6 +20,9 @@ void event_log_write(struct self *self, const struct job *job, const struct atte
                      const char *entry);
 // Like event_log_write, with the entry given as the arguments of reason_make: a code and its values.
 #define event_log_add(self, job, key, ...) event_log_write(self, job, key, reason_make(__VA_ARGS__).packed)
+// Like event_log_write(), and also prints the entry in the agent's own log.
+void event_log_announce(struct self *self, enum effect_level level, const struct job *job,
+                        const struct attempts_key *key, const char *entry);
 // Logs that another node was lost, has left or is back; `code` is the matching REASON_LOG_NODE_*. `why` does
 // not show these entries.
 void event_log_add_member(struct self *self, enum reason_code code, const struct node_id *node,

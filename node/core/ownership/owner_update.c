@@ -18,8 +18,6 @@
 #include "proto/reason/reason.h"
 #include "proto/record/member_records.h"
 
-#include <string.h>
-
 #define MODULE owner_update
 
 // Starts or stops scheduling, on this node, a job that runs on every matching node. Each node owns its own

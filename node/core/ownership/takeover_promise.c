@@ -12,7 +12,6 @@
 #include "node/core/state/self.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 // --- promising an epoch ---
 

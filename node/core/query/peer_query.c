@@ -3,6 +3,7 @@
 #include "crdt/table_record.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/alerts/health_check.h"
+#include "node/core/backlog/backlog.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
@@ -308,7 +309,7 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
             !worker_may_speak(ingest->jobs, &ingest->self->id, MESSAGE_REPLY, job->name))
             continue;
         health_check_job(ingest->schedule, job, HEALTH_FOR_PEER, &check);
-        if ((job->spec.is_paused && !health_is_responsible(job)) ||
+        if ((job->spec.is_paused && !backlog_is_responsible(job)) ||
             !is_worth_reporting(ingest, message, &check.summary))
             continue;
         latest[reply.latest_count] = health_check_message(job, &check.summary);

@@ -148,10 +148,9 @@ static void accept_log_entry(const struct source *source, const struct message_l
     api_row(source->api, source->query, &row, source->from);
 }
 
-static void accept_live_run(struct api *api, uint64_t query, struct answer_live_run live)
+static void accept_live_run(struct answer *answer, struct answer_live_run live)
 {
-    struct answer *answer = answer_find(api->answers, query);
-    if (!answer || answer->live_count == LIMIT_RUNNING_COUNT_MAX)
+    if (answer->live_count == LIMIT_RUNNING_COUNT_MAX)
         return;
     answer->live = base_resize(answer->live, answer->live_count + 1, sizeof *answer->live);
     answer->live[answer->live_count++] = live;
@@ -159,11 +158,10 @@ static void accept_live_run(struct api *api, uint64_t query, struct answer_live_
 
 // Adds a node that a peer reported as offline to the request's list of unreachable nodes. The report is
 // ignored if gossip has already told the local node about the reported one.
-static void accept_offline(struct api *api, uint64_t query, const struct node_id *id)
+static void accept_offline(struct api *api, struct answer *answer, const struct node_id *id)
 {
-    struct answer *answer = answer_find(api->answers, query);
     const struct directory_node *node = directory_find(&api->self->directory, id);
-    if (answer && node && !node->is_revoked && !gossip_find(api->fleet->gossip, id))
+    if (node && !node->is_revoked && !gossip_find(api->fleet->gossip, id))
         answer_unreachable(answer, node->name);
 }
 
@@ -208,22 +206,18 @@ static void apply_rows(struct api *api, struct answer *answer, const struct mess
     for (size_t i = 0; i < reply->log_entry_count; i++)
         accept_log_entry(&source, &reply->log_entries[i]);
     for (size_t i = 0; i < reply->live_count; i++)
-        accept_live_run(api, reply->number,
-                        (struct answer_live_run){reply->live[i], reply->live_started_ms[i], *from});
+        accept_live_run(answer, (struct answer_live_run){reply->live[i], reply->live_started_ms[i], *from});
     for (size_t i = 0; i < reply->latest_count; i++)
         if (worker_is_heard(api->jobs, from, MESSAGE_REPLY, reply->latest[i].job))
             api_latest(api, reply->number, &reply->latest[i]);
     for (size_t i = 0; i < reply->offline_count && !is_limited(api, from); i++)
-        accept_offline(api, reply->number, &reply->offline[i]);
+        accept_offline(api, answer, &reply->offline[i]);
 }
 
 // Applies a reply to a query of this type. Returns true if no further reply is expected from that node.
-static bool apply_reply(struct api *api, uint8_t type, const struct message_reply *reply,
-                        const struct node_id *from)
+static bool apply_reply(struct api *api, struct answer *answer, uint8_t type,
+                        const struct message_reply *reply, const struct node_id *from)
 {
-    struct answer *answer = answer_find(api->answers, reply->number);
-    if (!answer)
-        return reply->done;
     switch (type) {
     case MESSAGE_QUERY_QUEUE:
         api_queue_received(api, answer, &reply->queue, from);
@@ -250,18 +244,19 @@ bool peer_reply_received(struct api *api, const struct node_id *from, struct byt
     struct message_reply reply;
     bool is_well_formed = message_reply_decode(body, &arena, &reply) == 0;
     size_t at = is_well_formed ? find_peer(api, reply.number, from) : SIZE_MAX;
-    if (at != SIZE_MAX)
-        api->answers->peers[at].resends_left = 0; // a second reply would repeat the rows of this one
-    struct answer *answer = at != SIZE_MAX ? answer_find(api->answers, reply.number) : NULL;
+    if (at == SIZE_MAX)
+        return is_well_formed;
+    api->answers->peers[at].resends_left = 0; // a second reply would repeat the rows of this one
+    struct answer *answer = answer_find(api->answers, reply.number);
     // A count that reports progress restarts its timeout; the report itself is a sign of life after that.
     if (answer && answer->kind == CONTROL_COUNTS && run_counter_has_time(api, answer))
         api->answers->peers[at].sent_ms = api->self->now_ms - 1;
     if (answer && api->answers->peers[at].is_replica && !is_limited(api, from))
         targets_follow(api->ingest, answer, &reply);
-    if (at != SIZE_MAX && apply_reply(api, api->answers->peers[at].type, &reply, from) &&
+    if ((answer ? apply_reply(api, answer, api->answers->peers[at].type, &reply, from) : reply.done) &&
         (at = find_peer(api, reply.number, from)) != SIZE_MAX)
         finish_peer(api, at, false);
-    return is_well_formed;
+    return true;
 }
 
 bool peer_reply_unsupported(struct api *api, const struct node_id *from, struct bytes body)

@@ -19,9 +19,6 @@
 #include "node/core/state/self.h"
 #include "proto/reason/reason.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 enum {
     SEARCH_COUNT_MAX = 1000 * 1000, // above any job's history
     // Time for the departed node's last records to arrive. Each node adds up to the same again, so that the

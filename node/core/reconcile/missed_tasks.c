@@ -20,8 +20,6 @@
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
 
-#include <stdio.h>
-
 enum {
     SYNC_MS = 15 * 1000,  // time for unexpired events and requests to arrive after a return
     RETRY_MS = 60 * 1000, // least delay before a pass is repeated because a replica did not answer

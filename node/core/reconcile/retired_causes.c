@@ -159,7 +159,7 @@ static void collect_upstream(const struct collection *of)
         return;
     const struct upstream_trigger upstream = {of->item->job, of->trigger, of->index, window,
                                               of->item->since_ms};
-    completions_view_init(&view, of->ingest->sources, of->former);
+    completions_view_init(&view, of->ingest->sources, of->former, NULL);
     for (size_t i = 0; i < view.count; i++) {
         struct completions_found found;
         const struct upstream_result *result = &view.results[i];

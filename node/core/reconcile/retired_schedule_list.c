@@ -273,8 +273,6 @@ bool retired_concerns(const struct ingest *ingest, const struct node_id *target)
     return run_target_of(target) == RUN_ANY_NODE || node_id_equal(target, &ingest->self->id);
 }
 
-// Returns true if a ledger record with this `target` belongs to the retired schedule. If the schedule ran on
-// every node, the target must be this node; otherwise it must be zero, which means any node.
 bool retired_matches_target(const struct ingest *ingest, const struct retired_item *item,
                             const struct node_id *target)
 {

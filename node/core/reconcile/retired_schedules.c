@@ -109,27 +109,28 @@ static uint64_t turn_delay_ms(struct ingest *ingest, const struct retired_view *
     return UINT64_MAX;
 }
 
-static bool is_undecided(const struct retired_view *view, size_t trigger)
+// Returns true if a due time of the schedule has no outcome yet.
+static bool is_undecided(const struct retired_view *view)
 {
     int64_t due_ms;
-    return view->triggers[trigger] && !view->item->is_closed[trigger] &&
-           due_next(view->triggers[trigger], view->item->decided_ms[trigger], &due_ms) &&
-           due_ms <= view->item->until_ms;
+    for (size_t i = 0; i < view->item->trigger_count; i++)
+        if (view->triggers[i] && !view->item->is_closed[i] &&
+            due_next(view->triggers[i], view->item->decided_ms[i], &due_ms) && due_ms <= view->item->until_ms)
+            return true;
+    return false;
 }
 
 // Returns true if all due times and claims have an outcome.
 static bool is_done(const struct retired_view *view)
 {
-    bool is_closed = true, is_undecided_here = false;
-    for (size_t i = 0; i < view->item->trigger_count; i++) {
+    bool is_closed = true;
+    for (size_t i = 0; i < view->item->trigger_count; i++)
         is_closed &= view->item->is_closed[i];
-        is_undecided_here |= is_undecided(view, i);
-    }
     // If the job still exists, its owner records the outcome of unfinished claims
     // (scheduler/failover_recovery.h). This module then handles only the claims that were rejected on
     // arrival, which the owner does not track.
     return !view->item->has_claims &&
-           (is_closed || (!view->item->is_deleted && !view->item->has_upstream && !is_undecided_here));
+           (is_closed || (!view->item->is_deleted && !view->item->has_upstream && !is_undecided(view)));
 }
 
 // --- processing query results ---
@@ -282,14 +283,13 @@ static enum claim_state classify_claim(const struct ingest *ingest, const struct
     return state;
 }
 
-static void write_skip(struct ingest *ingest, const struct retired_view *view, const struct ledger_skip *skip)
+static void write_skip(struct ingest *ingest, const struct ledger_skip *skip)
 {
-    struct job *job = jobs_find_incarnation(ingest->jobs, view->job.name, view->job.incarnation);
+    struct job *job = jobs_find_incarnation(ingest->jobs, skip->occurrence.job, skip->occurrence.incarnation);
     skip_write(ingest->runs, job, *skip, (struct skip_options){0});
 }
 
-static void close_claim(struct ingest *ingest, const struct retired_view *view,
-                        const struct history_item *due, enum claim_state state)
+static void close_claim(struct ingest *ingest, const struct history_item *due, enum claim_state state)
 {
 
     const struct history_run *run = &due->runs[due->run_count - 1];
@@ -301,7 +301,7 @@ static void close_claim(struct ingest *ingest, const struct retired_view *view,
                                      .count = 1,
                                      .status = state == CLAIM_LOST ? LEDGER_LOST : LEDGER_MISSED,
                                      .reason = reason.packed};
-    write_skip(ingest, view, &skip);
+    write_skip(ingest, &skip);
 }
 
 // Records an outcome for this node's own unfinished claims under schedules that it no longer knows. Claims
@@ -316,8 +316,7 @@ static void close_unknown(struct ingest *ingest, const struct answer *answer)
             (job && job->incarnation == due->incarnation && attempts_find(&job->attempts, &due->key)) ||
             is_running(ingest, answer, &due->runs[due->run_count - 1]))
             continue;
-        const struct retired_view view = {.job = {.name = due->job, .incarnation = due->incarnation}};
-        close_claim(ingest, &view, due,
+        close_claim(ingest, due,
                     history_time_ms(due) <= ingest->self->wall_ms ? CLAIM_LOST : CLAIM_ABANDONED);
     }
 }
@@ -332,7 +331,7 @@ static bool close_claims(struct ingest *ingest, const struct retired_view *view,
             must_close(ingest, view->item, due) ? classify_claim(ingest, answer, due) : CLAIM_SETTLED;
         is_finished &= state != CLAIM_RUNNING;
         if (state == CLAIM_ABANDONED || state == CLAIM_LOST)
-            close_claim(ingest, view, due, state);
+            close_claim(ingest, due, state);
     }
     return is_finished;
 }
@@ -398,7 +397,7 @@ static bool settle_range(struct ingest *ingest, const struct retired_view *view,
     skip.count = due_count_between(due, item->decided_ms[trigger], until_ms, UINT32_MAX, &skip.last_due_ms);
     assert(skip.last_due_ms > item->decided_ms[trigger]); // guarantees progress
     skip.occurrence = jobs_occurrence(&view->job, &key);
-    write_skip(ingest, view, &skip);
+    write_skip(ingest, &skip);
     item->decided_ms[trigger] = skip.last_due_ms;
     return true;
 }
@@ -465,9 +464,7 @@ static void settle(struct ingest *ingest, struct retired_view *view, struct answ
         while (settle_range(ingest, view, answer, i, limit))
             advance_cursors(ingest, view, answer);
     }
-    bool is_awaited = false;
-    for (size_t i = 0; i < view->item->trigger_count; i++)
-        is_awaited |= is_undecided(view, i);
+    const bool is_awaited = is_undecided(view);
     view->item->until_ms = end_ms;
     view->item->has_claims = !close_claims(ingest, view, answer);
     view->item->is_idle = !view->item->has_claims && !is_awaited;
@@ -477,9 +474,7 @@ static void settle(struct ingest *ingest, struct retired_view *view, struct answ
 static bool needs_peers(const struct ingest *ingest, const struct retired_view *view,
                         const struct answer *answer)
 {
-    bool needs = view->item->has_claims || has_open_claims(ingest, view->item, answer);
-    for (size_t i = 0; i < view->item->trigger_count; i++)
-        needs |= is_undecided(view, i);
+    bool needs = view->item->has_claims || has_open_claims(ingest, view->item, answer) || is_undecided(view);
     return answer->local && needs && (!view->job.spec.is_per_node || view->item->is_end_unknown);
 }
 

@@ -28,9 +28,8 @@ enum { RECHECK_MS_MIN = 2000, RECHECK_MS_MAX = 5 * 60 * 1000 };
 // Returns the run's job if this node is one of its replicas, otherwise NULL.
 static struct job *find_job(const struct api *api, const struct ledger_occurrence *run)
 {
-    struct job *job = jobs_find(api->jobs, run->job);
-    bool is_current = job && job->row && job->spec.is_per_node && job->incarnation == run->incarnation;
-    return is_current && owner_is_replica(api->jobs, job) ? job : NULL;
+    struct job *job = jobs_find_incarnation(api->jobs, run->job, run->incarnation);
+    return job && job->row && job->spec.is_per_node && owner_is_replica(api->jobs, job) ? job : NULL;
 }
 
 // Returns the highest status among the summaries that the run has already.

@@ -24,7 +24,6 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

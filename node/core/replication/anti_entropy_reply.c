@@ -7,7 +7,6 @@
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger.h"
-#include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 

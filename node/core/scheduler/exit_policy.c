@@ -13,8 +13,6 @@
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
-#include <string.h>
-
 static void set_policy(struct run *run, const struct definition *definition)
 {
     run->is_service = definition && definition_is_service(definition);

@@ -15,7 +15,6 @@ struct job;
 struct attempts_row;
 struct attempts_key;
 struct run_request;
-struct retry_crashes;
 struct schedule;
 
 // Recovers a due time that needs a run but has none in progress: claims it again, or records a final outcome

@@ -27,15 +27,10 @@
 
 #include <stdlib.h>
 
-struct orphans_output {
-    struct event_output output;
-    struct buffer data;
-};
-
 static void forget_output(struct orphans *orphans)
 {
     for (size_t i = 0; i < orphans->output_count; i++)
-        buffer_deinit(&orphans->outputs[i].data);
+        free((uint8_t *)(uintptr_t)orphans->outputs[i].data.data);
     free(orphans->outputs);
     orphans->outputs = NULL;
     orphans->output_count = orphans->output_capacity = 0;
@@ -43,16 +38,15 @@ static void forget_output(struct orphans *orphans)
 
 void orphans_hold_output(struct orphans *orphans, const struct event_output *output)
 {
-    struct orphans_output *kept = APPEND(orphans->outputs, orphans->output_count, orphans->output_capacity);
-    *kept = (struct orphans_output){.output = *output};
-    buffer_add(&kept->data, output->data.data, output->data.size);
-    kept->output.data = buffer_view(&kept->data);
+    struct event_output *kept = APPEND(orphans->outputs, orphans->output_count, orphans->output_capacity);
+    *kept = *output;
+    kept->data.data = output->data.size ? base_copy(output->data.data, output->data.size) : NULL;
 }
 
 void orphans_replay_output(struct schedule *schedule)
 {
     for (size_t i = 0; i < schedule->orphans.output_count; i++)
-        run_events_output(schedule, &schedule->orphans.outputs[i].output);
+        run_events_output(schedule, &schedule->orphans.outputs[i]);
     forget_output(&schedule->orphans);
 }
 

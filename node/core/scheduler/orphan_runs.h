@@ -32,7 +32,7 @@ struct orphans {
     // Owned. The runner's reports of unknown runs, in order of arrival and without their data.
     struct frame *items;
     size_t count, capacity;
-    struct orphans_output *outputs; // owned
+    struct event_output *outputs; // owned, with their data
     size_t output_count, output_capacity;
 };
 

@@ -8,12 +8,7 @@
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
-#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
-
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 // A reported death is refuted if the same agent is still running. Silence is refuted once the node has been
 // back, because it then reports what became of its runs.

@@ -170,7 +170,7 @@ struct reason admission_explain(const struct job *job, const struct run *run)
     return reason;
 }
 
-static int64_t wall_of_ms(const struct self *self, uint64_t moment_ms)
+int64_t admission_forecast_ms(const struct self *self, uint64_t moment_ms)
 {
     int64_t wall_ms = self->wall_ms + ((int64_t)moment_ms - (int64_t)self->now_ms);
     return moment_ms && wall_ms > 0 && wall_ms <= LIMIT_WALL_MS_MAX ? wall_ms : 0;
@@ -187,6 +187,6 @@ struct ledger_usage admission_usage(const struct schedule *schedule, const struc
         .cpu_ms = MIN_OF(ended->user_ms + ended->system_ms, (uint64_t)INT64_MAX),
         .memory_bytes = MIN_OF(ended->memory_bytes, (uint64_t)INT64_MAX),
         .written_bytes = MIN_OF(ended->written_bytes, (uint64_t)INT64_MAX),
-        .predicted_start_ms = wall_of_ms(schedule->self, run->entry->predicted_start_ms),
-        .predicted_end_ms = wall_of_ms(schedule->self, run->entry->predicted_end_ms)};
+        .predicted_start_ms = admission_forecast_ms(schedule->self, run->entry->predicted_start_ms),
+        .predicted_end_ms = admission_forecast_ms(schedule->self, run->entry->predicted_end_ms)};
 }

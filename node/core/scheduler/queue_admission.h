@@ -14,6 +14,7 @@ struct job;
 struct jobs_pending;
 struct run;
 struct schedule;
+struct self;
 
 enum {
     // Duration assumed for a job that has never run. It is short, so that queue disciplines that favour short
@@ -36,6 +37,8 @@ void admission_give_up(struct schedule *schedule, struct job *job, const struct 
 // Returns a reason code that says how long a finished run waited in the queue and how long it was frozen.
 // Returns the empty reason if these times are too short to report.
 struct reason admission_explain(const struct job *job, const struct run *run);
+// Converts a predicted monotonic time to wall time. Returns 0 if it is 0 or out of range.
+int64_t admission_forecast_ms(const struct self *self, uint64_t moment_ms);
 struct ledger_usage admission_usage(const struct schedule *schedule, const struct run *run);
 
 #endif

@@ -5,6 +5,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/queue/start_forecast.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
@@ -135,12 +136,6 @@ static void fill_duration(const struct schedule *schedule, const struct queue_en
                                               : CONTROL_LENGTH_STATED;
 }
 
-static int64_t wall_of_ms(const struct self *self, uint64_t moment_ms)
-{
-    int64_t wall_ms = self->wall_ms + (int64_t)(moment_ms - self->now_ms);
-    return moment_ms && wall_ms <= LIMIT_WALL_MS_MAX ? wall_ms : 0;
-}
-
 static uint64_t spent_ms(const struct schedule *schedule, const struct queue_entry *entry,
                          enum queue_state state)
 {
@@ -176,8 +171,8 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
                            .waited_ms = spent_ms(schedule, entry, QUEUE_WAITING),
                            .ran_ms = spent_ms(schedule, entry, QUEUE_RUNNING),
                            .frozen_ms = spent_ms(schedule, entry, QUEUE_FROZEN),
-                           .start_ms = wall_of_ms(schedule->self, item->start_ms),
-                           .end_ms = wall_of_ms(schedule->self, item->end_ms),
+                           .start_ms = admission_forecast_ms(schedule->self, item->start_ms),
+                           .end_ms = admission_forecast_ms(schedule->self, item->end_ms),
                            .is_guess = item->is_guess,
                            .key_slots = queue_awaits_quota(entry) ? entry->lane->quota.slots : 0,
                            .is_slot_reserved = queue_awaits_limited_slots(&schedule->jobs->queue, entry),

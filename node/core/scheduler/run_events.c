@@ -24,7 +24,6 @@
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "node/core/voting/vote_round.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "node/ledger/occurrence_id.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
@@ -136,6 +135,21 @@ static void keep_cause_record(const struct schedule *schedule, struct run *run)
     buffer_add(&run->cause_record, record.data, record.size);
 }
 
+// Returns the part of the run's result that does not depend on how the run ends.
+static struct ledger_result result_of(const struct run *run, enum ledger_status status, const char *reason)
+{
+    return (struct ledger_result){.occurrence = attempts_occurrence(run->job, run->incarnation, &run->key),
+                                  .run = run->id,
+                                  .attempt = run->attempt,
+                                  .status = status,
+                                  .reason = reason,
+                                  .started_ms = run->started_ms,
+                                  .exit_code = -1,
+                                  .count = 1,
+                                  .generation = run->start.generation,
+                                  .definition = run->start.definition};
+}
+
 // Writes the run's result and frees `run`.
 static void finish_run(struct schedule *schedule, struct run *run)
 {
@@ -156,24 +170,15 @@ static void finish_run(struct schedule *schedule, struct run *run)
     keep_cause_record(schedule, run);
     CLEANUP(buffer_deinit) struct buffer cause_record = run->cause_record;
     run->cause_record = (struct buffer){0};
-    struct ledger_result result = {.occurrence = attempts_occurrence(run->job, run->incarnation, &key),
-                                   .run = run->id,
-                                   .attempt = run->attempt,
-                                   .status = status,
-                                   .reason = reason.packed,
-                                   .started_ms = run->started_ms,
-                                   .ended_ms = ended->ended_ms ? ended->ended_ms : schedule->self->wall_ms,
-                                   .exit_code = ended->kind == FRAME_DENIED ? -1 : ended->exit_code,
-                                   .signal = ended->signal,
-                                   .values = buffer_view(&values),
-                                   .cause_record =
-                                       status == LEDGER_OK ? (struct bytes){0} : buffer_view(&cause_record),
-                                   .output_bytes = run->log.offset,
-                                   .log = run->log.last,
-                                   .count = 1,
-                                   .generation = run->start.generation,
-                                   .definition = run->start.definition,
-                                   .usage = admission_usage(schedule, run)};
+    struct ledger_result result = result_of(run, status, reason.packed);
+    result.ended_ms = ended->ended_ms ? ended->ended_ms : schedule->self->wall_ms;
+    result.exit_code = ended->kind == FRAME_DENIED ? -1 : ended->exit_code;
+    result.signal = ended->signal;
+    result.values = buffer_view(&values);
+    result.cause_record = status == LEDGER_OK ? (struct bytes){0} : buffer_view(&cause_record);
+    result.output_bytes = run->log.offset;
+    result.log = run->log.last;
+    result.usage = admission_usage(schedule, run);
     if (job) {
         result.root = cause_root(schedule->sources, job, &key);
         if (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE))
@@ -232,18 +237,10 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job, 
 // was told that the run is in progress on this node, and is waiting for a result.
 static void report_abandoned(struct schedule *schedule, const struct run *run, struct job *job)
 {
-    const struct ledger_result result = {.occurrence = jobs_occurrence(job, &run->key),
-                                         .root = cause_root(schedule->sources, job, &run->key),
-                                         .run = run->id,
-                                         .attempt = run->attempt,
-                                         .status = LEDGER_LOST,
-                                         .reason = REASON_CONST(OWNER_CHANGED),
-                                         .cause_record = cause_find_record(schedule->sources, &run->key),
-                                         .ended_ms = schedule->self->wall_ms,
-                                         .exit_code = -1,
-                                         .count = 1,
-                                         .generation = run->start.generation,
-                                         .definition = run->start.definition};
+    struct ledger_result result = result_of(run, LEDGER_LOST, REASON_CONST(OWNER_CHANGED));
+    result.root = cause_root(schedule->sources, job, &run->key);
+    result.cause_record = cause_find_record(schedule->sources, &run->key);
+    result.ended_ms = schedule->self->wall_ms;
     ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
     subscriptions_result(&schedule->answers->watch, job, &result);
@@ -373,14 +370,8 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
     plan_check(schedule, run);
     keep_cause_record(schedule, run);
     record_start(schedule, run, frame->started_ms);
-    subscriptions_result(
-        &schedule->answers->watch, job_of(schedule, run),
-        &(struct ledger_result){.occurrence = attempts_occurrence(run->job, run->incarnation, &run->key),
-                                .run = run->id,
-                                .attempt = run->attempt,
-                                .reason = REASON_CONST(RUNNING),
-                                .started_ms = run->started_ms,
-                                .exit_code = -1});
+    const struct ledger_result so_far = result_of(run, LEDGER_OPEN, REASON_CONST(RUNNING));
+    subscriptions_result(&schedule->answers->watch, job_of(schedule, run), &so_far);
     // Repeat earlier signals, which may have arrived before the runner knew about the run.
     if (run->is_frozen)
         runs_signal(schedule->runs, run, FRAME_STOP);

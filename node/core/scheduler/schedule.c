@@ -256,25 +256,21 @@ static bool is_stranded(const struct schedule *schedule, const struct job *job,
 
 void schedule_expire(struct schedule *schedule, struct job *job)
 {
-    size_t kept = 0;
     if (!job->row || !owner_state_may_start(job) || schedule->self->storage == EVENT_STORAGE_FAILED)
         return;
     for (size_t i = 0; i < job->pending.count; i++) {
-        struct jobs_pending pending = job->pending.items[i];
-        if (is_too_late(schedule, job, &pending) || is_stranded(schedule, job, &pending)) {
-            close_late(schedule, job, &pending);
-        } else if (is_unwanted_retry(schedule, job, &pending)) {
-            schedule_skip(schedule, job, &pending, reason_make(REASON_RETRY_REMOVED, pending.attempt).packed);
-        } else if (!pending.entry && !schedule_may_start(schedule, job) &&
-                   schedule->self->wall_ms > admission_limit_ms(schedule, job, &pending)) {
-            admission_give_up(schedule, job, &pending);
-        } else {
-            job->pending.items[kept++] = pending;
+        const struct jobs_pending *pending = &job->pending.items[i];
+        if (is_too_late(schedule, job, pending) || is_stranded(schedule, job, pending))
+            close_late(schedule, job, pending);
+        else if (is_unwanted_retry(schedule, job, pending))
+            schedule_skip(schedule, job, pending, reason_make(REASON_RETRY_REMOVED, pending->attempt).packed);
+        else if (!pending->entry && !schedule_may_start(schedule, job) &&
+                 schedule->self->wall_ms > admission_limit_ms(schedule, job, pending))
+            admission_give_up(schedule, job, pending);
+        else
             continue;
-        }
-        jobs_leave_queue(schedule->jobs, job, &pending);
+        (void)jobs_remove_pending(schedule->jobs, job, i--);
     }
-    jobs_truncate_pending(job, kept);
 }
 
 // An event's expiry limits when its run begins. Retries and further tasks may come later.
@@ -481,21 +477,17 @@ bool schedule_fire(struct schedule *schedule, struct job *job, const struct atte
 
 void schedule_cancel(struct schedule *schedule, struct job *job, const struct run_id *run)
 {
-    size_t kept = 0;
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
         // `run` may be the id of any attempt of this due time, because a user cancels a retry by giving the
         // id of the run that failed.
         const struct attempts_row *due = attempts_find(&job->attempts, &pending.key);
         bool is_future = pending.key.due_ms > schedule->self->wall_ms && pending.cause == FRAME_SCHEDULED;
-        if (run ? !due || !attempts_find_attempt(due, run) : is_future) {
-            job->pending.items[kept++] = pending;
+        if (run ? !due || !attempts_find_attempt(due, run) : is_future)
             continue;
-        }
         schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
-        jobs_leave_queue(schedule->jobs, job, &pending);
+        (void)jobs_remove_pending(schedule->jobs, job, i--);
     }
-    jobs_truncate_pending(job, kept);
     remote_dispatch_cancel(schedule, job, run);
     coalesce_write_job(schedule->runs, job->name);
     schedule_job(schedule, job);

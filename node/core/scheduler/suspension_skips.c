@@ -250,24 +250,19 @@ void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms)
 // suspension's status is `blocked` (for example, no node is eligible), the attempts keep waiting instead.
 static void close_pending(struct schedule *schedule, struct job *job)
 {
-    size_t kept = 0;
     assert(job->suspension && job->ownership.role == OWNER_STATE_OWNER);
     for (size_t i = 0; i < job->pending.count; i++) {
-        struct jobs_pending pending = job->pending.items[i];
-        bool is_over = job->suspension->status != LEDGER_BLOCKED &&
-                       pending.start_ms <= schedule->self->wall_ms && !jobs_is_held(job, &pending);
-        if (pending.entry && jobs_is_held(job, &pending)) { // it now waits for the resume, not for a slot
-            jobs_leave_queue(schedule->jobs, job, &pending);
-            pending.cause = FRAME_QUEUED;
+        struct jobs_pending *pending = &job->pending.items[i];
+        const bool is_held = jobs_is_held(job, pending);
+        if (is_held && pending->entry) { // it now waits for the resume, not for a slot
+            jobs_leave_queue(schedule->jobs, job, pending);
+            pending->cause = FRAME_QUEUED;
+        } else if (!is_held && job->suspension->status != LEDGER_BLOCKED &&
+                   pending->start_ms <= schedule->self->wall_ms) {
+            schedule_close(schedule, job, &pending->key, job->suspension->status, job->suspension->reason);
+            (void)jobs_remove_pending(schedule->jobs, job, i--);
         }
-        if (!is_over) {
-            job->pending.items[kept++] = pending;
-            continue;
-        }
-        jobs_leave_queue(schedule->jobs, job, &pending);
-        schedule_close(schedule, job, &pending.key, job->suspension->status, job->suspension->reason);
     }
-    jobs_truncate_pending(job, kept);
 }
 
 int64_t suspension_next_write_ms(int64_t since_ms, int64_t wall_ms)

@@ -14,7 +14,6 @@
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 enum { ROUND_DIAL, ROUND_DIAL_BACK, ROUND_RELAY }; // the round in which each way starts at the latest
 

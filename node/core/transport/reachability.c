@@ -11,8 +11,6 @@
 #include "node/core/transport/socket_budget.h"
 #include "proto/base/backoff.h"
 
-#include <stdlib.h>
-
 static const struct backoff RETEST = {REACHABILITY_RETRY_MS, REACHABILITY_RETRY_MS_MAX};
 
 static void send_signal(struct net *net, const struct node_id *to, enum message_path_kind kind)

@@ -108,19 +108,13 @@ static size_t budget(struct schedule *schedule, const struct job *job, const str
     return rate - MIN_OF(rate, count_recent(schedule, job, row));
 }
 
-static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
-{
-    (void)schedule;
-    return !cause_ran_before_edit(job, &row->key);
-}
-
 static void restore(struct schedule *schedule, const struct backlog_row *row)
 {
     completions_restore(schedule->sources, row->proof);
 }
 
 const struct backlog_source DEPENDENCY_TRIGGER_SOURCE = {
-    .is_paced = true, .is_due = is_due, .budget = budget, .restore = restore};
+    .is_paced = true, .may_cross_edit = true, .budget = budget, .restore = restore};
 
 // --- listing results ---
 

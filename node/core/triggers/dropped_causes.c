@@ -4,14 +4,12 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #define MODULE dropped_causes
 
@@ -94,16 +92,6 @@ void dropped_flush(struct schedule *schedule, struct job *job, uint16_t trigger)
         write_range(schedule, job, trigger);
 }
 
-static void set_warning(struct schedule *schedule, struct job *job, uint16_t trigger, const char *reason)
-{
-    if (!jobs_set_warning(&job->triggers[trigger], reason))
-        return;
-    event_log_write(schedule->self, job, NULL, reason[0] ? reason : REASON_CONST(LOG_EVENTS_RESUMED));
-    if (reason[0])
-        outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
-                      reason_text(reason).text);
-}
-
 void dropped_warn_of_rate(struct schedule *schedule, struct job *job, const struct backlog_row *row)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
@@ -118,8 +106,8 @@ void dropped_warn_of_rate(struct schedule *schedule, struct job *job, const stru
     if (row->kind == BACKLOG_UPSTREAM)
         reason_append(&reason, reason_make(REASON_SEE_RUNS, job->name).packed);
     ON_DEMAND(OWN(state, drops))->limited_ms = schedule->self->now_ms;
-    if (!state->warning)
-        set_warning(schedule, job, row->key.trigger, reason.packed);
+    if (!state->warning && jobs_set_warning(state, reason.packed))
+        event_log_announce(schedule->self, EFFECT_WARNING, job, NULL, reason.packed);
 }
 
 void dropped_tick(struct schedule *schedule, struct job *job, uint16_t trigger)
@@ -132,8 +120,9 @@ void dropped_tick(struct schedule *schedule, struct job *job, uint16_t trigger)
         const bool has_lost = state->drops->reported_ms &&
                               now_ms < state->drops->reported_ms + DROPPED_RANGE_MS &&
                               job->spec.has_dependencies;
-        if (state->warning && now_ms > state->drops->limited_ms + DROPPED_WARNING_MS && !has_lost)
-            set_warning(schedule, job, trigger, "");
+        if (now_ms > state->drops->limited_ms + DROPPED_WARNING_MS && !has_lost &&
+            jobs_set_warning(state, ""))
+            event_log_add(schedule->self, job, NULL, REASON_LOG_EVENTS_RESUMED);
     } else if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id)) {
         free(state->drops);
         OWN(state, drops) = NULL;

@@ -12,7 +12,6 @@
 #include "node/core/job/run_version.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
-#include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -119,62 +118,58 @@ static void handle_batch(struct schedule *schedule, struct job *job, const struc
         list_batch(schedule, job, frame);
 }
 
+// Returns the job whose current definition the frame names, or NULL.
+static struct job *find_job(const struct jobs *jobs, const struct frame *frame)
+{
+    for (size_t i = 0; i < jobs->count; i++)
+        if (jobs->items[i]->row && hash_equal(&jobs->items[i]->spec.definition_id, &frame->start.definition))
+            return jobs->items[i];
+    return NULL;
+}
+
 void triggers_on_file(struct schedule *schedule, const struct frame *frame)
 {
-    for (size_t i = 0; schedule->self->is_ready && i < schedule->jobs->count; i++) {
-        struct job *job = schedule->jobs->items[i];
-        const bool is_match =
-            job->row && job->spec.has_event_trigger &&
-            hash_equal(&job->spec.definition_id, &frame->start.definition) &&
-            (cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_FILE ||
-             is_of_stream(schedule, job, frame));
-        if (!is_match || !schedule_can_claim(schedule, job))
-            continue;
-        if (frame->batch == FRAME_BATCH_CANCELLED)
-            cancel_batch(schedule, job, frame);
-        else
-            handle_batch(schedule, job, frame);
-    }
+    struct job *job = find_job(schedule->jobs, frame);
+    if (!job || !schedule->self->is_ready || !job->spec.has_event_trigger ||
+        !schedule_can_claim(schedule, job) ||
+        (cause_trigger_kind(schedule->sources, job, frame->start.trigger) != DEFINITION_FILE &&
+         !is_of_stream(schedule, job, frame)))
+        return;
+    if (frame->batch == FRAME_BATCH_CANCELLED)
+        cancel_batch(schedule, job, frame);
+    else
+        handle_batch(schedule, job, frame);
 }
 
 void triggers_on_dropped_files(struct schedule *schedule, const struct frame *frame)
 {
     const struct hash *token = &frame->start.cause_record;
-    for (size_t i = 0; schedule->self->is_ready && i < schedule->jobs->count; i++) {
-        struct job *job = schedule->jobs->items[i];
-        if (!job->row || !hash_equal(&job->spec.definition_id, &frame->start.definition))
-            continue;
-        // The trigger belonged to a replaced schedule, unless it is a stream or only the job's nodes have
-        // changed
-        struct attempts_key key = cause_key(schedule->sources, job, 0, token);
-        if (is_of_stream(schedule, job, frame))
-            key.trigger = frame->start.trigger;
-        else
-            key.schedule_version -= key.schedule_version > 1;
-        const bool is_cancelled = reason_code(frame->reason) == REASON_STREAM_LINES_CANCELLED;
-        const struct ledger_skip skip = {
-            .count = 1, .status = is_cancelled ? LEDGER_CANCELLED : LEDGER_MISSED, .reason = frame->reason};
-        if (!find_run(job, token))
-            schedule_write_skip(schedule, job, &key, 0, &skip);
-        else if (schedule->self->storage != EVENT_STORAGE_FAILED)
-            schedule_settle_files(schedule, token, true, true);
-    }
+    struct job *job = find_job(schedule->jobs, frame);
+    if (!job || !schedule->self->is_ready)
+        return;
+    // The trigger belonged to a replaced schedule, unless it is a stream or only the job's nodes have changed
+    struct attempts_key key = cause_key(schedule->sources, job, 0, token);
+    if (is_of_stream(schedule, job, frame))
+        key.trigger = frame->start.trigger;
+    else
+        key.schedule_version -= key.schedule_version > 1;
+    const bool is_cancelled = reason_code(frame->reason) == REASON_STREAM_LINES_CANCELLED;
+    const struct ledger_skip skip = {
+        .count = 1, .status = is_cancelled ? LEDGER_CANCELLED : LEDGER_MISSED, .reason = frame->reason};
+    if (!find_run(job, token))
+        schedule_write_skip(schedule, job, &key, 0, &skip);
+    else if (schedule->self->storage != EVENT_STORAGE_FAILED)
+        schedule_settle_files(schedule, token, true, true);
 }
 
 void triggers_on_watch(struct schedule *schedule, const struct frame *frame)
 {
-    for (size_t i = 0; i < schedule->jobs->count; i++) {
-        struct job *job = schedule->jobs->items[i];
-        uint16_t trigger = frame->start.trigger;
-        bool is_match = job->row && hash_equal(&job->spec.definition_id, &frame->start.definition) &&
-                        trigger < job->trigger_count;
-        if (!is_match || !jobs_set_warning(&job->triggers[trigger], frame->reason))
-            continue;
-        const char *entry = frame->reason[0]                     ? frame->reason
-                            : is_of_stream(schedule, job, frame) ? REASON_CONST(LOG_STREAM_RECOVERED)
-                                                                 : REASON_CONST(LOG_WATCH_RECOVERED);
-        event_log_write(schedule->self, job, NULL, entry);
-        outbox_notice(&schedule->self->outbox, frame->reason[0] ? EFFECT_WARNING : EFFECT_INFO, "job %s: %s",
-                      job->name, reason_text(entry).text);
-    }
+    struct job *job = find_job(schedule->jobs, frame);
+    const uint16_t trigger = frame->start.trigger;
+    if (!job || trigger >= job->trigger_count || !jobs_set_warning(&job->triggers[trigger], frame->reason))
+        return;
+    const char *entry = frame->reason[0]                     ? frame->reason
+                        : is_of_stream(schedule, job, frame) ? REASON_CONST(LOG_STREAM_RECOVERED)
+                                                             : REASON_CONST(LOG_WATCH_RECOVERED);
+    event_log_announce(schedule->self, frame->reason[0] ? EFFECT_WARNING : EFFECT_INFO, job, NULL, entry);
 }

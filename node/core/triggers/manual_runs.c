@@ -25,7 +25,6 @@
 #include "proto/record/ledger_records.h"
 #include "proto/record/transient_job.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 enum {

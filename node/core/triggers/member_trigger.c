@@ -33,19 +33,13 @@ static bool matches_change(const struct schedule *schedule, const struct job *jo
            schedule->self->now_ms - change->at_now_ms <= MEMBER_EVENTS_NEW_MS;
 }
 
-static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
-{
-    (void)schedule;
-    return !cause_ran_before_edit(job, &row->key);
-}
-
 static void restore(struct schedule *schedule, const struct backlog_row *row)
 {
     member_events_restore(schedule->sources, &row->key.cause, row->proof, stamp_wall_ms(row->stamp));
 }
 
 const struct backlog_source TRIGGERS_MEMBER_SOURCE = {
-    .is_paced = true, .claims_early = true, .is_due = is_due, .restore = restore};
+    .is_paced = true, .claims_early = true, .may_cross_edit = true, .restore = restore};
 
 void triggers_list_members(struct schedule *schedule, struct job *job)
 {

@@ -83,8 +83,8 @@ static void init_span(struct completions_view *view, const struct trigger_source
     }
 }
 
-void completions_view_init_replaced(struct completions_view *view, const struct trigger_sources *sources,
-                                    const struct job *job, const struct definition *replaced)
+void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
+                           const struct job *job, const struct definition *replaced)
 {
     init_span(view, sources, job, replaced, (struct span){0, sources->completions.count});
 }
@@ -121,12 +121,6 @@ void completions_view_init_cause(struct completions_view *view, const struct tri
     const bool is_enough = end && store->items[end - 1]->result.status == LEDGER_OK;
     init_span(view, sources, job, NULL,
               is_enough ? (struct span){end - 1, end} : (struct span){0, store->count});
-}
-
-void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
-                           const struct job *job)
-{
-    completions_view_init_replaced(view, sources, job, NULL);
 }
 
 void completions_view_deinit(struct completions_view *view)

@@ -120,6 +120,13 @@ static bool is_wanted(const struct completions_downstream *downstream, const cha
     return false;
 }
 
+// Returns true if the trigger fires on some outcome of the job.
+static bool follows(const struct completions_downstream *downstream, const char *job, bool is_of_hook)
+{
+    return is_wanted(downstream, job, is_of_hook, LEDGER_OK) ||
+           is_wanted(downstream, job, is_of_hook, LEDGER_FAILED);
+}
+
 bool completions_is_awaited(struct trigger_sources *sources, const char *job, enum ledger_status status)
 {
     const struct completions *store = &sources->completions;
@@ -136,8 +143,7 @@ bool completions_is_upstream(struct trigger_sources *sources, const char *job)
     completions_refresh(sources);
     sources->self->effort.scores += store->downstream_count / PATTERNS_PER_SCORE;
     for (size_t i = 0; i < store->downstream_count; i++)
-        if (is_wanted(&store->downstreams[i], job, true, LEDGER_OK) ||
-            is_wanted(&store->downstreams[i], job, true, LEDGER_FAILED))
+        if (follows(&store->downstreams[i], job, true))
             return true;
     return false;
 }
@@ -148,10 +154,8 @@ bool completions_may_reach_worker(struct trigger_sources *sources, const char *j
     completions_refresh(sources);
     for (size_t i = 0; i < store->downstream_count; i++) {
         const struct completions_downstream *downstream = &store->downstreams[i];
-        bool is_upstream = false;
-        for (enum ledger_status status = LEDGER_DENIED; status <= LEDGER_OK && !is_upstream; status++)
-            is_upstream = !downstream->job->spec.runs_anywhere && is_wanted(downstream, job, false, status);
-        if (is_upstream && definition_allows_workers(jobs_definition(sources->jobs, downstream->job)))
+        if (!downstream->job->spec.runs_anywhere && follows(downstream, job, false) &&
+            definition_allows_workers(jobs_definition(sources->jobs, downstream->job)))
             return true;
     }
     return false;
@@ -362,8 +366,7 @@ static bool has_downstream(const struct trigger_sources *sources, const struct j
     for (size_t i = 0; i < sources->completions.downstream_count; i++) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         if (at_ms > stamp_wall_ms(downstream->job->spec.since) &&
-            (is_wanted(downstream, job->name, job->spec.is_hook, LEDGER_OK) ||
-             is_wanted(downstream, job->name, job->spec.is_hook, LEDGER_FAILED)))
+            follows(downstream, job->name, job->spec.is_hook))
             return true;
     }
     return false;
@@ -579,8 +582,7 @@ bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *
         const struct job *from = reached[next];
         for (size_t i = 0; i < store->downstream_count; i++) {
             const struct completions_downstream *to = &store->downstreams[i];
-            if (is_followed[i] || !(is_wanted(to, from->name, from->spec.is_hook, LEDGER_OK) ||
-                                    is_wanted(to, from->name, from->spec.is_hook, LEDGER_FAILED)))
+            if (is_followed[i] || !follows(to, from->name, from->spec.is_hook))
                 continue;
             is_followed[i] = true;
             reached[count++] = to->job;

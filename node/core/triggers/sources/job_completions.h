@@ -134,12 +134,10 @@ bool completions_is_final(const struct trigger_sources *sources, const struct co
 bool completions_is_followed(const struct trigger_sources *sources, const struct job *downstream,
                              const struct completions_item *item);
 
-// Collects the completions that `job` depends on. The view is valid only until the next completions_add().
+// Collects the completions that `job` depends on, in its earlier version `replaced` unless that is NULL. The
+// view is valid only until the next completions_add().
 void completions_view_init(struct completions_view *view, const struct trigger_sources *sources,
-                           const struct job *job);
-// Does the same for the job's earlier version `replaced`, or for its current one if that is NULL.
-void completions_view_init_replaced(struct completions_view *view, const struct trigger_sources *sources,
-                                    const struct job *job, const struct definition *replaced);
+                           const struct job *job, const struct definition *replaced);
 // These two collect only the items after `serial`, or those that can bear on the run for `cause`.
 void completions_view_init_since(struct completions_view *view, const struct trigger_sources *sources,
                                  const struct job *job, uint64_t serial);

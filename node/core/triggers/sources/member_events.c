@@ -16,7 +16,6 @@
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 void member_events_deinit(struct member_events *events)
 {
@@ -190,10 +189,7 @@ const struct member_events_change *member_events_find(const struct trigger_sourc
                                                       const struct hash *cause)
 {
     const struct member_events *events = &sources->member_events;
-    for (size_t i = events->change_count; i-- > 0;)
-        if (hash_equal(&events->changes[i].cause, cause))
-            return &events->changes[i];
-    return NULL;
+    return FIND_BY(events->changes, events->change_count, cause, cause);
 }
 
 bool member_events_feed(struct trigger_sources *sources, const struct hash *cause)

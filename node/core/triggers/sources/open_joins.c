@@ -23,7 +23,6 @@
 #include "node/ledger/row_accessors.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum {

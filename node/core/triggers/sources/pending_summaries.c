@@ -6,13 +6,9 @@
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
-#include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempts_and_outcomes.h"
-
-#include <stdlib.h>
-#include <string.h>
 
 enum {
     GATHER_MS = 200,              // tasks tend to end together, and one query then sees them all
@@ -45,18 +41,15 @@ static bool is_needed(struct trigger_sources *sources, const struct job *job, co
 void summaries_give_up(struct trigger_sources *sources, const struct inquiry *inquiry, enum reason_code why)
 {
     const struct summaries_item *item = inquiry->detail;
-    struct job *job = jobs_find(sources->jobs, inquiry->subject.job);
+    struct job *job =
+        jobs_find_incarnation(sources->jobs, inquiry->subject.job, inquiry->subject.incarnation);
     // A run that is waiting was checked by a replica. Any other may concern a node that writes no summaries.
-    if (!job || !job->row || job->incarnation != inquiry->subject.incarnation ||
-        !(item->is_waiting || owner_is_replica(sources->jobs, job)))
+    if (!job || !job->row || !(item->is_waiting || owner_is_replica(sources->jobs, job)))
         return;
     const struct attempts_key key = attempts_key_of(&inquiry->subject, inquiry->subject.due_ms);
-    const struct reason reason = reason_make(why);
     if (!is_needed(sources, job, inquiry))
         return;
-    event_log_write(sources->self, job, &key, reason.packed);
-    outbox_notice(&sources->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
-                  reason_text(reason.packed).text);
+    event_log_announce(sources->self, EFFECT_WARNING, job, &key, reason_make(why).packed);
     outcomes_add_unsummarized(sources->jobs, job, why);
 }
 

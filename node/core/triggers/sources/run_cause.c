@@ -20,8 +20,6 @@
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
 
-#include <string.h>
-
 enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *sources, const struct job *job,
                                                 uint16_t trigger)
 {
@@ -177,12 +175,20 @@ static struct finished_starts count_finished(const struct job *job, uint16_t tri
     return finished_count_starts(job->attempts.finished, &series, since_ms);
 }
 
+// Returns true if the row is a claimed run of this trigger of the current schedule.
+static bool is_run_of(const struct job *job, const struct attempts_row *due, uint16_t trigger)
+{
+    return run_kind_of_key(&due->key) == RUN_EVENT && due->key.trigger == trigger &&
+           due->key.schedule_version == job->spec.schedule_version && due->attempt_count > 0 &&
+           !jobs_is_task(job, &due->key.target);
+}
+
 size_t cause_count_since(const struct job *job, uint16_t trigger, int64_t since_ms)
 {
     size_t count = count_finished(job, trigger, since_ms).count;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        count += cause_is_of(job, due, trigger) && attempts_first_claimed_ms(due) > since_ms;
+        count += is_run_of(job, due, trigger) && attempts_first_claimed_ms(due) > since_ms;
     }
     return count;
 }
@@ -245,13 +251,6 @@ struct reason cause_explain(const struct trigger_sources *sources, const struct 
     }
 }
 
-bool cause_is_of(const struct job *job, const struct attempts_row *due, uint16_t trigger)
-{
-    return run_kind_of_key(&due->key) == RUN_EVENT && due->key.trigger == trigger &&
-           due->key.schedule_version == job->spec.schedule_version && due->attempt_count > 0 &&
-           !jobs_is_task(job, &due->key.target);
-}
-
 int64_t cause_order_ms(const struct trigger_sources *sources, const struct job *job,
                        const struct attempts_row *due)
 {
@@ -263,7 +262,7 @@ int64_t cause_last_started_ms(const struct trigger_sources *sources, const struc
 {
     int64_t last_ms = INT64_MIN;
     for (size_t i = 0; i < job->attempts.count; i++)
-        if (cause_is_of(job, &job->attempts.items[i], trigger))
+        if (is_run_of(job, &job->attempts.items[i], trigger))
             last_ms = MAX_OF(last_ms, cause_order_ms(sources, job, &job->attempts.items[i]));
     return last_ms == INT64_MIN ? count_finished(job, trigger, 0).last_ms : last_ms;
 }

@@ -43,9 +43,6 @@ bool cause_is_known(const struct trigger_sources *sources, const struct job *job
 // Returns true if the same cause was claimed under the previous schedule, by a node that had not yet received
 // the edit. That run finishes, so the cause must not fire again.
 bool cause_ran_before_edit(const struct job *job, const struct attempts_key *key);
-// Returns true if `due` is an occurrence of this trigger, in the job's current schedule, that has at least
-// one attempt. Only event-triggered occurrences count, and not their individual tasks.
-bool cause_is_of(const struct job *job, const struct attempts_row *due, uint16_t trigger);
 // Returns how many occurrences of the trigger were first claimed after wall time `since_ms`.
 size_t cause_count_since(const struct job *job, uint16_t trigger, int64_t since_ms);
 

@@ -52,7 +52,7 @@ static bool find_upstreams(const struct trigger_sources *sources, const struct j
         return false;
     if (run_version_is_of_schedule(job, key)) {
         if (trigger->outcome == DEFINITION_OUTCOME_NOT_OK)
-            completions_view_init(view, sources, job);
+            completions_view_init(view, sources, job, NULL);
         else
             completions_view_init_cause(view, sources, job, &key->cause);
         const struct upstream_trigger of = completions_trigger(sources, job, key->trigger);
@@ -65,7 +65,7 @@ static bool find_upstreams(const struct trigger_sources *sources, const struct j
         if (!zone || window_compile(version.definition, trigger, zone, &window, &(struct trigger_error){0}))
             return false;
     }
-    completions_view_init_replaced(view, sources, job, version.definition);
+    completions_view_init(view, sources, job, version.definition);
     const struct upstream_trigger of = {job->name, trigger, key->trigger, window,
                                         stamp_wall_ms(version.definition->since)};
     const bool is_found = find_cause(&of, view, &key->cause, ret);

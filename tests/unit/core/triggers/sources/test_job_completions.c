@@ -67,7 +67,7 @@ static void add_result(const char *job, int64_t minute, uint32_t attempt, enum l
 static size_t count_seen(const struct job *job)
 {
     struct completions_view view;
-    completions_view_init(&view, &core->sources, job);
+    completions_view_init(&view, &core->sources, job, NULL);
     completions_view_deinit(&view);
     return view.count;
 }
@@ -164,7 +164,7 @@ static struct attempts_key occurrence_after(const struct job *job, size_t newest
     const struct upstream_trigger of = completions_trigger(&core->sources, job, 0);
     struct completions_view view;
     struct completions_found found;
-    completions_view_init(&view, &core->sources, job);
+    completions_view_init(&view, &core->sources, job, NULL);
     assert_true(completions_find(&of, &view, newest, &found));
     completions_view_deinit(&view);
     return cause_key(&core->sources, job, 0, &found.cause);
