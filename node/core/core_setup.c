@@ -96,7 +96,6 @@ void core_free(struct core *core)
     orphans_deinit(&core->schedule.orphans);
     remote_dispatch_deinit(&core->schedule.remote);
     task_backlog_deinit(&core->schedule.tasks);
-    free(core->schedule.breaker_reads);
     answers_deinit(&core->answers);
     completions_deinit(&core->sources.completions);
     stored_joins_deinit(&core->sources);

@@ -24,8 +24,6 @@
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 
-#include <stdio.h>
-
 #define MODULE job_health
 
 enum {
@@ -60,17 +58,6 @@ static bool is_responsible(const struct job *job)
 
 // --- reading history ---
 
-static void start_query(struct schedule *schedule, const struct effect_query *query)
-{
-    struct health *health = &schedule->sources->health;
-    struct health_query *reading = APPEND(health->queries, health->query_count, health->query_capacity);
-    reading->query = query->query;
-    reading->is_recall = query->kind == EFFECT_QUERY_LATEST;
-    reading->is_of_other_node = !node_id_is_zero(&query->target) && !is_self(schedule, &query->target);
-    snprintf(reading->job, sizeof reading->job, "%s", query->job);
-    outbox_query(&schedule->self->outbox, query);
-}
-
 static void read_disk(struct schedule *schedule, struct job *job)
 {
     struct health *health = &schedule->sources->health;
@@ -78,27 +65,22 @@ static void read_disk(struct schedule *schedule, struct job *job)
         (health->query_count >= HEALTH_QUERY_COUNT_MAX && !job->spec.has_alert_trigger))
         return;
     edit(job)->is_queried = true;
+    health->query_count++;
     const struct effect_query query = {
-        .query = query_id_new(schedule->self, QUERY_HEALTH),
+        .query = query_id_for_job(schedule->self, QUERY_HEALTH, job->index),
         .kind = EFFECT_QUERY_RUNS,
         .job = job->name,
         .since_ms = job->spec.has_alert_trigger ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
         .until_ms = schedule->self->wall_ms,
         .limit = job->spec.has_alert_trigger ? READ_CHANNEL_COUNT : READ_COUNT};
-    start_query(schedule, &query);
-}
-
-static struct health_query *find_query(const struct health *health, uint64_t query)
-{
-    return FIND_BY(health->queries, health->query_count, query, &query);
+    outbox_query(&schedule->self->outbox, &query);
 }
 
 void health_report_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
 {
-    const struct health_query *reading = find_query(&schedule->sources->health, query);
-    struct job *job = reading ? jobs_find(schedule->jobs, reading->job) : NULL;
-    if (!job || (row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_SKIP) ||
-        fleet_is_expelled(schedule->fleet, &row->signer))
+    const bool is_outcome = row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP;
+    struct job *job = is_outcome ? jobs_find(schedule->jobs, row_job(row)) : NULL;
+    if (!job || fleet_is_expelled(schedule->fleet, &row->signer))
         return;
     const struct ledger_result *result = &row->is.result;
     jobs_wake(schedule->jobs, job);
@@ -107,30 +89,27 @@ void health_report_row(struct schedule *schedule, uint64_t query, const struct e
         return;
     if (directory_find(&schedule->self->directory, &row->signer))
         outcomes_add_node_row(schedule->jobs, row);
-    if (reading->is_of_other_node)
+    if (query_id_owner(query) == QUERY_OFFLINE_LATEST)
         return;
     if (row->kind == EVENT_ROW_RESULT)
         outcomes_add_result(schedule->jobs, job, result);
     else
         outcomes_add_skip(schedule->jobs, job, &row->is.skip);
     struct alert alert;
-    if (job->spec.has_alert_trigger && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
-        result->status == LEDGER_OK && result->count == 1 && alert_decode(&result->occurrence.cause, &alert))
+    if (job->spec.has_alert_trigger && query_id_owner(query) == QUERY_HEALTH &&
+        row->kind == EVENT_ROW_RESULT && result->status == LEDGER_OK && result->count == 1 &&
+        alert_decode(&result->occurrence.cause, &alert))
         attempts_result(&job->attempts, result, &row->signer);
 }
 
 void health_report_rows_done(struct schedule *schedule, uint64_t query)
 {
-    struct health *health = &schedule->sources->health;
-    const struct health_query *reading = find_query(health, query);
-    if (!reading)
-        return;
-    struct job *job = reading->is_of_other_node ? NULL : jobs_find(schedule->jobs, reading->job);
-    if (job && reading->is_recall)
+    struct job *job = schedule->jobs->by_index[query_id_job_index(query)];
+    schedule->sources->health.query_count--;
+    if (job && query_id_owner(query) == QUERY_LATEST)
         edit(job)->metrics_read = jobs_health(job)->metrics_queried;
-    else if (job)
+    else if (job && query_id_owner(query) == QUERY_HEALTH)
         edit(job)->is_read = jobs_health(job)->is_queried;
-    SORTED_REMOVE(health->queries, health->query_count, (size_t)(reading - health->queries));
 }
 
 // --- sending reports ---
@@ -206,14 +185,17 @@ void health_report_tick(struct schedule *schedule)
         health->repeat_ms = schedule->self->now_ms + (is_change ? SOON_MS : HEALTH_REPEAT_MS);
 }
 
-static void recall(struct schedule *schedule, const struct job *job, struct node_id target)
+static void recall(struct schedule *schedule, const struct job *job, enum query_owner owner,
+                   struct node_id target)
 {
-    start_query(schedule, &(struct effect_query){.query = query_id_new(schedule->self, QUERY_HEALTH),
-                                                 .kind = EFFECT_QUERY_LATEST,
-                                                 .job = job->name,
-                                                 .target = target,
-                                                 .until_ms = schedule->self->wall_ms,
-                                                 .limit = RECALL_COUNT});
+    schedule->sources->health.query_count++;
+    outbox_query(&schedule->self->outbox,
+                 &(struct effect_query){.query = query_id_for_job(schedule->self, owner, job->index),
+                                        .kind = EFFECT_QUERY_LATEST,
+                                        .job = job->name,
+                                        .target = target,
+                                        .until_ms = schedule->self->wall_ms,
+                                        .limit = RECALL_COUNT});
 }
 
 bool health_report_load(struct schedule *schedule, struct job *job)
@@ -222,7 +204,7 @@ bool health_report_load(struct schedule *schedule, struct job *job)
     if (own->metrics_queried || schedule->sources->health.query_count >= HEALTH_QUERY_COUNT_MAX)
         return own->metrics_read;
     own->metrics_queried = true;
-    recall(schedule, job, jobs_target(schedule->jobs, job));
+    recall(schedule, job, QUERY_LATEST, jobs_target(schedule->jobs, job));
     return false;
 }
 
@@ -248,7 +230,7 @@ static void recall_offline_nodes(struct schedule *schedule, struct job *job)
         if (health->query_count >= HEALTH_QUERY_COUNT_MAX)
             return;
         outcomes_set_recalled(job, &node->id);
-        recall(schedule, job, node->id);
+        recall(schedule, job, QUERY_OFFLINE_LATEST, node->id);
     }
     edit(job)->recall_ms = self->now_ms;
 }

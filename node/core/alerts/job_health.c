@@ -17,7 +17,6 @@ void health_deinit(struct health *health)
 {
     free(health->channels);
     free(health->reports);
-    free(health->queries);
     free(health->recipients);
     free(health->unsent);
     *health = (struct health){0};

@@ -25,13 +25,6 @@ struct health_report {
     uint64_t first_ms;    // monotonic time at which the sender first reported the latest failure
 };
 
-struct health_query { // a disk query in progress
-    uint64_t query;
-    bool is_recall;        // true if the query looks for the job's last success and failure, however old
-    bool is_of_other_node; // the query is about the tasks of an offline node
-    char job[NAME_JOB_SIZE];
-};
-
 struct health {
     struct job **channels; // owned array of the jobs that are alert channels
     size_t channel_count, channel_capacity;
@@ -43,8 +36,7 @@ struct health {
     uint64_t dropped_ms; // monotonic time at which a report was last dropped
 
     // The remaining fields are used by alerts/health_report.h.
-    struct health_query *queries; // owned
-    size_t query_count, query_capacity;
+    size_t query_count;         // disk queries in progress
     struct node_id *recipients; // owned; the nodes that own alert channels
     size_t recipient_count, recipient_capacity;
     // Hash of the nodes that receive health reports; changes when one is added, removed or restarted

@@ -70,7 +70,6 @@ void backlogs_deinit(struct backlogs *backlogs)
     for (size_t i = 0; i < backlogs->jobs->count; i++)
         if (backlogs->jobs->items[i]->backlog)
             free_backlog(backlogs, backlogs->jobs->items[i]);
-    free(backlogs->reading);
 }
 
 bool backlog_is_responsible(const struct job *job)
@@ -185,8 +184,7 @@ static void start_read(struct backlogs *backlogs, struct job *job, struct backlo
     struct self *self = backlogs->jobs->self;
     assert(!lane->query && lane->count <= BACKLOG_HEAD_COUNT);
     backlog_row_encode(job->name, &lane->edge, &edge);
-    lane->query = query_id_new(self, QUERY_BACKLOG);
-    *APPEND(backlogs->reading, backlogs->reading_count, backlogs->reading_capacity) = job->backlog;
+    lane->query = query_id_for_job(self, QUERY_BACKLOG, job->index);
     outbox_query(&self->outbox, &(struct effect_query){.query = lane->query,
                                                        .kind = EFFECT_QUERY_BACKLOG,
                                                        .job = job->name,
@@ -194,34 +192,16 @@ static void start_read(struct backlogs *backlogs, struct job *job, struct backlo
                                                        .from = (uint32_t)(BACKLOG_HEAD_COUNT - lane->count)});
 }
 
-// Ignores further rows of the lane's query, if it has one.
-static void end_read(struct backlogs *backlogs, const struct job *job, struct backlog_lane *lane)
+// Returns the lane that still waits for the query's rows, or NULL.
+static struct backlog_lane *find_reader(const struct job *job, uint64_t query)
 {
-    for (size_t i = 0; lane->query; i++) {
-        assert(i < backlogs->reading_count);
-        if (backlogs->reading[i] != job->backlog)
-            continue;
-        SORTED_REMOVE(backlogs->reading, backlogs->reading_count, i);
-        lane->query = 0;
-    }
-}
-
-static struct backlog_lane *find_reader(const struct backlogs *backlogs, uint64_t query, struct job **ret_job)
-{
-    for (size_t i = 0; i < backlogs->reading_count; i++) {
-        const struct backlog *backlog = backlogs->reading[i];
-        struct backlog_lane *lane = FIND_BY(backlog->lanes, backlog->lane_count, query, &query);
-        *ret_job = backlog->job;
-        if (lane)
-            return lane;
-    }
-    return NULL;
+    return job && job->backlog ? FIND_BY(job->backlog->lanes, job->backlog->lane_count, query, &query) : NULL;
 }
 
 void backlog_on_row(struct backlogs *backlogs, uint64_t query, struct bytes list)
 {
-    struct job *job = NULL;
-    struct backlog_lane *lane = find_reader(backlogs, query, &job);
+    struct job *job = backlogs->jobs->by_index[query_id_job_index(query)];
+    struct backlog_lane *lane = find_reader(job, query);
     struct backlog_row row;
     if (lane && list.size == sizeof(uint64_t)) {
         lane->tail_count = reader_u64(&(struct reader){.rest = list});
@@ -233,11 +213,11 @@ void backlog_on_row(struct backlogs *backlogs, uint64_t query, struct bytes list
 
 void backlog_on_rows_done(struct backlogs *backlogs, uint64_t query, bool failed)
 {
-    struct job *job = NULL;
-    struct backlog_lane *lane = find_reader(backlogs, query, &job);
+    struct job *job = backlogs->jobs->by_index[query_id_job_index(query)];
+    struct backlog_lane *lane = find_reader(job, query);
     if (!lane)
         return;
-    end_read(backlogs, job, lane);
+    lane->query = 0;
     lane->has_set_aside |=
         backlogs->jobs->self->storage != EVENT_STORAGE_OK; // rows may still wait to be written
     backlog_wake(backlogs, job, failed ? RETRY_MS : 0);
@@ -257,7 +237,7 @@ void backlog_load(struct backlogs *backlogs, struct bytes encoded)
 void backlog_drop_lane(struct backlogs *backlogs, const struct job *job, struct backlog_lane *lane)
 {
     CLEANUP(buffer_deinit) struct buffer edge = {0};
-    end_read(backlogs, job, lane);
+    lane->query = 0;
     while (lane->count)
         buffer_deinit(&lane->head[--lane->count].encoded);
     backlog_row_encode(job->name, &lane->edge, &edge);
@@ -290,7 +270,7 @@ void backlog_rewind(struct backlogs *backlogs, struct job *job)
         job->backlog->needs_rewind = false;
         if (!lane->has_set_aside)
             continue;
-        end_read(backlogs, job, lane);
+        lane->query = 0;
         spill(backlogs, lane, 0);
         lane->edge.stamp = 0;
         lane->tail_count = MAX_OF(lane->tail_count, UINT64_C(1));

@@ -58,8 +58,6 @@ struct backlogs {
     struct jobs *jobs;
     timer_callback *admit; // examines the backlog whose timer has expired
     void *context;
-    struct backlog **reading; // owned list of those with a disk query in progress, once per query
-    size_t reading_count, reading_capacity;
 };
 
 void backlogs_deinit(struct backlogs *backlogs); // call before the jobs are freed

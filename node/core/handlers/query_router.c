@@ -62,6 +62,8 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
             self_pause_row(&core->schedule, query, row);
         return;
     case QUERY_HEALTH:
+    case QUERY_LATEST:
+    case QUERY_OFFLINE_LATEST:
         if (signer_counts(signer_check(&core->jobs, row)))
             health_report_row(&core->schedule, query, row);
         return;
@@ -110,6 +112,8 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         self_pause_rows_done(&core->schedule, query);
         return;
     case QUERY_HEALTH:
+    case QUERY_LATEST:
+    case QUERY_OFFLINE_LATEST:
         health_report_rows_done(&core->schedule, query);
         return;
     case QUERY_METRICS:

@@ -6,7 +6,6 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/calendar/due_times.h"
-#include "node/core/alerts/job_health.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"

@@ -1,6 +1,5 @@
 #include "node/core/run/ledger_flush.h"
 
-#include "node/core/alerts/job_health.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/job_outcomes.h"

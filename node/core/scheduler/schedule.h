@@ -60,10 +60,6 @@ struct schedule {
     struct task_backlog tasks;
     struct backlogs backlogs;
     const struct backlog_source *const *backlog_sources; // see backlog/backlog_admission.h
-    // Owned and sorted by id. The disk queries in progress that read a job's recent failures for its circuit
-    // breaker.
-    struct self_pause_reading *breaker_reads;
-    size_t breaker_read_count, breaker_read_capacity;
     uint64_t sent_until_ms; // monotonic end of the current one-second rate-limit window
     size_t sent_count;      // definitions sent to the runner in that window
 };

@@ -13,22 +13,17 @@
 #include "node/core/state/self.h"
 #include "node/ledger/circuit_breaker.h"
 #include "node/ledger/row_accessors.h"
-#include "proto/base/sorted_array.h"
-
-#include <stdio.h>
 
 #define MODULE self_pause
 
 static void read_disk(struct schedule *schedule, struct job *job)
 {
-    const struct effect_query query = {.query = query_id_new(schedule->self, QUERY_CIRCUIT_BREAKER),
-                                       .kind = EFFECT_QUERY_RUNS,
-                                       .job = job->name,
-                                       .limit = BREAKER_COUNT_MAX};
-    struct self_pause_reading *reading =
-        APPEND(schedule->breaker_reads, schedule->breaker_read_count, schedule->breaker_read_capacity);
-    reading->query = job->breaker->query = query.query;
-    snprintf(reading->job, sizeof reading->job, "%s", job->name);
+    const struct effect_query query = {
+        .query = query_id_for_job(schedule->self, QUERY_CIRCUIT_BREAKER, job->index),
+        .kind = EFFECT_QUERY_RUNS,
+        .job = job->name,
+        .limit = BREAKER_COUNT_MAX};
+    job->breaker->query = query.query;
     outbox_query(&schedule->self->outbox, &query);
 }
 
@@ -57,17 +52,11 @@ int64_t self_pause_ms(const struct schedule *schedule, const struct job *job)
     return breaker_paused_ms(job->breaker, jobs_definition(schedule->jobs, job), &job->attempts);
 }
 
-static bool find_reading(const struct schedule *schedule, uint64_t query, size_t *ret_at)
-{
-    return sorted_find(SORTED(schedule->breaker_reads, schedule->breaker_read_count, sorted_by_uint64),
-                       &query, ret_at);
-}
-
 // Returns the job that the query was for, or NULL if it has since been deleted or changed.
-static struct job *job_of(const struct schedule *schedule, const struct self_pause_reading *reading)
+static struct job *job_of(const struct schedule *schedule, uint64_t query)
 {
-    struct job *job = jobs_find(schedule->jobs, reading->job);
-    return job && job->breaker && job->breaker->query == reading->query ? job : NULL;
+    struct job *job = schedule->jobs->by_index[query_id_job_index(query)];
+    return job && job->breaker && job->breaker->query == query ? job : NULL;
 }
 
 // Returns true if the stored outcome in `row` matters for counting the job's consecutive failures. For a job
@@ -84,10 +73,7 @@ static bool is_counted(const struct schedule *schedule, const struct job *job, c
 
 void self_pause_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
 {
-    size_t at;
-    if (!find_reading(schedule, query, &at))
-        return;
-    struct job *job = job_of(schedule, &schedule->breaker_reads[at]);
+    struct job *job = job_of(schedule, query);
     if (!job || !is_counted(schedule, job, row))
         return;
     if (row->kind == EVENT_ROW_RESULT)
@@ -98,11 +84,7 @@ void self_pause_row(struct schedule *schedule, uint64_t query, const struct even
 
 void self_pause_rows_done(struct schedule *schedule, uint64_t query)
 {
-    size_t at;
-    if (!find_reading(schedule, query, &at))
-        return;
-    struct job *job = job_of(schedule, &schedule->breaker_reads[at]);
-    SORTED_REMOVE(schedule->breaker_reads, schedule->breaker_read_count, at);
+    struct job *job = job_of(schedule, query);
     if (!job)
         return;
     job->breaker->query = 0;

@@ -18,11 +18,6 @@ struct event_row;
 struct job;
 struct schedule;
 
-struct self_pause_reading { // a disk query in progress
-    uint64_t query;         // must be the first member
-    char job[NAME_JOB_SIZE];
-};
-
 // Creates, updates or frees the job's circuit breaker state. Call when the job's records or owner may have
 // changed.
 void self_pause_update(struct schedule *schedule, struct job *job);

@@ -20,7 +20,9 @@ enum query_owner {
     QUERY_JOIN,
     QUERY_RETRY,
     QUERY_CIRCUIT_BREAKER,
-    QUERY_HEALTH,
+    QUERY_HEALTH,         // a job's recent runs
+    QUERY_LATEST,         // its last success and failure, however old
+    QUERY_OFFLINE_LATEST, // the same for the tasks of an offline node
     QUERY_METRICS,
     QUERY_BACKLOG,
 };
@@ -30,5 +32,9 @@ enum query_owner {
 // consecutive ids.
 uint64_t query_id_new(struct self *self, enum query_owner owner);
 enum query_owner query_id_owner(uint64_t id);
+// Returns a new id that also holds a job's index, so that the module needs no list of its queries.
+uint64_t query_id_for_job(struct self *self, enum query_owner owner, uint32_t job_index);
+// Returns that index. By now it may be free, or belong to a job that was added later.
+uint32_t query_id_job_index(uint64_t id);
 
 #endif
