@@ -164,7 +164,6 @@ enum { SOON_MS = 5000 };
 void health_report_tick(struct schedule *schedule)
 {
     struct health *health = &schedule->sources->health;
-    health_expire(schedule->sources);
     health->recipient_count = 0;
     if (!hash_equal(&health->view, &schedule->jobs->owners.fingerprint) ||
         !fleet_is_settled(schedule->fleet)) {

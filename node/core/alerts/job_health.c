@@ -51,6 +51,26 @@ static int by_subject(const void *element, const void *key)
     return order ? order : memcmp(&a->from, &b->from, sizeof a->from);
 }
 
+// Drops the reports that were not repeated in time.
+static void expire(void *context, struct timeout *timer)
+{
+    struct self *self = context;
+    struct health *health = CONTAINER_OF(timer, struct health, expiry);
+    size_t kept = 0;
+    if (self->now_ms - health->dropped_ms >= HEALTH_KEEP_MS)
+        health->full_since_ms = 0;
+    uint64_t oldest_ms = health->full_since_ms ? health->dropped_ms : self->now_ms;
+    for (size_t i = 0; i < health->report_count; i++)
+        if (self->now_ms - health->reports[i].received_ms < HEALTH_KEEP_MS) {
+            oldest_ms = MIN_OF(oldest_ms, health->reports[i].received_ms);
+            health->reports[kept++] = health->reports[i];
+        }
+    health->report_count = kept;
+    if (kept || health->full_since_ms)
+        timer_start_lazy(&self->timers, timer, timer_next_second_ms(oldest_ms + HEALTH_KEEP_MS), expire,
+                         self);
+}
+
 static void note_dropped(struct trigger_sources *sources)
 {
     struct health *health = &sources->health;
@@ -75,6 +95,8 @@ void health_receive(struct trigger_sources *sources, const struct node_id *from,
                                    .message = *message,
                                    .received_ms = sources->self->now_ms};
     report.message.problem = "";
+    timer_start_lazy(&sources->self->timers, &health->expiry, report.received_ms + HEALTH_KEEP_MS, expire,
+                     sources->self);
     size_t at;
     const bool is_known =
         sorted_find(SORTED(health->reports, health->report_count, by_subject), &report, &at);
@@ -90,16 +112,4 @@ void health_receive(struct trigger_sources *sources, const struct node_id *from,
         *SORTED_INSERT(health->reports, health->report_count, health->report_capacity, at) = report;
     else if (summary->state != HEALTH_UNKNOWN)
         note_dropped(sources);
-}
-
-void health_expire(struct trigger_sources *sources)
-{
-    struct health *health = &sources->health;
-    size_t kept = 0;
-    for (size_t i = 0; i < health->report_count; i++)
-        if (sources->self->now_ms - health->reports[i].received_ms < HEALTH_KEEP_MS)
-            health->reports[kept++] = health->reports[i];
-    health->report_count = kept;
-    if (sources->self->now_ms - health->dropped_ms >= HEALTH_KEEP_MS)
-        health->full_since_ms = 0;
 }

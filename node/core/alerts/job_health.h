@@ -5,6 +5,7 @@
 #ifndef NODE_CORE_ALERTS_JOB_HEALTH_H
 #define NODE_CORE_ALERTS_JOB_HEALTH_H
 
+#include "node/core/state/timer_queue.h"
 #include "proto/peer/message.h"
 
 struct trigger_sources;
@@ -35,6 +36,7 @@ struct health {
     int64_t full_since_ms;
     uint64_t dropped_ms; // monotonic time at which a report was last dropped
 
+    struct timeout expiry;
     // The remaining fields are used by alerts/health_report.h.
     size_t query_count;         // disk queries in progress
     struct node_id *recipients; // owned; the nodes that own alert channels
@@ -61,6 +63,5 @@ void health_reset_job(struct job *job);
 // unknown jobs and reports with future timestamps.
 void health_receive(struct trigger_sources *sources, const struct node_id *from,
                     const struct message_health *message);
-void health_expire(struct trigger_sources *sources); // drops expired reports; call once per second
 
 #endif

@@ -79,22 +79,17 @@ static bool is_job_busy(const struct core *core, const struct job *job)
     for (size_t i = 0; i < job->pending.count; i++)
         if (job->pending.items[i].start_ms <= horizon_ms)
             return true;
-    for (size_t i = 0; i < job->trigger_count; i++) {
-        const uint64_t fill_in_ms = job->triggers[i].fill_in.next_ms;
-        if (fill_in_ms && fill_in_ms <= core->self.now_ms + DEFERRED_INTERVAL_MS)
-            return true;
-    }
     return job->ownership.role == OWNER_STATE_TAKING || jobs_takeover(job)->retry_ms ||
            job->events.awaits_boot || jobs_health(job)->wait_s ||
            (job->row && job->spec.is_paused && !table_job_is_paused(job->row, horizon_ms));
 }
 
-// Returns true if a trigger depends on the passing of time, or has a skip record or a warning in progress.
+// Returns true if a trigger depends on the passing of time, or has a warning.
 static bool has_active_trigger(const struct job *job)
 {
     for (const struct trigger_state *state = job->triggers; state < job->triggers + job->trigger_count;
          state++)
-        if (state->join || state->warning || state->fill_in.next_ms || dropped_is_unwritten(state))
+        if (state->join || state->warning)
             return true;
     return job->events.awaits_boot || job->spec.has_alert_trigger;
 }
@@ -151,7 +146,8 @@ static void maintain_job(struct core *core, struct job *job)
     lower(&next_ms, path_warning_maintain(&core->schedule, job));
     reconciler_review(&core->api, job);
     triggers_scan(&core->schedule, job);
-    fill_in_tick(&core->schedule, job);
+    lower(&next_ms, dropped_maintain(&core->schedule, job));
+    fill_in_plan(&core->schedule, job);
     cause_keep_runs(&core->sources, job);
     attempts_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, JOBS_SETTLED_KEEP_COUNT);
     jobs_count_attempts(&core->jobs, job);

@@ -1,6 +1,7 @@
 // job_teardown.c - frees jobs, with the parts that other modules own.
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
+#include "node/core/state/self.h"
 #include "node/ledger/circuit_breaker.h"
 #include "proto/base/sorted_array.h"
 
@@ -58,6 +59,7 @@ void jobs_free_if_deleted(struct jobs *jobs, struct job *job)
     jobs->free_index = MIN_OF(jobs->free_index, (size_t)job->index);
     heap_remove(&jobs->due, job->index);
     heap_remove(&jobs->upkeep, job->index);
+    timer_stop(&jobs->self->timers, &job->fill_in_timer);
     jobs->excess_attempts -= job->excess_attempts;
     job_free(job);
 }

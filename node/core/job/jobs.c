@@ -81,7 +81,7 @@ void jobs_reset_triggers(struct job *job, size_t count)
     }
     free(job->triggers);
     OWN(job, triggers) = count ? base_alloc(count, sizeof *job->triggers) : NULL;
-    OWN(job, trigger_count) = count;
+    OWN(job, trigger_count) = (uint32_t)count;
     for (size_t i = 0; i < count; i++)
         OWN(&job->triggers[i], trigger) = (uint16_t)i;
 }

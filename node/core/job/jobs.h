@@ -20,6 +20,7 @@
 #include "node/core/job/schedule_cursor.h"
 #include "node/core/queue/run_queue_and_preemption.h"
 #include "node/core/state/quarantine.h"
+#include "node/core/state/timer_queue.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "proto/base/base.h"
 #include "proto/base/ids.h"
@@ -33,10 +34,6 @@
 struct directory_node;
 struct features;
 struct zone;
-
-struct trigger_fill_in {
-    uint64_t next_ms; // monotonic time of the next fill-in run, or 0 if none is planned
-};
 
 // State of a trigger that waits for several jobs.
 struct trigger_join {
@@ -61,7 +58,7 @@ struct trigger_state {
     WRITTEN_BY(concurrency_policy, int64_t, behind_ms);
     // Owned; opaque (triggers/dropped_causes.h); NULL if there are none
     WRITTEN_BY(dropped_causes, struct trigger_drops *, drops);
-    WRITTEN_BY(interval_fill_in, struct trigger_fill_in, fill_in);
+    WRITTEN_BY(interval_fill_in, uint64_t, fill_in_ms); // monotonic time of the next fill-in run, or 0
     WRITTEN_BY(jobs, char *, warning); // owned; non-fatal problem with the trigger's event source, or NULL
 };
 
@@ -250,7 +247,8 @@ struct job {
 
     WRITTEN_BY(job_compile, struct job_spec, spec);
     WRITTEN_BY(jobs, struct trigger_state *, triggers); // owned, in the order of the definition
-    WRITTEN_BY(jobs, size_t, trigger_count);
+    WRITTEN_BY(jobs, uint32_t, trigger_count);
+    struct timeout fill_in_timer; // see triggers/interval_fill_in.h
     WRITTEN_BY(triggers, struct job_events, events);
     // Owned by backlog/backlog.h; NULL if no run waits for its claim
     WRITTEN_BY(backlog, struct backlog *, backlog);

@@ -27,7 +27,7 @@ int64_t dropped_until_ms(const struct trigger_state *state)
     return MAX_OF(state->drops ? state->drops->range.last_ms : 0, state->cursor.decided_ms);
 }
 
-bool dropped_is_unwritten(const struct trigger_state *state)
+static bool is_unwritten(const struct trigger_state *state)
 {
     return state->drops && state->drops->range.count > state->drops->range.written_count;
 }
@@ -56,7 +56,7 @@ void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, i
         return;
     if (!ON_DEMAND(OWN(state, drops))->range.count || at_ms - state->drops->range.last_ms > gap_ms ||
         at_ms - state->drops->range.first_ms > DROPPED_RANGE_MS) {
-        if (dropped_is_unwritten(state))
+        if (is_unwritten(state))
             write_range(schedule, job, trigger);
         // `reported_ms` becomes 0, so that the record of the new range is written immediately
         *OWN(state, drops) =
@@ -79,16 +79,15 @@ struct ledger_skip dropped_end_outcome(bool is_deleted, bool is_paused)
 void dropped_end_schedule(struct schedule *schedule, struct job *job)
 {
     for (uint16_t i = 0; i < job->trigger_count && job->ownership.role == OWNER_STATE_OWNER; i++)
-        if (dropped_is_unwritten(&job->triggers[i]))
+        if (is_unwritten(&job->triggers[i]))
             write_range(schedule, job, i);
 }
 
 void dropped_flush(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     const struct trigger_state *state = &job->triggers[trigger];
-    if (dropped_is_unwritten(state) &&
-        (!state->drops->reported_ms ||
-         schedule->self->now_ms - state->drops->reported_ms >= DROPPED_REWRITE_MS))
+    if (is_unwritten(state) && (!state->drops->reported_ms ||
+                                schedule->self->now_ms - state->drops->reported_ms >= DROPPED_REWRITE_MS))
         write_range(schedule, job, trigger);
 }
 
@@ -110,22 +109,31 @@ void dropped_warn_of_rate(struct schedule *schedule, struct job *job, const stru
         event_log_announce(schedule->self, EFFECT_WARNING, job, NULL, reason.packed);
 }
 
-void dropped_tick(struct schedule *schedule, struct job *job, uint16_t trigger)
+static void end_warning(struct schedule *schedule, struct job *job, struct trigger_state *state)
 {
-    struct trigger_state *state = &job->triggers[trigger];
     const uint64_t now_ms = schedule->self->now_ms;
-    if (backlog_is_responsible(job)) {
-        dropped_flush(schedule, job, trigger);
-        // Lost runs of a dependent job stay in view for an hour, because no sender has seen them fail
-        const bool has_lost = state->drops->reported_ms &&
-                              now_ms < state->drops->reported_ms + DROPPED_RANGE_MS &&
-                              job->spec.has_dependencies;
-        if (now_ms > state->drops->limited_ms + DROPPED_WARNING_MS && !has_lost &&
-            jobs_set_warning(state, ""))
-            event_log_add(schedule->self, job, NULL, REASON_LOG_EVENTS_RESUMED);
-    } else if (!node_id_equal(&job->ownership.promised.node, &schedule->self->id)) {
-        free(state->drops);
-        OWN(state, drops) = NULL;
-        (void)jobs_set_warning(state, "");
+    // Lost runs of a dependent job stay in view for an hour, because no sender has seen them fail
+    const bool has_lost = state->drops->reported_ms &&
+                          now_ms < state->drops->reported_ms + DROPPED_RANGE_MS && job->spec.has_dependencies;
+    if (now_ms > state->drops->limited_ms + DROPPED_WARNING_MS && !has_lost && jobs_set_warning(state, ""))
+        event_log_add(schedule->self, job, NULL, REASON_LOG_EVENTS_RESUMED);
+}
+
+uint64_t dropped_maintain(struct schedule *schedule, struct job *job)
+{
+    uint64_t next_ms = UINT64_MAX;
+    for (uint16_t i = 0; job->row && i < job->trigger_count; i++) {
+        struct trigger_state *state = &job->triggers[i];
+        if (state->drops && backlog_is_responsible(job)) {
+            dropped_flush(schedule, job, i);
+            end_warning(schedule, job, state);
+        } else if (state->drops && !node_id_equal(&job->ownership.promised.node, &schedule->self->id)) {
+            free(state->drops);
+            OWN(state, drops) = NULL;
+            (void)jobs_set_warning(state, "");
+        }
+        if (is_unwritten(state))
+            next_ms = MIN_OF(next_ms, state->drops->reported_ms + DROPPED_REWRITE_MS);
     }
+    return next_ms;
 }

@@ -21,22 +21,21 @@ enum {
 
 // Returns the wall time up to which the trigger's drops have been counted.
 int64_t dropped_until_ms(const struct trigger_state *state);
-bool dropped_is_unwritten(const struct trigger_state *state); // true if the skip record lacks some drops
 // Counts a cause that arose at wall time `at_ms`, unless it may have run on another node. Pass each cause
 // once, in ascending order, and none that dropped_until_ms() covered before the scan.
 void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
 // Returns the status and reason for a cause that still had no run when the job's schedule ended.
 struct ledger_skip dropped_end_outcome(bool is_deleted, bool is_paused);
+
 // Writes the skip record if it is due. Call after each scan.
 void dropped_flush(struct schedule *schedule, struct job *job, uint16_t trigger);
-
 // Writes the unwritten drops. Call before an edit or deletion ends the job's schedule.
 void dropped_end_schedule(struct schedule *schedule, struct job *job);
 // Sets the trigger's warning that `row` waits for the rate limit. Call at least once per second while it
 // does.
 void dropped_warn_of_rate(struct schedule *schedule, struct job *job, const struct backlog_row *row);
 // Flushes, and clears that warning when it is out of date. If the job has moved to another node, leaves the
-// unwritten drops to that node. Call once per second while the trigger has `drops`.
-void dropped_tick(struct schedule *schedule, struct job *job, uint16_t trigger);
+// unwritten drops to that node. Returns the monotonic time of the next flush, or UINT64_MAX for none.
+uint64_t dropped_maintain(struct schedule *schedule, struct job *job);
 
 #endif

@@ -55,8 +55,8 @@ static int64_t delay_ms(const struct schedule *schedule, const struct job *job,
     if (!period_ms)
         return -1;
     int64_t left_ms = period_ms, gap_ms = fixed_delay_is(state) ? period_ms + CLOCK_STEP_MS : period_ms / 2;
-    if (state->fill_in.next_ms)
-        left_ms = MAX_OF((int64_t)(state->fill_in.next_ms - schedule->self->now_ms), 0);
+    if (state->fill_in_ms)
+        left_ms = MAX_OF((int64_t)(state->fill_in_ms - schedule->self->now_ms), 0);
     return schedule->self->wall_ms + left_ms + gap_ms <= regular_ms(schedule, job, state) ? left_ms : -1;
 }
 
@@ -86,7 +86,15 @@ static bool is_busy(const struct schedule *schedule, const struct job *job)
     return schedule_count_active(schedule, job) || (job->pending.count && !job->pending.items[0].key.due_ms);
 }
 
-void fill_in_tick(struct schedule *schedule, struct job *job)
+static void on_due(void *context, struct timeout *timer)
+{
+    struct schedule *schedule = context;
+    struct job *job = CONTAINER_OF(timer, struct job, fill_in_timer);
+    JOBS_WORK_ON(schedule->jobs, job);
+    fill_in_plan(schedule, job);
+}
+
+void fill_in_plan(struct schedule *schedule, struct job *job)
 {
     const uint64_t now_ms = schedule->self->now_ms;
     for (size_t i = 0; job->row && i < job->trigger_count; i++) {
@@ -94,16 +102,18 @@ void fill_in_tick(struct schedule *schedule, struct job *job)
         int64_t left_ms = delay_ms(schedule, job, state);
         if (left_ms < 0 || job->suspension || !schedule_can_claim(schedule, job) ||
             (fixed_delay_is(state) && is_busy(schedule, job))) {
-            OWN(state, fill_in).next_ms = 0;
+            OWN(state, fill_in_ms) = 0;
         } else if (left_ms > 0) {
-            OWN(state, fill_in).next_ms = now_ms + (uint64_t)left_ms;
+            OWN(state, fill_in_ms) = now_ms + (uint64_t)left_ms;
         } else {
-            // Count from the planned time, so that the delay of this tick does not add up.
+            // Count from the planned time, so that the delay of the timer does not add up.
             uint64_t period_ms = (uint64_t)period_of(schedule, job, state),
-                     next_ms = state->fill_in.next_ms + period_ms;
-            OWN(state, fill_in).next_ms =
+                     next_ms = state->fill_in_ms + period_ms;
+            OWN(state, fill_in_ms) =
                 next_ms > now_ms && !fixed_delay_is(state) ? next_ms : now_ms + period_ms;
             fire(schedule, job, state);
         }
+        if (state->fill_in_ms)
+            timer_start(&schedule->self->timers, &job->fill_in_timer, state->fill_in_ms, on_due, schedule);
     }
 }

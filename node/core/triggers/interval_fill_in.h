@@ -20,8 +20,8 @@ struct job;
 struct schedule;
 struct trigger_state;
 
-// Starts the job's fill-in runs that are due. Call once per second.
-void fill_in_tick(struct schedule *schedule, struct job *job);
+// Starts the job's fill-in runs that are due, and sets its timer for the next. Call when the job has changed.
+void fill_in_plan(struct schedule *schedule, struct job *job);
 // Returns the wall time up to which the trigger had been handled before this node's clock went back, or 0 if
 // the clock has caught up with that time.
 int64_t fill_in_until_ms(const struct schedule *schedule, const struct trigger_state *state);

@@ -9,7 +9,6 @@
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/dependency_trigger.h"
-#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/completion_delivery.h"
@@ -52,13 +51,9 @@ void triggers_scan(struct schedule *schedule, struct job *job)
     if (job->events.awaits_boot)
         triggers_scan_boot(schedule, job);
     dependency_trigger_scan(schedule, job);
-    for (uint16_t i = 0; i < job->trigger_count; i++) {
-        const struct trigger_state *state = &job->triggers[i];
-        if (state->drops)
-            dropped_tick(schedule, job, i);
-        if (job->spec.has_alert_trigger && cause_trigger_kind(schedule->sources, job, i) == DEFINITION_ALERT)
+    for (uint16_t i = 0; job->spec.has_alert_trigger && i < job->trigger_count; i++)
+        if (cause_trigger_kind(schedule->sources, job, i) == DEFINITION_ALERT)
             alert_trigger_scan(schedule, job, i);
-    }
 }
 
 void triggers_list(struct schedule *schedule, struct job *job)

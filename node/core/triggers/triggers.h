@@ -16,8 +16,9 @@
 // 5. In sources/run_cause.c, describe the cause for the runner and for users.
 // 6. If every node knows the causes, list those that an edit overtakes in reconcile/retired_causes.c.
 //
-// Alerts and fill-in runs bypass the backlog. They follow from a present state, so nothing waits if they are
-// late.
+// Alerts and fill-in runs bypass the backlog, because no sender has had them accepted. An alert is the
+// difference between the present health and the channel's ledger, and is derived again until it is delivered;
+// a waiting row would be out of date. A fill-in run stands for a due time that already has its outcome.
 #ifndef NODE_CORE_TRIGGERS_TRIGGERS_H
 #define NODE_CORE_TRIGGERS_TRIGGERS_H
 

@@ -10,13 +10,19 @@ enum {
     JOB_COUNT_MAX = 1 << 18, // bounds the low-water marks that other voters can make this one store
 };
 
+static timer_callback ask_all;
+
 void vote_recovery_restart(struct vote_recovery *recovery)
 {
-    const int own = voter_list_find(recovery->list, &recovery->net->self->id);
+    struct self *self = recovery->net->self;
+    const int own = voter_list_find(recovery->list, &self->id);
     memset(recovery->sources, 0, sizeof recovery->sources);
-    if (own >= 0)
-        recovery->sources[own].is_copied = true;
     recovery->until_ms = recovery->doubt_ms + DRIFT_MS;
+    timer_stop(&self->timers, &recovery->timer);
+    if (own < 0)
+        return;
+    recovery->sources[own].is_copied = true;
+    timer_start(&self->timers, &recovery->timer, self->booted_ms + VOTE_RECOVERY_WAIT_MS, ask_all, recovery);
 }
 
 // The clock may have been behind at the start, as in a restored virtual machine, so the start is dated
@@ -45,10 +51,15 @@ static void ask(struct vote_recovery *recovery, size_t index)
                      buffer_view(&body));
 }
 
-void vote_recovery_tick(struct vote_recovery *recovery)
+// Sends the requests that are due, until the copy is complete.
+static void ask_all(void *context, struct timeout *timer)
 {
-    const struct self *self = recovery->net->self;
-    if (!recovery->doubt_ms || self->now_ms - self->booted_ms < VOTE_RECOVERY_WAIT_MS)
+    struct vote_recovery *recovery = context;
+    struct self *self = recovery->net->self;
+    const enum member_voter_state state = recovery->net->fleet->voter.state;
+    if (!vote_recovery_is_done(recovery))
+        timer_start_lazy(&self->timers, timer, timer_next_second_ms(self->now_ms), ask_all, recovery);
+    if (!recovery->doubt_ms || state == MEMBER_VOTER_NONE || state == MEMBER_VOTER_CANNOT_STORE)
         return;
     for (size_t i = 0; i < recovery->list->count; i++) {
         struct vote_recovery_source *source = &recovery->sources[i];

@@ -8,6 +8,7 @@
 #define NODE_CORE_VOTING_VOTE_RECOVERY_H
 
 #include "crdt/voter_list.h"
+#include "node/core/state/timer_queue.h"
 #include "node/core/voting/vote_store.h"
 
 struct net;
@@ -29,15 +30,15 @@ struct vote_recovery {
     struct net *net;
     struct vote_store *store;
     const struct voter_list *list;
-    uint64_t started_ns; // time since boot at which this process started
-    int64_t doubt_ms;    // latest date of a vote from before the start; 0 until the clock is trusted
-    int64_t until_ms;    // the copy covers the dates up to this one
+    uint64_t started_ns;  // time since boot at which this process started
+    int64_t doubt_ms;     // latest date of a vote from before the start; 0 until the clock is trusted
+    int64_t until_ms;     // the copy covers the dates up to this one
+    struct timeout timer; // for the next requests
     struct vote_recovery_source sources[LIMIT_VOTER_COUNT_MAX];
 };
 
 void vote_recovery_restart(struct vote_recovery *recovery);    // call when the list changes
 void vote_recovery_note_clock(struct vote_recovery *recovery); // call while the clock is trusted
-void vote_recovery_tick(struct vote_recovery *recovery);       // sends the requests that are due
 void vote_recovery_on_page(struct vote_recovery *recovery, const struct node_id *from,
                            const struct vote_page *page);
 bool vote_recovery_is_done(const struct vote_recovery *recovery);

@@ -87,6 +87,8 @@ static enum member_voter_state state_of(const struct voter *voter)
     return vote_recovery_is_done(&voter->recovery) ? MEMBER_VOTER_READY : MEMBER_VOTER_RECOVERING;
 }
 
+static timer_callback ask_for_seals;
+
 static void refresh(struct voter *voter)
 {
     const struct authority_log *log = &voter->self->authority;
@@ -100,11 +102,11 @@ static void refresh(struct voter *voter)
         return;
     voter->lists = lists;
     voter->list = voter_list_current(log);
-    voter->seals_ms = 0;
     if (voter->fleet->voter.state) // the announced state is that under the old list
         fleet_renew(voter->fleet);
     seals_deinit(&voter->seals);
     vote_recovery_restart(&voter->recovery);
+    ask_for_seals(voter, &voter->seals_timer);
 }
 
 // --- sending ---
@@ -325,11 +327,16 @@ static bool find_floor(struct voter *voter)
     return true;
 }
 
-static void ask_for_seals(struct voter *voter)
+static void ask_for_seals(void *context, struct timeout *timer)
 {
-    if (has_floor(voter) || voter->self->now_ms < voter->seals_ms || find_floor(voter))
+    struct voter *voter = context;
+    if (has_floor(voter) || voter_list_find(&voter->list, &voter->self->id) < 0)
         return;
-    voter->seals_ms = voter->self->now_ms + SEALS_RESEND_MS;
+    timer_start_lazy(&voter->self->timers, timer, voter->self->now_ms + SEALS_RESEND_MS, ask_for_seals,
+                     voter);
+    if (state_of(voter) == MEMBER_VOTER_NONE || state_of(voter) == MEMBER_VOTER_CANNOT_STORE ||
+        find_floor(voter))
+        return;
     for (size_t i = 0; i < voter->seals.count; i++) {
         const struct seals_item *item = &voter->seals.items[i];
         // A voter of the current list is asked again, because it may find the floor first.
@@ -374,11 +381,6 @@ bool voter_receive(struct voter *voter, const struct node_id *from, enum message
 void voter_tick(struct voter *voter)
 {
     refresh(voter);
-    const enum member_voter_state before = state_of(voter);
-    if (before != MEMBER_VOTER_NONE && before != MEMBER_VOTER_CANNOT_STORE) {
-        ask_for_seals(voter);
-        vote_recovery_tick(&voter->recovery);
-    }
     send_replies(voter);
     const struct member_voter now = {state_of(voter), vote_recovery_awaited(&voter->recovery)};
     if (now.state == voter->fleet->voter.state && now.awaited == voter->fleet->voter.awaited)

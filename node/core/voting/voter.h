@@ -6,7 +6,7 @@
 // the proposer is not trusted.
 //
 // vote_store.h keeps the votes, vote_recovery.h covers restored disks, and seals.h covers changes of the
-// list. A voter has no timer of its own. vote_round.h is the executor's side.
+// list. vote_round.h is the executor's side.
 #ifndef NODE_CORE_VOTING_VOTER_H
 #define NODE_CORE_VOTING_VOTER_H
 
@@ -34,7 +34,7 @@ struct voter {
     struct hash lists;       // seals_digest()
     struct vote_floor floor; // applies if its digest equals `lists`
     struct seals seals;
-    uint64_t seals_ms; // monotonic time of the next request for seals
+    struct timeout seals_timer; // for the next request for seals
     struct vote_store store;
     struct vote_recovery recovery;
     struct voter_reservation *reservations; // owned, oldest first
@@ -47,7 +47,7 @@ void voter_init(struct voter *voter, struct net *net, struct jobs *jobs);
 void voter_deinit(struct voter *voter);
 // Restores a row of the meta table whose key starts with VOTE_STORE_META_PREFIX.
 void voter_load(struct voter *voter, const char *key, struct bytes value);
-// Follows the authority log, sends what is due and announces the voter's state. Call after every event.
+// Follows the authority log, sends durable replies and announces the voter's state. Call after every event.
 void voter_tick(struct voter *voter);
 // Handles any message of vote_messages.h except MESSAGE_VOTE. Returns false if it is malformed.
 bool voter_receive(struct voter *voter, const struct node_id *from, enum message_type type,

@@ -382,7 +382,7 @@ struct job *support_core_job(struct support_core *core, const struct definition 
     FORCE(job->spec.fanout_kind) = (uint8_t)made.fanout.kind;
     FORCE(job->spec.runs_anywhere) = !definition_chooses_nodes(&made);
     FORCE(job->spec.zone_tag) = jobs_zone_tag(&made);
-    FORCE(job->trigger_count) = made.trigger_count;
+    FORCE(job->trigger_count) = (uint32_t)made.trigger_count;
     FORCE(job->triggers) = base_alloc(job->trigger_count, sizeof *job->triggers);
     for (size_t i = 0; i < job->trigger_count; i++) {
         compile(&job->triggers[i], &made, i);

@@ -1,5 +1,6 @@
 // test_event_trigger.c - tests event triggers: which events start runs, the rate limits, and the records for
 // dropped events.
+#include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/triggers.h"
@@ -164,6 +165,7 @@ static void events_over_the_hourly_cap_wait_or_expire(void **state)
     assert_int_equal(core->ledger.writer.skips[0].status, LEDGER_MISSED);
     support_core_advance(core, SECOND_MS);
     assert_int_equal(evaluate(job), DEFINITION_RATE_DEFAULT);
+    assert_int_equal(dropped_maintain(&core->schedule, job), UINT64_MAX);
     assert_null(jobs_warning(job));
 }
 
