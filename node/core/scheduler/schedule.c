@@ -23,7 +23,6 @@
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
-#include "node/core/transport/table_sync.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/rollout_batches.h"
@@ -338,28 +337,12 @@ static bool admit(struct schedule *schedule, struct job *job, struct jobs_pendin
     return true;
 }
 
-// Postpones a due time that has been blocked during a partition which is just ending. The other side may have
-// run it, and the edit that unblocks it arrives before that result. Returns true if it was postponed.
-static bool await_other_side(const struct schedule *schedule, const struct job *job,
-                             struct jobs_pending *pending)
-{
-    const struct self *self = schedule->self;
-    const uint64_t rejoined_ms = schedule->fleet->contacts.rejoined_ms;
-    if (!rejoined_ms || self->now_ms >= rejoined_ms + SYNC_RETURN_MS || job->spec.is_per_node)
-        return false;
-    if (pending->cause != FRAME_SCHEDULED || pending->entry || pending->progress.hold ||
-        pending->start_ms > self->wall_ms - SYNC_RETURN_MS)
-        return false;
-    pending->start_ms = self->wall_ms + (int64_t)(rejoined_ms + SYNC_RETURN_MS - self->now_ms);
-    return true;
-}
-
 // Moves one pending attempt towards its start. Returns false if it is no longer pending, because it ended
 // without a run, was sent to another node or was split into tasks.
 static bool advance_pending(struct schedule *schedule, struct job *job, struct jobs_pending *pending,
                             bool may_be_poison)
 {
-    if (pending->start_ms > schedule->self->wall_ms) {
+    if (schedule_ready_ms(schedule, job, pending) > schedule->self->wall_ms) {
         // The attempt is not due yet. It can still be in the run queue if the clock was set back.
         jobs_leave_queue(schedule->jobs, job, pending);
         return true;
@@ -373,8 +356,6 @@ static bool advance_pending(struct schedule *schedule, struct job *job, struct j
         pending->cause = FRAME_QUEUED;
         return true;
     }
-    if (await_other_side(schedule, job, pending))
-        return true;
     enum start_decision decision = pending->entry ? START_LATER : concurrency_decide(schedule, job, pending);
     return decision == START_NOW ? admit(schedule, job, pending) : decision == START_LATER;
 }
@@ -385,12 +366,8 @@ static void admit_pending(struct schedule *schedule, struct job *job)
     const bool may_be_poison = count && poison_guard_suspects(schedule, job);
     for (size_t i = 0; i < count; i++) {
         struct jobs_pending pending = job->pending.items[i];
-        if (!advance_pending(schedule, job, &pending, may_be_poison))
-            continue;
-        size_t at = kept++; // a postponed attempt moves back
-        for (; at && job->pending.items[at - 1].start_ms > pending.start_ms; at--)
-            job->pending.items[at] = job->pending.items[at - 1];
-        job->pending.items[at] = pending;
+        if (advance_pending(schedule, job, &pending, may_be_poison))
+            job->pending.items[kept++] = pending;
     }
     jobs_truncate_pending(job, kept);
     if (!kept)

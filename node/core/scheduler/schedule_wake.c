@@ -15,6 +15,7 @@
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/vote_deferral.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/table_sync.h"
 #include "node/ledger/circuit_breaker.h"
 #include "node/ledger/rollout_batches.h"
 #include "proto/base/timer_heap.h"
@@ -199,13 +200,23 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
            count_active(schedule, job, false, limit) < limit;
 }
 
+int64_t schedule_ready_ms(const struct schedule *schedule, const struct job *job,
+                          const struct jobs_pending *pending)
+{
+    const int64_t wall_ms = schedule->self->wall_ms;
+    const int64_t left_ms = (int64_t)(sync_rejoin_end_ms(schedule->net) - schedule->self->now_ms);
+    const bool was_blocked =
+        pending->cause == FRAME_SCHEDULED && !pending->entry && pending->start_ms <= wall_ms - SYNC_RETURN_MS;
+    return left_ms > 0 && was_blocked && !job->spec.is_per_node ? wall_ms + left_ms : pending->start_ms;
+}
+
 // Returns when a pending attempt next needs attention: at its start time if nothing blocks it, otherwise at
 // its deadline or wait limit.
 static int64_t next_check_ms(const struct schedule *schedule, const struct job *job,
                              const struct jobs_pending *pending)
 {
     if (!pending->entry && (pending->cause != FRAME_QUEUED || schedule_is_unblocked(schedule, job, pending)))
-        return pending->start_ms;
+        return schedule_ready_ms(schedule, job, pending);
     int64_t deadline_ms = start_time_deadline_ms(schedule->jobs, job, &pending->key);
     if (deadline_ms < schedule->self->wall_ms && start_time_is_expired(schedule->jobs, job, &pending->key))
         return MAX_OF(schedule->self->wall_ms, pending->start_ms);

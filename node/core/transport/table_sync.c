@@ -437,6 +437,11 @@ void sync_member_record(struct net *net, struct bytes envelope, const struct nod
         keep_waiting(net, from, envelope, true);
 }
 
+uint64_t sync_rejoin_end_ms(const struct net *net)
+{
+    return net->fleet->contacts.rejoined_ms ? net->fleet->contacts.rejoined_ms + SYNC_RETURN_MS : 0;
+}
+
 bool sync_may_concern(const struct net *net, int64_t at_ms, uint64_t arrived_ms)
 {
     const uint64_t now_ms = net->self->now_ms, age_ms = (uint64_t)MAX_OF(net->self->wall_ms - at_ms, 0);
@@ -444,8 +449,7 @@ bool sync_may_concern(const struct net *net, int64_t at_ms, uint64_t arrived_ms)
     if (back_ms < (age_ms > back_ms ? SYNC_RETURN_MS : SYNC_QUIET_MS))
         return net->self->directory.nodes.count > 1;
     // A new cause can arrive by gossip before the sync has brought the older ones
-    if (net->fleet->contacts.rejoined_ms && now_ms < net->fleet->contacts.rejoined_ms + SYNC_RETURN_MS &&
-        now_ms < arrived_ms + SYNC_RETURN_MS)
+    if (now_ms < sync_rejoin_end_ms(net) && now_ms < arrived_ms + SYNC_RETURN_MS)
         return true;
     const int64_t reunion_ms = net->fleet->contacts.reunion_ms; // the end of a partition
     if (now_ms < arrived_ms + SYNC_RETURN_MS && (int64_t)arrived_ms - SYNC_RETURN_MS < reunion_ms &&

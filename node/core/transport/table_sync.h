@@ -77,6 +77,8 @@ void sync_member_record(struct net *net, struct bytes envelope, const struct nod
 // then bring a pause or cancellation of something from that time, or something that has to go first.
 // `arrived_ms` is the monotonic time at which this node learned of it.
 bool sync_may_concern(const struct net *net, int64_t at_ms, uint64_t arrived_ms);
+// Returns the monotonic time by which a sync should have begun after this node was last in a minority, or 0.
+uint64_t sync_rejoin_end_ms(const struct net *net);
 
 // Message handlers. Each returns false if the message is malformed.
 bool sync_on_want(struct net *net, const struct node_id *from, struct bytes body);

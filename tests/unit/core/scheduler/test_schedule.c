@@ -70,6 +70,20 @@ static void due_time_is_claimed_two_seconds_ahead(void **state)
     assert_int_equal(core->ledger.writer.claim_count, 1);
 }
 
+static void late_due_time_waits_for_the_sync_after_a_partition(void **state)
+{
+    (void)state;
+    struct job *job = job_at(&every_minute);
+    wake_at(job, MINUTE_MS - SCHEDULE_AHEAD_MS);
+    support_core_advance(core, SCHEDULE_AHEAD_MS + 10 * SECOND_MS);
+    core->fleet.contacts.rejoined_ms = core->self.now_ms;
+    wake_at(job, 70 * SECOND_MS);
+    assert_int_equal(core->runs.count, 0);
+    assert_int_equal(next_wake_ms(), 70 * SECOND_MS + SYNC_RETURN_MS);
+    wake_at(job, next_wake_ms());
+    assert_int_equal(core->runs.count, 1);
+}
+
 static void only_an_owner_that_can_run_the_job_claims(void **state)
 {
     (void)state;
@@ -268,6 +282,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(due_time_is_claimed_two_seconds_ahead),
+        SUPPORT_CORE_TEST(late_due_time_waits_for_the_sync_after_a_partition),
         SUPPORT_CORE_TEST(only_an_owner_that_can_run_the_job_claims),
         SUPPORT_CORE_TEST(due_times_a_second_apart_are_claimed_as_one_block),
         SUPPORT_CORE_TEST(a_block_ends_where_a_blackout_begins),
