@@ -106,7 +106,10 @@ bool crash_evidence_of_job(const struct attempt_table *table, int64_t since_ms,
             since_ms = MAX_OF(since_ms, table->items[i].settled_ms + 1);
     for (size_t i = table->count; i-- > 0;) {
         const struct attempts_row *due = &table->items[i];
-        const struct attempt *lost = due->skip == LEDGER_LOST ? attempts_open_attempt(due) : NULL;
+        const struct attempt *ended =
+            attempts_last_ended(due); // a second claim of that attempt is no second death
+        const struct attempt *lost =
+            due->skip == LEDGER_LOST ? attempts_open_above(due, ended ? ended->number : 0) : NULL;
         if (run_status_so_far(due) == LEDGER_OK && due->key.due_ms)
             return false;
         if (due->settled_ms >= since_ms && add_deaths(&tally, due, lost))

@@ -202,6 +202,23 @@ static void unstarted_run_does_not_trip_the_poison_job_guard(void **state)
     attempts_deinit(&there);
 }
 
+// This node claims an at-most-once run that died with another node, and finds its votes taken.
+static void one_lost_attempt_is_one_death(void **state)
+{
+    (void)state;
+    const struct attempts_key key = start(support_definition("backup"))->key;
+    const struct ledger_result died = {.occurrence = jobs_occurrence(job, &key),
+                                       .attempt = 1,
+                                       .count = 1,
+                                       .status = LEDGER_LOST,
+                                       .reason = REASON_CONST(AGENT_DIED),
+                                       .started_ms = key.due_ms,
+                                       .ended_ms = key.due_ms};
+    schedule_close(&core->schedule, job, &key, LEDGER_LOST, "");
+    attempts_result(&job->attempts, &died, &(struct node_id){{7}});
+    assert_false(crash_evidence_of_job(&job->attempts, 0, &(struct crash_evidence){0}));
+}
+
 static void a_failed_run_is_followed_by_its_retry(void **state)
 {
     (void)state;
@@ -365,6 +382,7 @@ int main(void)
         SUPPORT_CORE_TEST(refused_start_is_reported_lost_after_takeover),
         SUPPORT_CORE_TEST(late_result_survives_an_edit_of_the_schedule),
         SUPPORT_CORE_TEST(unstarted_run_does_not_trip_the_poison_job_guard),
+        SUPPORT_CORE_TEST(one_lost_attempt_is_one_death),
         SUPPORT_CORE_TEST(a_failed_run_is_followed_by_its_retry),
         SUPPORT_CORE_TEST(output_of_unknown_run_is_released),
         SUPPORT_CORE_TEST(run_is_adopted_after_network_process_restart),
