@@ -84,6 +84,20 @@ static void late_due_time_waits_for_the_sync_after_a_partition(void **state)
     assert_int_equal(core->runs.count, 1);
 }
 
+static void claimed_due_times_that_pile_up_are_caught_up(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    definition.triggers = &every_second;
+    definition.catch_up = DEFINITION_CATCH_UP_ALL;
+    struct job *job = support_core_job(core, &definition);
+    wake_at(job, 0);
+    const size_t claimed_count = job->pending.count;
+    wake_at(job, 4 * SECOND_MS);
+    assert_int_equal(core->runs.count, 1);
+    assert_int_equal(job->pending.count, claimed_count - 1);
+}
+
 static void only_an_owner_that_can_run_the_job_claims(void **state)
 {
     (void)state;
@@ -283,6 +297,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(due_time_is_claimed_two_seconds_ahead),
         SUPPORT_CORE_TEST(late_due_time_waits_for_the_sync_after_a_partition),
+        SUPPORT_CORE_TEST(claimed_due_times_that_pile_up_are_caught_up),
         SUPPORT_CORE_TEST(only_an_owner_that_can_run_the_job_claims),
         SUPPORT_CORE_TEST(due_times_a_second_apart_are_claimed_as_one_block),
         SUPPORT_CORE_TEST(a_block_ends_where_a_blackout_begins),
