@@ -115,6 +115,7 @@ struct takeover_query { // a disk query that fetches records for this node's rep
     size_t item;
     bool is_history;  // the query reads finished runs, which may be left out of the reply
     bool is_by_cause; // the query also returns the runs of other jobs that have the same cause
+    bool skips_tasks; // the result of a fan-out run stands for its tasks
 };
 
 struct takeover_record {   // a record to include in a reply
@@ -281,9 +282,11 @@ void takeover_rows_done(struct takeovers *takeovers, uint64_t query);
 void takeover_events_list(const struct takeovers *takeovers, const struct job *job,
                           struct message_takeover_job *request);
 void takeover_events_free(struct message_takeover_job *request);
-// Fills the empty buffer `out` with the causes (struct hash) whose records the reply to `request` must carry.
+// Fills two empty buffers with the causes (struct hash) whose records the reply to `request` must carry:
+// those with a run that either node takes to be unfinished, and the others.
 void takeover_events_select(const struct takeovers *takeovers, const struct job *job,
-                            const struct message_takeover_job *request, struct buffer *out);
+                            const struct message_takeover_job *request, struct buffer *open,
+                            struct buffer *finished);
 
 // --- promises (takeover_saved_state.c) ---
 

@@ -131,20 +131,23 @@ static bool is_listed(const struct message_takeover_job *request, const struct a
 }
 
 void takeover_events_select(const struct takeovers *takeovers, const struct job *job,
-                            const struct message_takeover_job *request, struct buffer *out)
+                            const struct message_takeover_job *request, struct buffer *open,
+                            struct buffer *finished)
 {
-    buffer_add(out, request->open_causes.data, request->open_causes.size);
+    buffer_add(open, request->open_causes.data, request->open_causes.size);
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (run_kind_of_key(&due->key) == RUN_CALENDAR || has_parent(job, due))
             continue;
-        if (takeover_is_unsettled(takeovers, job, due) ||
-            (is_recent_event(takeovers, job, due) && !is_listed(request, due)))
-            buffer_add(out, due->key.cause.b, HASH_SIZE);
+        if (takeover_is_unsettled(takeovers, job, due))
+            buffer_add(open, due->key.cause.b, HASH_SIZE);
+        else if (is_recent_event(takeovers, job, due) && !is_listed(request, due))
+            buffer_add(finished, due->key.cause.b, HASH_SIZE);
     }
     struct attempts_row run;
     for (size_t at = 0; next_condensed(takeovers, job, &at, &run);)
         if (!is_listed(request, &run))
-            buffer_add(out, run.key.cause.b, HASH_SIZE);
-    sort_causes(out);
+            buffer_add(finished, run.key.cause.b, HASH_SIZE);
+    sort_causes(open);
+    sort_causes(finished);
 }

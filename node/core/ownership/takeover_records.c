@@ -78,28 +78,37 @@ static bool is_within(const struct message_range *inner, const struct message_ra
     return false;
 }
 
-static void query_cause(struct takeovers *takeovers, struct takeover_answer *answer, size_t item,
-                        const struct hash *cause)
+static void query_causes(struct takeovers *takeovers, struct takeover_answer *answer, size_t item,
+                         struct bytes causes, bool are_finished)
 {
-    struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .cause = *cause};
-    start_query(takeovers, answer, &query, &(struct takeover_query){.item = item, .is_by_cause = true});
+    for (size_t at = 0; at < causes.size; at += HASH_SIZE) {
+        struct effect_query query = {.kind = EFFECT_QUERY_CAUSE,
+                                     .cause = *(const struct hash *)(causes.data + at)};
+        start_query(takeovers, answer, &query,
+                    &(struct takeover_query){.item = item, .is_by_cause = true, .skips_tasks = are_finished});
+    }
 }
 
-static void query_open(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
+// Reads the unfinished runs, and then the finished ones whose event or run request the new owner could
+// otherwise execute again. If the reply overflows, it loses what was read last.
+static void query_runs(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
                        const struct job *job)
 {
     const struct message_takeover_job *request = &answer->items[index].request;
     struct message_range open[MESSAGE_RANGE_MAX];
     size_t count = takeover_find_open(takeovers, job, open);
-    CLEANUP(buffer_deinit) struct buffer causes = {0};
+    CLEANUP(buffer_deinit) struct buffer causes = {0}, finished = {0};
     for (size_t i = 0; i < count; i++)
         query_range(takeovers, answer, index, &open[i]);
     for (size_t i = 0; i < request->open_count; i++)
         if (!is_within(&request->open[i], open, count))
             query_range(takeovers, answer, index, &request->open[i]);
-    takeover_events_select(takeovers, job, request, &causes);
-    for (size_t at = 0; at < causes.size; at += HASH_SIZE)
-        query_cause(takeovers, answer, index, (const struct hash *)(causes.data + at));
+    takeover_events_select(takeovers, job, request, &causes, &finished);
+    query_causes(takeovers, answer, index, buffer_view(&causes), false);
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_request_of(&takeovers->self->table, job->name, RUN_REQUEST_RUN, row));)
+        query_causes(takeovers, answer, index, bytes_of(row->record->id.hash.b, HASH_SIZE), true);
+    query_causes(takeovers, answer, index, buffer_view(&finished), true);
 }
 
 // Returns true if this node should include the records of finished runs in its reply to a takeover request.
@@ -152,17 +161,6 @@ static void query_breaker(struct takeovers *takeovers, struct takeover_answer *a
     start_query(takeovers, answer, &later, &(struct takeover_query){.item = index});
 }
 
-// Reads from disk the outcomes of the job's unexpired run requests, for this node's reply to a takeover
-// request. Without them the new owner could execute a request a second time.
-static void query_requests(struct takeovers *takeovers, struct takeover_answer *answer)
-{
-    for (size_t i = 0; i < answer->item_count; i++)
-        for (const struct table_run_request *row = NULL;
-             (row = table_next_request_of(&takeovers->self->table, answer->items[i].request.job,
-                                          RUN_REQUEST_RUN, row));)
-            query_cause(takeovers, answer, i, &row->record->id.hash);
-}
-
 void takeover_records_query(struct takeovers *takeovers, struct takeover_answer *answer)
 {
     tree_init(&answer->records, by_id);
@@ -171,12 +169,11 @@ void takeover_records_query(struct takeovers *takeovers, struct takeover_answer 
         provisional_write_job(takeovers->ledger, answer->items[i].request.job);
     }
     ledger_flush(takeovers->runs); // include records written during this step
-    query_requests(takeovers, answer);
     for (size_t i = 0; i < answer->item_count; i++) {
         const struct job *job = jobs_find(takeovers->jobs, answer->items[i].request.job);
         if (!job || job->incarnation != answer->items[i].request.incarnation)
             continue;
-        query_open(takeovers, answer, i, job);
+        query_runs(takeovers, answer, i, job);
         if (job->breaker)
             query_breaker(takeovers, answer, i, job->breaker);
         query_history(takeovers, answer, i, job);
@@ -243,6 +240,14 @@ static bool candidate_has(const struct takeovers *takeovers, const struct takeov
            is_within(&claimed, request->open, request->open_count);
 }
 
+static bool is_task_of_known_run(const struct takeovers *takeovers, const struct event_row *row)
+{
+    const struct job *job = jobs_find(takeovers->jobs, row_job(row));
+    const struct attempts_key key = attempts_key_of(row_occurrence(row), row_occurrence(row)->due_ms),
+                              run = attempts_parent_of(&key);
+    return job && jobs_is_task(job, &key.target) && attempts_is_handled(&job->attempts, &run);
+}
+
 void takeover_row(struct takeovers *takeovers, uint64_t number, const struct event_row *row)
 {
     struct takeover_query query;
@@ -256,6 +261,8 @@ void takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
         return;
     }
     if (query.is_by_cause && strcmp(row_job(row), answer->items[query.item].request.job) != 0)
+        return;
+    if (query.skips_tasks && is_task_of_known_run(takeovers, row))
         return;
     // Leave out records of finished runs that the node taking over wrote itself. Its unfinished claims are
     // still sent, since its disk may have lost them.

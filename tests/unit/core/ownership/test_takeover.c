@@ -345,28 +345,27 @@ static void request_for_unknown_incarnation_waits_for_the_definition(void **stat
     assert_int_equal(answer_to(1).epoch_number, 1);
 }
 
-// Run requests are queried first, so the second job in the request gets the first query.
 static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
 {
     (void)state;
     static const uint8_t filling[60000];
     const struct definition definition = support_definition("report");
     struct message_takeover_job asked[] = {
+        {.job = "main/report", .incarnation = 1, .epoch_number = 2, .decided_ms = SUPPORT_WALL_MS},
         {.job = "main/backup",
          .incarnation = 1,
          .epoch_number = 2,
          .decided_ms = SUPPORT_WALL_MS,
-         .open_count = 1},
-        {.job = "main/report", .incarnation = 1, .epoch_number = 2, .decided_ms = SUPPORT_WALL_MS}};
+         .open_count = 1}};
     struct buffer body = {0};
-    asked[0].open[0] = (struct message_range){SUPPORT_WALL_MS - MINUTE_MS, SUPPORT_WALL_MS};
+    asked[1].open[0] = (struct message_range){SUPPORT_WALL_MS - MINUTE_MS, SUPPORT_WALL_MS};
     (void)support_core_job(core, &definition);
     support_core_add_record(core, support_run_request(&core->keys, &core->keys.alice, "report", 10));
     message_takeover_encode(asked, COUNT_OF(asked), &body);
     assert_true(takeover_on_request(&core->takeovers, &other, buffer_view(&body)));
     buffer_deinit(&body);
     const struct takeover_answer *answer = core->takeovers.answers[0];
-    assert_true(answer->queries[0].item == 1 && answer->queries[1].item == 0);
+    assert_true(answer->queries[0].item == 0 && answer->queries[1].item == 1);
     for (size_t i = 0; i <= TAKEOVER_ANSWER_SIZE_MAX / sizeof filling; i++) {
         struct event_row row = {.kind = EVENT_ROW_RESULT, .envelope = bytes_of(filling, sizeof filling)};
         memcpy(&row.record, &i, sizeof i);
