@@ -444,6 +444,7 @@ static bool may_wait(const struct takeovers *takeovers)
 
 void takeover_flush(struct takeovers *takeovers)
 {
+    takeover_settled(takeovers);
     if (takeovers->waiting_count)
         check_deferred(takeovers);
     if (!takeovers->unsent_count || may_wait(takeovers))

@@ -246,6 +246,18 @@ static bool is_promised(const struct takeovers *takeovers, const struct takeover
            takeovers->self->storage == EVENT_STORAGE_FAILED;
 }
 
+// Returns true if it will be known in a moment whether a run starts here, which the reply must say.
+static bool awaits_pre_vote(const struct takeovers *takeovers, const struct takeover_answer *answer)
+{
+    for (size_t i = 0; i < takeovers->runs->count; i++) {
+        const struct run *run = takeovers->runs->items[i];
+        for (size_t k = 0; vote_wait_is_prompt(takeovers->schedule, run) && k < answer->item_count; k++)
+            if (strcmp(run->job, answer->items[k].request.job) == 0)
+                return true;
+    }
+    return false;
+}
+
 // Keeps a sent reply, without its records, for as long as they may take to arrive. The candidate repeats its
 // request every second, and answering each repeat of a large reply would only delay the first one further.
 static void mark_sent(struct takeovers *takeovers, struct takeover_answer *answer)
@@ -262,7 +274,8 @@ void takeover_settled(struct takeovers *takeovers)
 {
     for (size_t i = takeovers->count; i-- > 0;) {
         struct takeover_answer *answer = takeovers->answers[i];
-        if (!answer->arrival_ms && !answer->unfinished && is_promised(takeovers, answer)) {
+        if (!answer->arrival_ms && !answer->unfinished && is_promised(takeovers, answer) &&
+            !awaits_pre_vote(takeovers, answer)) {
             send_reply(takeovers, answer);
             mark_sent(takeovers, answer);
         }

@@ -528,8 +528,10 @@ static void check_votes(struct schedule *schedule, struct run *run)
         struct attempts_row *due = attempts_find(&job->attempts, &run->key);
         if (due && run->start.cause == FRAME_QUEUED)
             due->queued_ms = run->progress.ready_ms;
-        discard_run(schedule, run, job);
-        return;
+        if (!vote_wait_is_prompt(schedule, run)) {
+            discard_run(schedule, run, job);
+            return;
+        }
     }
     if (!job || !job->row || job->suspension || run->is_cancelled) {
         resend_start(schedule, run, job); // ends or withdraws the run

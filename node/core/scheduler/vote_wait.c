@@ -126,6 +126,12 @@ bool vote_wait_can_yield(const struct run *run)
            !run->is_reported;
 }
 
+bool vote_wait_is_prompt(const struct schedule *schedule, const struct run *run)
+{
+    return vote_wait_can_yield(run) && !run->progress.hold &&
+           schedule->self->now_ms < run->round->begun_ms + VOTE_ROUND_PROMPT_MS;
+}
+
 // --- waiting ---
 
 static void try_again(const struct schedule *schedule, struct job *job, const struct run *run,

@@ -37,6 +37,9 @@ bool vote_wait_on_reply(struct schedule *schedule, const struct node_id *from, s
 void vote_wait_take_own(struct schedule *schedule); // takes this node's own votes; call after every event
 // Returns true if the run has asked for no binding vote, so that another node can still start it.
 bool vote_wait_can_yield(const struct run *run);
+// Returns true if the run can yield, but its first pre-vote has only just begun. A takeover waits for the
+// answers, because it might otherwise last until the run is missed.
+bool vote_wait_is_prompt(const struct schedule *schedule, const struct run *run);
 // Handles a failed round: makes the attempt pending again, or records its outcome. This node must be allowed
 // to start the job. The caller frees `run`.
 void vote_wait_on_failure(struct schedule *schedule, struct job *job, const struct run *run);

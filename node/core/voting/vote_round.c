@@ -39,6 +39,7 @@ struct vote_round *vote_round_new(struct voter *voter, const struct vote_request
     struct vote_round *round = base_alloc(1, sizeof *round);
     *round = (struct vote_round){.request = *request,
                                  .list = voter_list_current(&voter->self->authority),
+                                 .begun_ms = voter->self->now_ms,
                                  .until_ms = voter->self->now_ms +
                                              MIN_OF(within_ms, (uint64_t)VOTE_ROUND_PRE_VOTE_MS)};
     round->request.is_pre_vote = true;

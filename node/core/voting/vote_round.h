@@ -10,6 +10,7 @@
 #include "proto/reason/reason.h"
 
 enum {
+    VOTE_ROUND_PROMPT_MS = 100, // a pre-vote that takes longer may lack its majority
     VOTE_ROUND_RESEND_MS = 1000,
     VOTE_ROUND_PRE_VOTE_MS = 5000, // longest wait for the answers in each phase
     VOTE_ROUND_VOTE_MS = 20000,
@@ -23,8 +24,8 @@ struct vote_round {
     struct voter_list list;
     enum vote_answer answers[LIMIT_VOTER_COUNT_MAX]; // in the current phase, by position in the list
     struct ballot_votes votes;
-    struct ballot_value taken;    // from the latest VOTE_TAKEN
-    uint64_t resend_ms, until_ms; // monotonic
+    struct ballot_value taken;              // from the latest VOTE_TAKEN
+    uint64_t begun_ms, resend_ms, until_ms; // monotonic
 };
 
 // Starts the pre-vote, which fails after `within_ms`. Release the round with free().

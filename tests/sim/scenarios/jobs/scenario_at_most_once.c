@@ -135,6 +135,24 @@ static void death_before_the_vote_keeps_the_attempt(void **state)
     scenario_end(sim);
 }
 
+// The job moves to n2 just as n1 asks who would vote.
+static void handover_lets_a_prompt_pre_vote_finish(void **state)
+{
+    (void)state;
+    struct sim_job job = PAY;
+    job.prefer = "n1";
+    struct sim *sim = begin(&job);
+    scenario_until(sim, AT("10:01:59"));
+    sim->net->min_ms = sim->net->max_ms = 30;
+    sim_run(sim, 965);
+    job.prefer = "n2";
+    scenario_define(sim->nodes[1], &job);
+    expect_starts_by(sim, "10:02:10", 1);
+    assert_ptr_equal(scenario_owner(sim, "pay"), sim->nodes[1]);
+    assert_int_equal(sim_check_last_start(sim, "pay")->node, 0);
+    scenario_end(sim);
+}
+
 static void death_during_the_run_is_lost(void **state)
 {
     (void)state;
@@ -554,6 +572,7 @@ int main(void)
         cmocka_unit_test(only_the_side_with_the_majority_runs),
         cmocka_unit_test(catch_up_policy_applies_after_the_heal),
         cmocka_unit_test(death_before_the_vote_keeps_the_attempt),
+        cmocka_unit_test(handover_lets_a_prompt_pre_vote_finish),
         cmocka_unit_test(death_during_the_run_is_lost),
         cmocka_unit_test(retry_follows_a_failure_on_a_dead_node),
         cmocka_unit_test(tasks_are_retried_on_peers_and_workers),
