@@ -1,5 +1,6 @@
 #include "node/core/scheduler/run_events.h"
 
+#include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -174,6 +175,9 @@ static void finish_run(struct schedule *schedule, struct run *run)
                                    .generation = run->start.generation,
                                    .definition = run->start.definition,
                                    .usage = admission_usage(schedule, run)};
+    // If the clock was set back a little, the result must still follow its causes, or it triggers nothing.
+    if (result.started_ms <= schedule->self->wall_ms + CLOCK_HORIZON_MS)
+        result.ended_ms = MAX_OF(result.ended_ms, result.started_ms);
     if (job) {
         result.root = cause_root(schedule->sources, job, &key);
         if (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE))

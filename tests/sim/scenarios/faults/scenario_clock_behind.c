@@ -237,9 +237,29 @@ static void node_on_fleet_time_retries_its_runs(void **state)
     scenario_end(sim);
 }
 
+// The clock then shows a time from before the downstream job was added.
+static void run_during_which_the_clock_is_set_back_triggers_its_downstream_job(void **state)
+{
+    (void)state;
+    static const char *const UP[] = {"main/up"};
+    static const struct definition_trigger AFTER = {.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
+    struct sim *sim = scenario_begin(1, 3, "2026-09-22 10:00:20");
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){
+            .name = "up", .every_ms = HOURS(1), .anchor_ms = 60000, .node = "n2", .work = {"for=1200"}});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "down", .waits = &AFTER, .node = "n1"});
+    scenario_until(sim, "2026-09-22 10:01:01");
+    sim_node_step_clock(sim->nodes[1], -45000);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "down"), 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(run_during_which_the_clock_is_set_back_triggers_its_downstream_job),
         cmocka_unit_test(node_on_fleet_time_retries_its_runs),
         cmocka_unit_test(intervals_continue_after_any_step_at_boot),
         cmocka_unit_test(status_says_what_waits_until_clock_has_caught_up),
