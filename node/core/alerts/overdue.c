@@ -209,7 +209,11 @@ static void find_unfinished(struct search *search)
         const struct retry retry = task.next;
         if (!task.is_retrying && !retry.open)
             continue;
-        const int64_t claimed_ms = retry.open ? retry.open->claimed_ms : 0;
+        // A new owner claims a fan-out run again, which must not restart its grace.
+        const bool is_resumed = !task.is_retrying && attempts_next_task(&job->attempts, &due->key, NULL);
+        const int64_t claimed_ms = is_resumed   ? due->earliest_claim_ms
+                                   : retry.open ? retry.open->claimed_ms
+                                                : 0;
         if (is_local(search, due, retry.open) || !is_late(search, claimed_ms))
             continue;
         const int64_t since_ms =
