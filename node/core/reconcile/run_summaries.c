@@ -166,6 +166,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     const struct run_outcome outcome = api_outcome_of(api, run);
     const int64_t left_ms = api_run_deadline_ms(api, run) - api->self->wall_ms;
     const enum ledger_status written = written_status(answer, &inquiry->subject);
+    item->began_ms = history_time_ms(run);
     note_absent_tasks(api, run, item);
     if (outcome.status == LEDGER_OK && !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         return true;
@@ -173,8 +174,12 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
         return true;
     if (left_ms >= 0)
         inquiry_wake(api->self, inquiry, (uint64_t)left_ms + 1);
-    if (left_ms >= 0 && (outcome.open_count || outcome.offline_count))
+    if (left_ms >= 0 && (outcome.open_count || outcome.offline_count)) {
+        // A replica that was offline gets no copy of tasks that are older than the job's history.
+        item->asks_fleet = item->absent_ms && api->self->wall_ms - item->absent_ms >= RECHECK_MS_MIN &&
+                           is_writer(api, job, LEDGER_OK);
         return false;
+    }
     if (!is_writer(api, job, outcome.status))
         return outcome.status == LEDGER_OK && await_writer(api, answer, inquiry);
     // This node may lack records, for example if it became a replica only recently. Only a success is certain

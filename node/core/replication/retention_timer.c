@@ -11,6 +11,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/pending_summaries.h"
 #include "node/ledger/run_outcome.h"
 
 static bool is_long_deleted(const struct ledger *ledger, const struct table_job *row)
@@ -31,7 +32,7 @@ static bool gets_outcomes(const struct ledger *ledger, const struct job *job)
 // Returns the time under which the job's oldest run with a pending retry is filed, or 0. Only the record of
 // the failure tells the next owner about that retry (ledger/retry_backoff.h). An unfinished triggered run
 // counts too, to stay above the low-water mark, and so does a fan-out, whose finished tasks must not start
-// again.
+// again, and a run on all nodes, whose summary needs them.
 static int64_t hold_ms(const struct ledger *ledger, const struct job *job)
 {
     const int64_t expired_ms =
@@ -49,6 +50,12 @@ static int64_t hold_ms(const struct ledger *ledger, const struct job *job)
         const bool is_open = (is_fanout || is_triggered) && gets_outcomes(ledger, job);
         if (filed_ms && (is_open || (task.is_retrying && task.next.start_ms > expired_ms)))
             oldest_ms = MIN_OF(oldest_ms, filed_ms);
+    }
+    for (const struct inquiry *run = NULL;
+         definition && (run = inquiry_next(ledger->self, INQUIRY_SUMMARY, job->name, run));) {
+        const struct summaries_item *item = run->detail;
+        if (item->began_ms && !item->is_done)
+            oldest_ms = MIN_OF(oldest_ms, item->began_ms);
     }
     return oldest_ms == INT64_MAX ? 0 : oldest_ms;
 }
@@ -84,7 +91,7 @@ static void trim(struct ledger *ledger, struct trigger_sources *sources, const c
         .value = buffer_view(&needed),
         .before_ms = history.since_ms,
         .after_ms = hold_ms(ledger, job),
-        .holds_all = job && job->spec.fanout_kind,
+        .holds_all = job && (job->spec.fanout_kind || job->spec.is_per_node),
         .claimed_before_ms = job && job->row ? MIN_OF(history.since_ms, awaited_since_ms(ledger, job)) : 0,
         .keep_runs = history.drop_runs};
     if (history.since_ms || history.drop_runs)

@@ -24,8 +24,9 @@ enum {
     SUMMARIES_EXPIRY_MS = 24 * 3600 * 1000,
 };
 
-struct summaries_item {    // the detail of INQUIRY_SUMMARY, whose subject has no target
-    int64_t absent_ms;     // wall time since which checks have found an online node without a record, or 0
+struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no target
+    int64_t began_ms;   // wall time of the run, from which its job's history is kept; 0 until it is checked
+    int64_t absent_ms;  // wall time since which checks have found an online node without a record, or 0
     struct node_id absent; // one such node
     int64_t succeeded_ms;  // wall time since which checks have found a success without a summary, or 0
     bool is_late;          // no online node has that summary, SUMMARIES_LATE_MS later
