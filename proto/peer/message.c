@@ -453,9 +453,11 @@ int message_promise_decode(struct bytes body, struct arena *arena, struct messag
     transcode_list(&wire, arena, &list);
     if (!wire_is_valid(&wire) || !promise.count)
         return MESSAGE_MALFORMED;
-    const bool has_marks = wire.reader.rest.size >= promise.count * sizeof(uint64_t);
-    for (size_t i = 0; i < promise.count; i++)
+    const bool has_marks = wire.reader.rest.size >= promise.count * 2 * sizeof(uint64_t);
+    for (size_t i = 0; i < promise.count; i++) {
         promise.jobs[i].low_water_ms = has_marks ? (int64_t)reader_u64(&wire.reader) : 0;
+        promise.jobs[i].gap_ms = has_marks ? (int64_t)reader_u64(&wire.reader) : 0;
+    }
     *ret = promise;
     return 0;
 }
@@ -463,13 +465,15 @@ int message_promise_decode(struct bytes body, struct arena *arena, struct messag
 size_t message_promise_encode(const struct message_promise_job *jobs, size_t count, struct buffer *out)
 {
     struct list list = LIST(jobs, count, 0, 0, promise_job);
-    list.trailer_size = sizeof(uint64_t);
+    list.trailer_size = 2 * sizeof(uint64_t);
     const size_t written = write_list(out, &list);
     bool has_marks = false;
     for (size_t i = 0; i < written; i++)
-        has_marks |= jobs[i].low_water_ms != 0;
-    for (size_t i = 0; has_marks && i < written; i++)
+        has_marks |= jobs[i].low_water_ms || jobs[i].gap_ms;
+    for (size_t i = 0; has_marks && i < written; i++) {
         buffer_add_u64(out, (uint64_t)jobs[i].low_water_ms);
+        buffer_add_u64(out, (uint64_t)jobs[i].gap_ms);
+    }
     return written;
 }
 

@@ -308,6 +308,7 @@ struct message_promise_job {
     // The sender's low-water mark (node/core/job/low_water_mark.h), or 0. The marks follow the list of jobs,
     // where 1.0.0 ignores them, and are left out if all are 0.
     int64_t low_water_ms;
+    int64_t gap_ms; // follows each mark: the end of the sender's gap if it was the owner, or 0
 };
 
 struct message_promise {

@@ -102,6 +102,14 @@ katydid_test(sim.voting_after_pause NICE PROGRAM sim_seeds --at-most-once --seed
 # With a short history (crossings/aging.h): every trigger of a burst, and the calendar triggers of a crossing.
 katydid_test(sim.bursts_aging NICE PROGRAM sim_seeds --bursts --seed 6024 --count 16 --parallel 2)
 katydid_test(sim.crossings_aging NICE PROGRAM sim_seeds --crossings --seed 6010 --count 11 --parallel 2)
+# A stand-in replica's mark passes the queued runs of an owner that then crashes.
+katydid_test(sim.bursts_aged_queue NICE PROGRAM sim_seeds --bursts --seed 6164 --count 1)
+# A former replica brings back the lost first attempt of a stream's pruned run.
+katydid_test(sim.bursts_aged_stream NICE PROGRAM sim_seeds --bursts --seed 16111 --count 1)
+# The node that writes a run's summary returns when the other tasks are older than the history.
+katydid_test(sim.crossings_aged_summary NICE PROGRAM sim_seeds --crossings --seed 16068 --count 1)
+# A rollout hangs, and changes its owner twice.
+katydid_test(sim.crossings_hung_rollout NICE PROGRAM sim_seeds --crossings --seed 16077 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)

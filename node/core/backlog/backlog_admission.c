@@ -223,9 +223,11 @@ static struct decision decide(struct pass *pass, const struct backlog_item *item
     if (!source->is_local && awaits_records(pass, item))
         return waits(REASON_WAITS_FOR_RECORDS);
     // The record of a run stays for as long as its event or request is valid.
-    const bool is_unpinned = at_ms <= schedule->jobs->unpinned_ms ||
-                             (item->is_stored && (row->proof.size || schedule->self->wall_ms > row->last_ms));
-    if (is_unpinned && low_water_covers(schedule->jobs, job, at_ms))
+    const bool is_unpinned =
+        at_ms <= schedule->jobs->unpinned_ms || (item->is_stored && schedule->self->wall_ms > row->last_ms);
+    if (is_unpinned
+            ? low_water_covers(schedule->jobs, job, at_ms)
+            : item->is_stored && row->proof.size && low_water_covers_waiting(schedule->jobs, job, at_ms))
         return close_row(pass, row, LEDGER_SKIPPED,
                          reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed);
 

@@ -87,8 +87,10 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
     case QUERY_CATCH_UP:
         catch_up_rows_done(&core->ledger);
         return;
-    case QUERY_OPEN_CLAIMS:
     case QUERY_LOW_WATER:
+        takeover_on_mark_read(&core->takeovers);
+        return;
+    case QUERY_OPEN_CLAIMS:
     case QUERY_OUTCOMES:
         return;
     case QUERY_BACKLOG:

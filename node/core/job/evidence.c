@@ -89,6 +89,14 @@ static int64_t receiving_since_ms(const struct jobs *jobs, const struct job *job
     return MAX_OF(MAX_OF((int64_t)job->evidence.replica_ms, jobs->fleet->contacts.awake_ms), span->since_ms);
 }
 
+int64_t evidence_receiving_since_ms(const struct jobs *jobs, const struct job *job,
+                                    const struct node_id *node)
+{
+    const struct contact_span span = contact_history_get(jobs->fleet, node);
+    return job->evidence.replica_ms ? to_wall_ms(jobs->self, receiving_since_ms(jobs, job, &span))
+                                    : jobs->self->wall_ms;
+}
+
 // Returns the time up to which a peer may have run the job without sending its records to this node.
 static int64_t unseen_until_ms(const struct jobs *jobs, const struct job *job,
                                const struct contact_span *span)

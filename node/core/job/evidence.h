@@ -104,6 +104,10 @@ bool evidence_is_delivering(const struct jobs *jobs, const struct node_id *node)
 // time to deliver them, or the job is younger than the contact. A takeover does not count, as it brings only
 // recent records.
 bool evidence_has_records(const struct jobs *jobs, const struct job *job, const struct node_id *node);
+// Returns the Unix time since which `node` has sent this node all its records of the job. That is now unless
+// this node is a replica.
+int64_t evidence_receiving_since_ms(const struct jobs *jobs, const struct job *job,
+                                    const struct node_id *node);
 // Returns true if `node` came into contact so recently that the job's replicas may not have noticed it yet.
 bool evidence_has_returned(const struct jobs *jobs, const struct job *job, const struct node_id *node);
 // Returns the reason with which to close an occurrence in the state EVIDENCE_ABANDONED.

@@ -182,13 +182,17 @@ struct job_takeover {
     size_t peer_count, peer_capacity;
     struct job_early_takeover *early; // owned array of JOBS_EARLY_MAX entries, or NULL
     uint64_t retry_ms;                // monotonic time at which to retry a refused takeover, or 0
+    // If another node has owned the job since this node last did, the Unix time up to which this node may
+    // have
+    // missed its records; otherwise 0
+    int64_t unseen_ms;
+    bool has_inherited_gap; // that node has reported its own gap (low_water_mark.h)
     // Number of times that this takeover was repeated because the replies revealed claims that this node did
     // not know
     uint8_t round;
-    uint8_t repeat_reason;    // enum takeover_repeat: why the owner repeats its takeover
-    bool has_unsent;          // a takeover request has yet to be sent to some peer
-    bool has_new_ranges;      // a reply has listed open due times that the request did not ask about
-    bool was_owned_elsewhere; // another node has owned the job since this node last did
+    uint8_t repeat_reason; // enum takeover_repeat: why the owner repeats its takeover
+    bool has_unsent;       // a takeover request has yet to be sent to some peer
+    bool has_new_ranges;   // a reply has listed open due times that the request did not ask about
 };
 
 // Progress of the triggers that are not calendar triggers.
@@ -264,6 +268,7 @@ struct job {
     WRITTEN_BY(evidence, struct evidence, evidence);
     // Unix time up to which history may have been deleted (low_water_mark.h), or 0
     WRITTEN_BY(low_water_mark, int64_t, low_water_ms);
+    WRITTEN_BY(low_water_mark, int64_t, gap_ms); // Unix time up to which this node may lack outcomes, or 0
     // Owned; what may have run on other nodes, or NULL if nothing is in doubt
     WRITTEN_BY(open_occurrences, struct open_occurrences *, open);
 
@@ -289,7 +294,8 @@ struct jobs {
         excess_attempts; // approximate number of occurrences in memory beyond JOBS_SETTLED_KEEP_COUNT per job
     uint32_t *deferred;  // owned; indexes of the jobs that wait to be compiled (ingest/job_compile.h)
     size_t deferred_count, deferred_capacity;
-    int64_t unpinned_ms; // see low_water_load_unpinned()
+    size_t low_water_reads; // disk queries for marks in progress; takeovers wait for them
+    int64_t unpinned_ms;    // see low_water_load_unpinned()
     struct owners owners;
     // Queue of attempts that wait to start. An entry is owned by its job while it waits, and by its struct
     // run afterwards.

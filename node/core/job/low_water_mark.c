@@ -21,6 +21,26 @@ static void raise_mark(const struct jobs *jobs, struct job *job, int64_t mark_ms
             cursor_merge(&job->triggers[i], mark_ms);
 }
 
+bool low_water_spares_waiting(const struct job *job)
+{
+    return job->spec.has_event_trigger || job->spec.fanout_kind;
+}
+
+void low_water_note_gap(struct job *job, int64_t until_ms)
+{
+    OWN(job, gap_ms) = MAX_OF(job->gap_ms, until_ms);
+}
+
+static void read_mark(struct jobs *jobs, const struct job *job)
+{
+    jobs->low_water_reads++;
+    outbox_query(&jobs->self->outbox,
+                 &(struct effect_query){.query = query_id_new(jobs->self, QUERY_LOW_WATER),
+                                        .kind = EFFECT_QUERY_CAUSE,
+                                        .job = job->name,
+                                        .wants_end = true});
+}
+
 void low_water_load(struct jobs *jobs, struct bytes encoded)
 {
     struct history_end end = {0};
@@ -29,6 +49,8 @@ void low_water_load(struct jobs *jobs, struct bytes encoded)
     // What peers have not copied of a per-node job says nothing about this node's own tasks
     if (job && !(job->spec.is_per_node && end.limit == HISTORY_NOT_COPIED))
         raise_mark(jobs, job, end.deleted_ms);
+    if (job && end.limit != HISTORY_NOT_COPIED)
+        low_water_note_gap(job, end.deleted_ms);
 }
 
 void low_water_load_unpinned(struct jobs *jobs, struct bytes value)
@@ -48,6 +70,8 @@ static void store_omitted(struct jobs *jobs, const char *name, int64_t omitted_m
 
 void low_water_adopt(struct jobs *jobs, struct job *job, int64_t mark_ms)
 {
+    if (mark_ms > job->gap_ms && low_water_spares_waiting(job)) // this node may have pruned as far
+        read_mark(jobs, job);
     if (mark_ms <= job->low_water_ms || mark_ms > jobs->self->wall_ms)
         return;
     raise_mark(jobs, job, mark_ms);
@@ -63,15 +87,21 @@ void low_water_note_omitted(struct jobs *jobs, const char *name, int64_t omitted
     const struct job *job = jobs_find(jobs, name);
     if (job && job->spec.has_event_trigger && job->ownership.role != OWNER_STATE_OWNER &&
         omitted_ms > job->low_water_ms)
-        outbox_query(&jobs->self->outbox,
-                     &(struct effect_query){.query = query_id_new(jobs->self, QUERY_LOW_WATER),
-                                            .kind = EFFECT_QUERY_CAUSE,
-                                            .job = name,
-                                            .wants_end = true});
+        read_mark(jobs, job);
+}
+
+static bool is_covered(const struct jobs *jobs, int64_t mark_ms, int64_t at_ms)
+{
+    const bool is_recent = at_ms > jobs->self->wall_ms - CLOCK_HORIZON_MS;
+    return mark_ms && at_ms <= mark_ms + (is_recent ? 0 : SKEW_MS);
 }
 
 bool low_water_covers(const struct jobs *jobs, const struct job *job, int64_t at_ms)
 {
-    const bool is_recent = at_ms > jobs->self->wall_ms - CLOCK_HORIZON_MS;
-    return job->low_water_ms && at_ms <= job->low_water_ms + (is_recent ? 0 : SKEW_MS);
+    return is_covered(jobs, job->low_water_ms, at_ms);
+}
+
+bool low_water_covers_waiting(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    return is_covered(jobs, MIN_OF(job->low_water_ms, job->gap_ms), at_ms);
 }

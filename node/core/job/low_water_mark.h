@@ -8,6 +8,10 @@
 //
 // The mark does not apply to events and run requests, which may wait for days while later runs come and go.
 // The store keeps their runs instead, for as long as they can start one (io/store/prune_storage.h).
+//
+// A node that does not know of a waiting run, such as a new or former replica or a mere executor, lets its
+// mark pass that run. So for runs that are already claimed or in the backlog, an owner applies the mark only
+// up to the end of its own gap: what it has pruned itself, or missed while another node owned the job.
 #ifndef NODE_CORE_JOB_LOW_WATER_MARK_H
 #define NODE_CORE_JOB_LOW_WATER_MARK_H
 
@@ -30,5 +34,12 @@ void low_water_load_unpinned(struct jobs *jobs, struct bytes value);
 
 // Returns true if the run for a cause that another node has dated `at_ms` may have been deleted.
 bool low_water_covers(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+
+// Returns true if the job's unfinished runs hold back its pruning, so that its gap ends before them.
+bool low_water_spares_waiting(const struct job *job);
+// Notes that this node may lack outcomes of the job's runs up to the Unix time `until_ms`.
+void low_water_note_gap(struct job *job, int64_t until_ms);
+// Like low_water_covers(), for a row that is already in the backlog.
+bool low_water_covers_waiting(const struct jobs *jobs, const struct job *job, int64_t at_ms);
 
 #endif

@@ -199,17 +199,29 @@ static void begin_epoch(struct takeovers *takeovers, struct job *job)
     takeover_write_promise(takeovers, job);
 }
 
-static void note_previous(const struct takeovers *takeovers, struct job *job, const struct node_id *previous)
+// Notes that `previous` has owned the job. What this node has missed of that time counts as a gap
+// (job/low_water_mark.h), unless that node replies with an earlier gap of its own, `gap_ms`, which is
+// otherwise 0.
+static void note_previous(const struct takeovers *takeovers, struct job *job, const struct node_id *previous,
+                          int64_t gap_ms)
 {
-    edit(job)->was_owned_elsewhere |=
-        !node_id_is_zero(previous) && !node_id_equal(previous, &takeovers->self->id);
+    if (node_id_is_zero(previous) || node_id_equal(previous, &takeovers->self->id))
+        return;
+    const int64_t unseen_ms = evidence_receiving_since_ms(takeovers->jobs, job, previous);
+    const bool is_late = job->ownership.role == OWNER_STATE_OWNER;
+    if (gap_ms || is_late || fleet_is_offline(takeovers->fleet, previous))
+        low_water_note_gap(job, gap_ms ? MIN_OF(gap_ms, unseen_ms) : unseen_ms);
+    if (is_late)
+        return;
+    edit(job)->unseen_ms = MAX_OF(jobs_takeover(job)->unseen_ms, unseen_ms);
+    edit(job)->has_inherited_gap |= gap_ms != 0;
 }
 
 void takeover_start(struct takeovers *takeovers, struct job *job)
 {
     assert(job->row && !job->spec.is_per_node && job->ownership.role != OWNER_STATE_OWNER);
     struct node_id previous = job->ownership.promised.node;
-    note_previous(takeovers, job, &previous);
+    note_previous(takeovers, job, &previous, 0);
     if (job->ownership.is_executor)
         takeover_drop(takeovers, job);
     begin_epoch(takeovers, job);
@@ -235,9 +247,12 @@ static void log_takeover(struct takeovers *takeovers, const struct job *job)
 
 static void complete(struct takeovers *takeovers, struct job *job)
 {
-    takeovers->self->metrics.takeovers +=
-        jobs_takeover(job)->was_owned_elsewhere && !jobs_takeover(job)->repeat_reason;
-    edit(job)->was_owned_elsewhere = false;
+    struct job_takeover *takeover = edit(job);
+    takeovers->self->metrics.takeovers += takeover->unseen_ms && !takeover->repeat_reason;
+    if (!takeover->has_inherited_gap)
+        low_water_note_gap(job, takeover->unseen_ms);
+    takeover->unseen_ms = 0;
+    takeover->has_inherited_gap = false;
     owner_state_complete(job);
     evidence_complete_takeover(takeovers->jobs, job);
     open_review_soon(job);
@@ -291,8 +306,18 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
     if (jobs_takeover(job)->round < TAKEOVER_ROUND_MAX &&
         (jobs_takeover(job)->has_new_ranges || has_new_open(takeovers, job)))
         next_round(takeovers, job);
-    else
+    else if (!takeovers->jobs->low_water_reads || !low_water_spares_waiting(job))
         complete(takeovers, job);
+}
+
+void takeover_on_mark_read(struct takeovers *takeovers)
+{
+    assert(takeovers->jobs->low_water_reads > 0);
+    if (--takeovers->jobs->low_water_reads)
+        return;
+    JOBS_FOR_EACH (i, takeovers->jobs)
+        if (takeovers->jobs->items[i]->ownership.role == OWNER_STATE_TAKING)
+            takeover_check(takeovers, takeovers->jobs->items[i]);
 }
 
 void takeover_drop(struct takeovers *takeovers, struct job *job)
@@ -512,7 +537,7 @@ static void free_if_empty(struct job *job)
 {
     const struct job_takeover *takeover = jobs_takeover(job);
     if (takeover->peers || takeover->early || takeover->round || takeover->repeat_reason ||
-        takeover->has_unsent || takeover->was_owned_elsewhere)
+        takeover->has_unsent || takeover->unseen_ms)
         return;
     free(OWN(job, takeover));
     OWN(job, takeover) = NULL;
@@ -589,8 +614,7 @@ static void merge_reply(struct takeovers *takeovers, struct job *job, const stru
                 local_due_note(&job->triggers[cursor->trigger], cursor->claimed_ms, cursor->local_ms);
         }
     }
-    if (job->ownership.role == OWNER_STATE_TAKING)
-        note_previous(takeovers, job, &reply->previous_owner);
+    note_previous(takeovers, job, &reply->previous_owner, reply->gap_ms);
     evidence_on_reply(takeovers->jobs, job, &reply->evidence);
     low_water_adopt(takeovers->jobs, job, reply->low_water_ms);
     edit(job)->has_new_ranges |= open_import(takeovers->jobs, job, reply->open, reply->open_count);

@@ -200,6 +200,7 @@ void takeover_flush(struct takeovers *takeovers); // sends queued requests; call
 // Completes the takeover if every queried node has replied, is dead or is overdue. Call when the membership
 // view changes.
 void takeover_check(struct takeovers *takeovers, struct job *job);
+void takeover_on_mark_read(struct takeovers *takeovers); // a QUERY_LOW_WATER has ended
 // Gives up ownership of the job, or stops taking it over. The job's attempts that have not started on this
 // node are abandoned permanently.
 void takeover_drop(struct takeovers *takeovers, struct job *job);

@@ -3,6 +3,7 @@
 
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/replication.h"
@@ -208,6 +209,8 @@ static void add_item(struct takeovers *takeovers, struct reply *reply, const str
         add_cursors(takeovers, reply, entry, job, item->request.decided_ms);
     if (job && job->row && job->incarnation == item->request.incarnation) {
         add_evidence(takeovers, reply, entry, job);
+        if (node_id_equal(&item->previous_owner, &takeovers->self->id) && low_water_spares_waiting(job))
+            entry->gap_ms = MAX_OF(job->gap_ms, 1);
         send_replaced(takeovers, job, &answer->to);
     }
     add_running(takeovers, reply, entry);

@@ -177,7 +177,10 @@ void takeover_records_query(struct takeovers *takeovers, struct takeover_answer 
         if (job->breaker)
             query_breaker(takeovers, answer, i, job->breaker);
         query_history(takeovers, answer, i, job);
-        if (job->spec.has_dependencies) // no cursor covers these runs, so the mark is needed in any case
+        // No cursor covers these runs, so the mark is needed in any case.
+        if (job->spec.has_dependencies ||
+            (low_water_spares_waiting(job) &&
+             node_id_equal(&answer->items[i].previous_owner, &takeovers->self->id)))
             query_range(takeovers, answer, i, &(struct message_range){1, 1});
     }
     for (size_t i = 0; i < answer->item_count; i++) // these lists point into the request message

@@ -73,7 +73,7 @@ void takeover_restore(struct takeovers *takeovers, struct job *job)
     size_t at;
     owner_state_init(job, &(struct ledger_epoch){0});
     if (job->takeover)
-        OWN(job, takeover)->was_owned_elsewhere = false;
+        OWN(job, takeover)->unseen_ms = 0;
     mark_arrived(takeovers, job->name);
     if (!sorted_find(SORTED(takeovers->promises, takeovers->promise_count, sorted_by_text), job->name, &at))
         return;

@@ -7,6 +7,7 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/run_version.h"
@@ -408,15 +409,20 @@ static bool is_below_low_water(const struct schedule *schedule, const struct job
         return false;
     const int64_t keep_ms =
         clock_aging_ms(schedule->self) - jobs_retention(schedule->jobs, job->name).since_ms;
+    const bool has_tasks = attempts_next_task(&job->attempts, &due->key, NULL);
     // An old triggered run is never called missed. The mark follows its first claim, which may be gone, and a
     // returning node may have brought back its expired event or request.
-    if (!due->key.due_ms && plan->open && filed_ms < schedule->self->wall_ms - keep_ms &&
+    if (!due->key.due_ms && plan->open && !has_tasks && filed_ms < schedule->self->wall_ms - keep_ms &&
         closing_status(schedule, job, due, plan) == LEDGER_MISSED)
         return true;
     const struct event_set_item *event = event_set_find(&schedule->self->events, &due->key.cause);
     const struct table_run_request *request = jobs_find_request(schedule->jobs, &due->key.cause);
     const int64_t pinned_until_ms = event ? event->expires_ms : request ? request->body.not_after_ms : 0;
-    return MAX_OF(filed_ms, retry_ms) <= job->low_water_ms && pinned_until_ms < schedule->self->wall_ms;
+    if (pinned_until_ms >= schedule->self->wall_ms)
+        return false;
+    if (low_water_spares_waiting(job) && (has_tasks || !due->key.due_ms))
+        return filed_ms <= MIN_OF(job->low_water_ms, job->gap_ms);
+    return MAX_OF(filed_ms, retry_ms) <= job->low_water_ms;
 }
 
 // Returns true if the planned attempt may already have ended on a node whose records we lack
@@ -432,17 +438,20 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
         at_ms = ended->ended_ms;
     else if (!plan->open && ended && ended->status == LEDGER_LOST && ended->claimed_ms)
         at_ms = MIN_OF(at_ms, MAX_OF(ended->claimed_ms, due->key.due_ms));
-    // Only the runner that saw a file change can start its run.
-    if (run_kind_of_key(&due->key) == RUN_EVENT &&
-        cause_kind(schedule->sources, job, &due->key) == FRAME_FILE && due->attempt_count &&
-        node_id_equal(&due->attempts[0].executor, &schedule->self->id))
-        return false;
     if (is_below_low_water(schedule, job, due, plan, ended ? at_ms : 0)) {
         schedule_close(schedule, job, &due->key,
                        plan->open && is_lost(schedule, job, plan->open) ? LEDGER_LOST : LEDGER_SKIPPED,
                        reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed);
         return true;
     }
+    // Only the runner that saw a file change can start its run.
+    if (run_kind_of_key(&due->key) == RUN_EVENT &&
+        cause_kind(schedule->sources, job, &due->key) == FRAME_FILE && due->attempt_count &&
+        node_id_equal(&due->attempts[0].executor, &schedule->self->id))
+        return false;
+    // Likewise, the remaining tasks of a rollout can run only on the offline nodes that it waits for.
+    if (rollout_awaits_nodes(due))
+        return false;
     const enum evidence_state state = evidence_at(schedule->jobs, job, at_ms);
     if (state == EVIDENCE_KNOWN || closing_status(schedule, job, due, plan) == LEDGER_CANCELLED)
         return false;
@@ -509,10 +518,7 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         owner_recheck_later(schedule->jobs, job);
         return;
     }
-    // A rollout that waits for offline nodes is not in doubt because they are offline: its remaining tasks
-    // can run only on those nodes.
-    if (!jobs_is_task(job, &due->key.target) && !rollout_awaits_nodes(due) &&
-        is_in_doubt(schedule, job, due, &plan))
+    if (!jobs_is_task(job, &due->key.target) && is_in_doubt(schedule, job, due, &plan))
         return;
     if (plan.open && fanout_resume(schedule, job, due, plan.attempt))
         return;

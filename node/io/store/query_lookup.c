@@ -138,10 +138,10 @@ static int emit_ends(struct result_set *set, const char *sql, const char *job)
 #define ENDS       "SELECT job, last, cause FROM history_end "
 #define LATEST_END "ORDER BY last DESC, cause LIMIT 1"
 
-// Emits where the history of `job` ends. For "", emits the latest end of any job.
+// Emits where the history of `job` ends, by pruning and by omission. For "", emits the latest end of any job.
 static int answer_end(struct result_set *set, const char *job)
 {
-    return emit_ends(set, job[0] ? ENDS "WHERE job = ?1 " LATEST_END : ENDS LATEST_END, job);
+    return emit_ends(set, job[0] ? ENDS "WHERE job = ?1 ORDER BY last, cause DESC" : ENDS LATEST_END, job);
 }
 
 int lookup_load(struct database *database, int64_t wall_ms, const struct result_set_sink *sink)

@@ -144,7 +144,7 @@ static void handover_lets_a_prompt_pre_vote_finish(void **state)
     struct sim *sim = begin(&job);
     scenario_until(sim, AT("10:01:59"));
     sim->net->min_ms = sim->net->max_ms = 30;
-    sim_run(sim, 965);
+    sim_run(sim, 990);
     job.prefer = "n2";
     scenario_define(sim->nodes[1], &job);
     expect_starts_by(sim, "10:02:10", 1);

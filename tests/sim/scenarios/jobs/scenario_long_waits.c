@@ -126,6 +126,26 @@ static void returned_owner_does_not_repeat_a_pruned_rerun(void **state)
     end_with_starts(sim, 2);
 }
 
+static void returned_owner_does_not_repeat_a_pruned_retry(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2);
+    define(sim, "j",
+           (struct sim_job){.waits = &AFTER_A,
+                            .work = {"fails=1"},
+                            .retry_times = 1,
+                            .retry_delay_ms = MINUTES(2),
+                            .keep_ms = MINUTES(1)});
+    define(sim, "a", (struct sim_job){0});
+    sim_run(sim, MINUTES(1));
+    struct sim_node *owner = scenario_owner(sim, "j");
+    sim_node_power_cut(owner);
+    sim_run(sim, MINUTES(6));
+    assert_int_equal(scenario_starts(sim, "j"), 2);
+    sim_node_switch_on(owner);
+    end_with_starts(sim, 2);
+}
+
 // --- fan-out runs ---
 
 static void rollout_that_outlasts_the_history_survives_a_reboot(void **state)
@@ -154,6 +174,91 @@ static void finished_shard_of_an_open_run_is_not_started_again(void **state)
     assert_int_equal(scenario_starts(sim, "j"), 8);
     sim_node_kill_network(scenario_owner(sim, "j"));
     end_with_starts(sim, 8);
+}
+
+// n5 is offline during the rollout. The other nodes prune their tasks unless they are replicas.
+static struct sim *begin_waiting_rollout(void)
+{
+    struct sim *sim = begin(5);
+    sim_node_power_cut(sim->nodes[4]);
+    define(sim, "j",
+           (struct sim_job){.parts = {.kind = SPREAD_ROLLING}, .prefer = "n1", .keep_ms = MINUTES(1)});
+    sim_run(sim, MINUTES(4));
+    assert_int_equal(scenario_starts(sim, "j"), 4);
+    return sim;
+}
+
+static void pruned_rollout_is_not_revived_by_its_former_owner(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_waiting_rollout();
+    sim_node_power_cut(sim->nodes[0]);
+    sim_run(sim, SECONDS(20));
+    sim_node_switch_on(sim->nodes[4]);
+    sim_run(sim, MINUTES(4));
+    assert_int_equal(scenario_starts(sim, "j"), 5);
+    reboot_all(sim);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "j"), 5);
+    scenario_end(sim);
+}
+
+// --- nodes that prune without knowing what waits ---
+
+enum move { RESTART, FAILOVER, HANDBACK, MOVE_COUNT };
+
+static void move_job(struct sim *sim, enum move move)
+{
+    struct sim_node *owner = scenario_owner(sim, "j");
+    if (move == RESTART) {
+        sim_node_kill_network(owner);
+        return;
+    }
+    sim_node_power_cut(owner);
+    sim_run(sim, SECONDS(40));
+    if (move == HANDBACK)
+        sim_node_switch_on(owner);
+}
+
+static void rollout_continues_although_executors_have_pruned_their_tasks(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(5);
+    define(sim, "j",
+           (struct sim_job){.waits = &ON_GO,
+                            .parts = {.kind = SPREAD_ROLLING, .wait_ms = MINUTES(4)},
+                            .keep_ms = MINUTES(1)});
+    put(sim, sim_job_emit(sim, "go", MINUTES(1)));
+    sim_run(sim, MINUTES(15));
+    reboot_all(sim);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "j"), 5);
+    scenario_end(sim);
+}
+
+// n3 returns while the fourth of 14 results runs, and is told that the earlier runs are not copied.
+static void waiting_runs_survive_the_mark_of_a_new_replica(void **state)
+{
+    (void)state;
+    for (enum move move = 0; move < MOVE_COUNT; move++) {
+        struct sim *sim = begin(3);
+        define(sim, "a", (struct sim_job){.waits = &ON_GO});
+        define(
+            sim, "j",
+            (struct sim_job){
+                .waits = &AFTER_A, .prefer = "n1", .not_node = "n3", .work = {"for=60000"}, .keep_runs = 1});
+        sim_node_power_cut(sim->nodes[2]);
+        sim_run(sim, MINUTES(1));
+        for (int i = 0; i < 14; i++)
+            scenario_run_now(sim->nodes[0], "a");
+        sim_run(sim, SECONDS(190));
+        sim_node_switch_on(sim->nodes[2]);
+        sim_run(sim, MINUTES(5));
+        move_job(sim, move);
+        sim_run(sim, MINUTES(7));
+        assert_int_equal(scenario_starts(sim, "j"), 14 + (move != RESTART));
+        scenario_end(sim);
+    }
 }
 
 // --- claimed runs that wait, with the default history ---
@@ -267,8 +372,12 @@ int main(void)
         cmocka_unit_test(returned_replica_does_not_repeat_a_dependent_run),
         cmocka_unit_test(returned_replica_does_not_repeat_a_join),
         cmocka_unit_test(returned_owner_does_not_repeat_a_pruned_rerun),
+        cmocka_unit_test(returned_owner_does_not_repeat_a_pruned_retry),
         cmocka_unit_test(rollout_that_outlasts_the_history_survives_a_reboot),
         cmocka_unit_test(finished_shard_of_an_open_run_is_not_started_again),
+        cmocka_unit_test(pruned_rollout_is_not_revived_by_its_former_owner),
+        cmocka_unit_test(rollout_continues_although_executors_have_pruned_their_tasks),
+        cmocka_unit_test(waiting_runs_survive_the_mark_of_a_new_replica),
         cmocka_unit_test(event_waits_for_its_condition_across_a_restart),
         cmocka_unit_test(dependent_run_waits_for_its_condition_across_a_restart),
         cmocka_unit_test(event_waits_for_its_group_across_a_restart),
