@@ -69,7 +69,10 @@ static int64_t awaited_since_ms(const struct ledger *ledger, const struct job *j
     int64_t oldest_ms = INT64_MAX;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        const bool is_awaited = jobs_is_task(job, &due->key.target)
+        // The owner closes a claim below the mark only if it lacks the result too.
+        const bool is_pruned = job->ownership.role == OWNER_STATE_NONE && !due->key.due_ms &&
+                               due->earliest_claim_ms <= MIN_OF(job->low_water_ms, job->gap_ms);
+        const bool is_awaited = is_pruned || jobs_is_task(job, &due->key.target)
                                     ? attempts_find_assigned(due)
                                     : run_task_of_attempts(jobs_definition(ledger->jobs, job), due).next.open;
         if (is_awaited)

@@ -422,7 +422,9 @@ static bool is_below_low_water(const struct schedule *schedule, const struct job
         return false;
     if (low_water_spares_waiting(job) && (has_tasks || !due->key.due_ms))
         return filed_ms <= MIN_OF(job->low_water_ms, job->gap_ms);
-    return MAX_OF(filed_ms, retry_ms) <= job->low_water_ms;
+    // Later due times are pruned while a retry waits, but its own is not.
+    return MAX_OF(filed_ms, retry_ms) <= job->low_water_ms ||
+           (filed_ms == job->low_water_ms && retry_ms < schedule->self->wall_ms);
 }
 
 // Returns true if the planned attempt may already have ended on a node whose records we lack
