@@ -124,6 +124,7 @@ static void restart_network(struct sim *sim, void *context, uint64_t number)
     (void)sim;
     if (!node->core || node->process != number)
         return;
+    sim_disk_flush(&node->disk);
     sim_runner_forget_ahead(&node->runner);
     sim_node_kill_network(node);
 }
