@@ -115,6 +115,7 @@ struct takeover_query { // a disk query that fetches records for this node's rep
     size_t item;
     bool is_history;  // the query reads finished runs, which may be left out of the reply
     bool is_by_cause; // the query also returns the runs of other jobs that have the same cause
+    bool skips_tasks; // the result of a fan-out run stands for its tasks
 };
 
 struct takeover_record {   // a record to include in a reply
@@ -199,6 +200,7 @@ void takeover_flush(struct takeovers *takeovers); // sends queued requests; call
 // Completes the takeover if every queried node has replied, is dead or is overdue. Call when the membership
 // view changes.
 void takeover_check(struct takeovers *takeovers, struct job *job);
+void takeover_on_mark_read(struct takeovers *takeovers); // a QUERY_LOW_WATER has ended
 // Gives up ownership of the job, or stops taking it over. The job's attempts that have not started on this
 // node are abandoned permanently.
 void takeover_drop(struct takeovers *takeovers, struct job *job);
@@ -281,9 +283,11 @@ void takeover_rows_done(struct takeovers *takeovers, uint64_t query);
 void takeover_events_list(const struct takeovers *takeovers, const struct job *job,
                           struct message_takeover_job *request);
 void takeover_events_free(struct message_takeover_job *request);
-// Fills the empty buffer `out` with the causes (struct hash) whose records the reply to `request` must carry.
+// Fills two empty buffers with the causes (struct hash) whose records the reply to `request` must carry:
+// those with a run that either node takes to be unfinished, and the others.
 void takeover_events_select(const struct takeovers *takeovers, const struct job *job,
-                            const struct message_takeover_job *request, struct buffer *out);
+                            const struct message_takeover_job *request, struct buffer *open,
+                            struct buffer *finished);
 
 // --- promises (takeover_saved_state.c) ---
 

@@ -1,5 +1,6 @@
 #include "node/core/scheduler/run_events.h"
 
+#include "node/core/clock/clock_trust.h"
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -179,6 +180,9 @@ static void finish_run(struct schedule *schedule, struct run *run)
     result.output_bytes = run->log.offset;
     result.log = run->log.last;
     result.usage = admission_usage(schedule, run);
+    // If the clock was set back a little, the result must still follow its causes, or it triggers nothing.
+    if (result.started_ms <= schedule->self->wall_ms + CLOCK_HORIZON_MS)
+        result.ended_ms = MAX_OF(result.ended_ms, result.started_ms);
     if (job) {
         result.root = cause_root(schedule->sources, job, &key);
         if (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE))
@@ -519,8 +523,10 @@ static void check_votes(struct schedule *schedule, struct run *run)
         struct attempts_row *due = attempts_find(&job->attempts, &run->key);
         if (due && run->start.cause == FRAME_QUEUED)
             due->queued_ms = run->progress.ready_ms;
-        discard_run(schedule, run, job);
-        return;
+        if (!vote_wait_is_prompt(schedule, run)) {
+            discard_run(schedule, run, job);
+            return;
+        }
     }
     if (!job || !job->row || job->suspension || run->is_cancelled) {
         resend_start(schedule, run, job); // ends or withdraws the run
