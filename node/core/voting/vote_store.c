@@ -19,8 +19,10 @@ enum {
 
 void vote_store_deinit(struct vote_store *store)
 {
-    for (size_t i = 0; i < store->job_count; i++)
+    for (size_t i = 0; i < store->job_count; i++) {
         free(store->jobs[i].items);
+        free(store->jobs[i].shared);
+    }
     free(store->jobs);
 }
 
@@ -29,12 +31,43 @@ struct hash vote_store_job_id(const char *name)
     return hash_tagged("katydid-vote-job-1", bytes_of_text(name));
 }
 
-static int by_cursor(const void *element, const void *key)
+struct vote_row vote_store_row(const struct vote_store_job *job, size_t index)
+{
+    const struct vote_store_item *item = &job->items[index];
+    const struct vote_store_parties *parties = &job->shared[item->shared].parties;
+    struct vote_row row = {.value = {.list = parties->list,
+                                     .run = item->run,
+                                     .alias = item->alias,
+                                     .target = parties->target,
+                                     .occurrence = item->occurrence,
+                                     .date_ms = item->date_ms,
+                                     .attempt = item->attempt,
+                                     .node = parties->node},
+                           .has_failed = item->has_failed};
+    memcpy(row.value.nonce, item->nonce, sizeof item->nonce);
+    return row;
+}
+
+static struct hash id_at(const struct vote_store_job *job, size_t index)
+{
+    const struct vote_row row = vote_store_row(job, index);
+    return ballot_value_id(&row.value);
+}
+
+struct place { // in the order of a job's votes
+    const struct vote_store_job *job;
+    int64_t date_ms;
+    struct hash id;
+};
+
+static int by_place(const void *element, const void *key)
 {
     const struct vote_store_item *item = element;
-    const struct vote_cursor *cursor = key;
-    const int order = sorted_by_int64(&item->row.value.date_ms, &cursor->date_ms);
-    return order ? order : sorted_by_hash(&item->id, &cursor->id);
+    const struct place *place = key;
+    if (item->date_ms != place->date_ms)
+        return ORDER_OF(item->date_ms, place->date_ms);
+    const struct hash id = id_at(place->job, (size_t)(item - place->job->items));
+    return sorted_by_hash(&id, &place->id);
 }
 
 static struct vote_store_job *get(struct vote_store *store, const struct hash *id)
@@ -45,22 +78,42 @@ static struct vote_store_job *get(struct vote_store *store, const struct hash *i
     return &store->jobs[at];
 }
 
-static bool find(const struct vote_store_job *job, const struct ballot_value *value, size_t *ret_at)
+bool vote_store_find(const struct vote_store_job *job, const struct ballot_value *value, size_t *at)
 {
-    const struct vote_cursor cursor = {.date_ms = value->date_ms, .id = ballot_value_id(value)};
-    return sorted_find(SORTED(job->items, job->count, by_cursor), &cursor, ret_at);
+    const struct place place = {job, value->date_ms, ballot_value_id(value)};
+    return sorted_find(SORTED(job->items, job->count, by_place), &place, at);
 }
 
-static struct vote_store_item *insert(struct vote_store *store, struct vote_store_job *job,
-                                      const struct vote_row *row)
+// Returns the index of the shared entry for a new vote.
+static uint32_t share(struct vote_store_job *job, const struct ballot_value *value)
 {
+    const struct vote_store_shared unused = {.parties = {value->list, value->target, value->node}};
+    struct vote_store_shared *entry = FIND_BY(job->shared, job->shared_count, parties, &unused.parties);
+    if (!entry) {
+        entry = FIND_BY(job->shared, job->shared_count, use_count, &unused.use_count);
+        entry = entry ? entry : APPEND(job->shared, job->shared_count, job->shared_capacity);
+        *entry = unused;
+    }
+    entry->use_count++;
+    return (uint32_t)(entry - job->shared);
+}
+
+static void insert(struct vote_store *store, struct vote_store_job *job, const struct vote_row *row)
+{
+    const struct ballot_value *value = &row->value;
     size_t at;
-    if (!find(job, &row->value, &at)) {
-        SORTED_INSERT(job->items, job->count, job->capacity, at)->id = ballot_value_id(&row->value);
+    if (!vote_store_find(job, value, &at)) {
+        struct vote_store_item *item = SORTED_INSERT(job->items, job->count, job->capacity, at);
+        *item = (struct vote_store_item){.run = value->run,
+                                         .alias = value->alias,
+                                         .occurrence = value->occurrence,
+                                         .date_ms = value->date_ms,
+                                         .shared = share(job, value),
+                                         .attempt = value->attempt};
+        memcpy(item->nonce, value->nonce, sizeof item->nonce);
         store->count++;
     }
-    job->items[at].row = *row;
-    return &job->items[at];
+    job->items[at].has_failed = row->has_failed;
 }
 
 void vote_store_load(struct vote_store *store, const char *key, struct bytes value)
@@ -79,20 +132,21 @@ void vote_store_load(struct vote_store *store, const char *key, struct bytes val
     else if (is_mark)
         get(store, &job)->mark_ms = row.value.date_ms;
     else
-        (void)insert(store, get(store, &job), &row);
+        insert(store, get(store, &job), &row);
 }
 
-// Writes the entry of a vote, or of the job's mark if `item` is NULL. Keys sort by date, so that loading only
+// Writes the entry of a vote, or of the job's mark if `vote` is NULL. Keys sort by date, so that loading only
 // appends.
 static void write_entry(struct vote_store *store, const struct vote_store_job *job,
-                        const struct vote_store_item *item, struct bytes value)
+                        const struct ballot_value *vote, struct bytes value)
 {
     char key[KEY_SIZE], job_text[2 * KEY_ID_SIZE + 1], id_text[2 * KEY_ID_SIZE + 1];
     hex_encode(job->id.b, KEY_ID_SIZE, job_text);
-    if (item) {
-        hex_encode(item->id.b, KEY_ID_SIZE, id_text);
-        snprintf(key, sizeof key, ROW_PREFIX "%s%012llx%s", job_text,
-                 (unsigned long long)item->row.value.date_ms, id_text);
+    if (vote) {
+        const struct hash id = ballot_value_id(vote);
+        hex_encode(id.b, KEY_ID_SIZE, id_text);
+        snprintf(key, sizeof key, ROW_PREFIX "%s%012llx%s", job_text, (unsigned long long)vote->date_ms,
+                 id_text);
     } else {
         snprintf(key, sizeof key, MARK_PREFIX "%s", job_text);
     }
@@ -132,6 +186,7 @@ static void retire_jobs(struct vote_store *store)
         raise_mark(store, &store->jobs[store->job_count - 1], job->mark_ms);
         write_entry(store, job, NULL, (struct bytes){0});
         free(job->items);
+        free(job->shared);
         SORTED_REMOVE(store->jobs, store->job_count, i);
         count++;
     }
@@ -151,8 +206,10 @@ struct vote_store_job *vote_store_get(struct vote_store *store, const struct has
 
 static void forget_oldest(struct vote_store *store, struct vote_store_job *job)
 {
-    raise_mark(store, job, job->items[0].row.value.date_ms);
-    write_entry(store, job, &job->items[0], (struct bytes){0});
+    const struct vote_row oldest = vote_store_row(job, 0);
+    raise_mark(store, job, oldest.value.date_ms);
+    write_entry(store, job, &oldest.value, (struct bytes){0});
+    job->shared[job->items[0].shared].use_count--;
     SORTED_REMOVE(job->items, job->count, 0);
     store->count--;
     if (job->count < job->capacity / 4) {
@@ -169,8 +226,7 @@ static struct vote_store_job *find_most_past_votes(struct vote_store *store, str
     size_t most = 0;
     for (struct vote_store_job *job = store->jobs; job < store->jobs + store->job_count; job++) {
         size_t past = job->count;
-        while (past > most &&
-               job->items[past - 1].row.value.date_ms == job->items[job->count - 1].row.value.date_ms)
+        while (past > most && job->items[past - 1].date_ms == job->items[job->count - 1].date_ms)
             past--;
         if (past > most) {
             most = past;
@@ -181,15 +237,13 @@ static struct vote_store_job *find_most_past_votes(struct vote_store *store, str
 }
 
 static void forget(struct vote_store *store)
-
 {
     const int64_t before_ms = clock_aging_ms(store->self) - VOTE_STORE_KEEP_MS;
     struct vote_store_job *largest = store->jobs;
     size_t expired = 0;
     for (size_t i = 0; i < store->job_count; i++) {
         struct vote_store_job *job = &store->jobs[i];
-        for (; expired < EXPIRE_COUNT_MAX && job->count && job->items[0].row.value.date_ms < before_ms;
-             expired++)
+        for (; expired < EXPIRE_COUNT_MAX && job->count && job->items[0].date_ms < before_ms; expired++)
             forget_oldest(store, job);
         if (job->count > largest->count)
             largest = job;
@@ -205,10 +259,11 @@ void vote_store_put(struct vote_store *store, struct vote_store_job *job, const 
     CLEANUP(buffer_deinit) struct buffer value = {0};
     struct wire wire = wire_writing(&value);
     const size_t count = store->count;
-    struct vote_store_item *item = insert(store, job, row);
+    struct vote_row copy = *row;
+    insert(store, job, row);
     WIRE_BYTES(&wire, job->id.b);
-    vote_wire_row(&wire, &item->row);
-    write_entry(store, job, item, buffer_view(&value));
+    vote_wire_row(&wire, &copy);
+    write_entry(store, job, &row->value, buffer_view(&value));
     if (store->count > count)
         forget(store);
 }
@@ -220,7 +275,7 @@ int64_t vote_store_latest_ms(const struct vote_store *store)
         const struct vote_store_job *job = &store->jobs[i];
         latest_ms = MAX_OF(latest_ms, job->mark_ms);
         if (job->count)
-            latest_ms = MAX_OF(latest_ms, job->items[job->count - 1].row.value.date_ms);
+            latest_ms = MAX_OF(latest_ms, job->items[job->count - 1].date_ms);
     }
     return latest_ms;
 }
@@ -239,13 +294,13 @@ void vote_store_read_page(const struct vote_store *store, struct vote_page *page
         return;
     const struct vote_store_job *job = &store->jobs[index];
     if (is_known && !is_finished)
-        (void)sorted_find(SORTED(job->items, job->count, by_cursor), &page->cursor, &at);
+        (void)sorted_find(SORTED(job->items, job->count, by_place),
+                          &(struct place){job, page->cursor.date_ms, page->cursor.id}, &at);
     while (at < job->count && page->count < COUNT_OF(page->rows))
-        page->rows[page->count++] = job->items[at++].row;
+        page->rows[page->count++] = vote_store_row(job, at++);
     page->mark_ms = job->mark_ms;
-    page->cursor = at < job->count
-                       ? (struct vote_cursor){job->id, job->items[at].row.value.date_ms, job->items[at].id}
-                       : (struct vote_cursor){.job = job->id, .date_ms = INT64_MAX};
+    page->cursor = at < job->count ? (struct vote_cursor){job->id, job->items[at].date_ms, id_at(job, at)}
+                                   : (struct vote_cursor){.job = job->id, .date_ms = INT64_MAX};
 }
 
 // Votes that conflict with this voter's own are copied too: it may have lost a vote for them on another disk.
@@ -256,7 +311,7 @@ void vote_store_copy_page(struct vote_store *store, const struct vote_page *page
     for (size_t i = 0, at; i < page->count; i++) {
         const struct vote_row *row = &page->rows[i];
         if (row->value.date_ms > job->mark_ms && row->value.date_ms <= until_ms &&
-            !find(job, &row->value, &at))
+            !vote_store_find(job, &row->value, &at))
             vote_store_put(store, job, row);
     }
 }

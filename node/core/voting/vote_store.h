@@ -20,16 +20,31 @@ enum {
     VOTE_STORE_COUNT_MAX = 32768,                // votes in all; the job with the most forgets first
 };
 
+// A struct vote_row is kept in two parts, because many votes of a job have the same list, task and executor.
+struct vote_store_shared {
+    struct vote_store_parties {
+        struct hash list;
+        struct node_id target, node;
+    } parties;
+    size_t use_count; // 0 if the entry is free
+};
+
 struct vote_store_item {
-    struct hash id; // ballot_value_id()
-    struct vote_row row;
+    struct hash run, alias, occurrence;
+    uint8_t nonce[BALLOT_RANDOM_SIZE];
+    int64_t date_ms;
+    uint32_t shared; // index into the job's `shared`
+    uint16_t attempt;
+    bool has_failed;
 };
 
 struct vote_store_job {
     struct hash id;                // vote_store_job_id(); must be first
     int64_t mark_ms;               // votes up to this date may have been forgotten
-    struct vote_store_item *items; // owned; sorted by date, then id
+    struct vote_store_item *items; // owned; sorted by date, then ballot_value_id()
     size_t count, capacity;
+    struct vote_store_shared *shared; // owned
+    size_t shared_count, shared_capacity;
 };
 
 struct vote_store {
@@ -45,7 +60,11 @@ void vote_store_load(struct vote_store *store, const char *key, struct bytes val
 struct hash vote_store_job_id(const char *name);
 // Returns the job's votes, adding an empty entry if needed. The pointer is valid until the next call.
 struct vote_store_job *vote_store_get(struct vote_store *store, const struct hash *id);
-// Adds the vote, or notes that its attempt has failed. An addition invalidates pointers to items.
+struct vote_row vote_store_row(const struct vote_store_job *job, size_t index); // `index` is below job->count
+// Returns true if the job has a vote for exactly this value. `*at` gets its index, or the one that it would
+// have.
+bool vote_store_find(const struct vote_store_job *job, const struct ballot_value *value, size_t *at);
+// Adds the vote, or notes that its attempt has failed. An addition changes the indexes.
 void vote_store_put(struct vote_store *store, struct vote_store_job *job, const struct vote_row *row);
 int64_t vote_store_latest_ms(const struct vote_store *store); // the latest date of any vote or mark, or 0
 // Fills an empty page with what follows its cursor, and advances the cursor.

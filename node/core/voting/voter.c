@@ -178,26 +178,28 @@ static bool use_receipt(const struct vote_request *request, const struct ballot_
     return false;
 }
 
-// Returns a stored vote that rules out the requested one, or NULL. A copied value is granted only if no voter
+// Returns true if a stored vote rules out the requested one. A copied value is granted only if no voter
 // had another, since all were copied. Except in a pre-vote, notes the failures that the receipts prove.
-static const struct vote_row *find_conflict(struct voter *voter, struct vote_store_job *votes,
-                                            const struct vote_request *request)
+static bool find_conflict(struct voter *voter, struct vote_store_job *votes,
+                          const struct vote_request *request, struct ballot_value *ret_taken)
 {
     const struct ballot_value *value = &request->ballot.value;
-    const struct hash id = ballot_value_id(value);
+    size_t at;
+    const bool is_stored = vote_store_find(votes, value, &at);
     unsigned used = 0;
     for (size_t i = 0; i < votes->count; i++) {
-        const struct vote_row *row = &votes->items[i].row;
-        if (!ballot_overlaps(&row->value, value) ||
-            (hash_equal(&votes->items[i].id, &id) && !row->has_failed))
+        const struct vote_row row = vote_store_row(votes, i);
+        if (!ballot_overlaps(&row.value, value) || (is_stored && i == at && !row.has_failed))
             continue;
-        if (!request->ballot.is_retry || row->value.attempt >= value->attempt ||
-            !(row->has_failed || use_receipt(request, &row->value, &used)))
-            return row;
-        if (!row->has_failed && !request->is_pre_vote)
-            vote_store_put(&voter->store, votes, &(struct vote_row){.value = row->value, .has_failed = true});
+        if (!request->ballot.is_retry || row.value.attempt >= value->attempt ||
+            !(row.has_failed || use_receipt(request, &row.value, &used))) {
+            *ret_taken = row.value;
+            return true;
+        }
+        if (!row.has_failed && !request->is_pre_vote)
+            vote_store_put(&voter->store, votes, &(struct vote_row){.value = row.value, .has_failed = true});
     }
-    return NULL;
+    return false;
 }
 
 // Returns false if another node has just been told that it would get this vote.
@@ -223,8 +225,8 @@ static void cast(struct voter *voter, struct vote_store_job *votes, const struct
 {
     struct self *self = voter->self;
     const struct ballot_value *value = &ballot->value;
-    const struct hash id = ballot_value_id(value);
-    if (FIND_BY(votes->items, votes->count, id, &id))
+    size_t at;
+    if (vote_store_find(votes, value, &at))
         return;
     const struct reason entry = reason_make(REASON_LOG_VOTED, value->attempt,
                                             fleet_node_name(voter->fleet, &value->node), ballot_fence(value));
@@ -265,9 +267,9 @@ static struct vote_reply judge(struct voter *voter, const struct vote_request *r
         return (struct vote_reply){.answer = VOTE_ABSTAINED};
     const struct hash job = vote_store_job_id(request->ballot.job);
     struct vote_store_job *votes = vote_store_get(&voter->store, &job);
-    const struct vote_row *conflict = find_conflict(voter, votes, request);
-    if (conflict)
-        return (struct vote_reply){.answer = VOTE_TAKEN, .taken = conflict->value};
+    struct ballot_value taken;
+    if (find_conflict(voter, votes, request, &taken))
+        return (struct vote_reply){.answer = VOTE_TAKEN, .taken = taken};
     if (value->date_ms <= MAX_OF(votes->mark_ms, voter->floor.date_ms))
         return (struct vote_reply){.answer = VOTE_TOO_OLD};
     if (value->date_ms > voter->self->wall_ms + VOTE_RECOVERY_AHEAD_MS ||
