@@ -556,12 +556,12 @@ static void evict_tasks(struct attempt_table *table, int64_t before_ms)
     OWN(table, count) = kept.count;
 }
 
-// Frees the unused part of a table that is less than a quarter full. A catch-up passes a job's whole history
-// through the table, which would otherwise keep that size.
+// Frees the unused part of a table that is less than three quarters full. A catch-up passes a job's whole
+// history through the table, which would otherwise keep that size.
 static void shrink(struct attempt_table *table)
 {
-    const size_t wanted = 2 * (table->count + 1);
-    if (table->capacity <= 2 * wanted)
+    const size_t wanted = table->count + 1;
+    if (table->capacity <= wanted + wanted / 3)
         return;
     OWN(table, items) = base_resize(table->items, wanted, sizeof *table->items);
     OWN(table, capacity) = wanted;

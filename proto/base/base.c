@@ -52,8 +52,11 @@ void *base_grow(void *array, size_t *capacity, size_t wanted, size_t size)
     if (wanted <= *capacity)
         return array;
     size_t next = *capacity ? *capacity : first_capacity(size);
+    // Large arrays of structs grow by an eighth, like Python's lists, because many of them live for days.
+    // Byte buffers are short-lived.
+    const size_t doubled_bytes = 4096;
     while (next < wanted)
-        next *= 2;
+        next += size == 1 || next * size < doubled_bytes ? next : next / 8 + 1;
     *capacity = next;
     return base_resize(array, next, size);
 }

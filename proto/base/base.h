@@ -78,7 +78,7 @@ struct base_column {
 };
 void *base_find(const struct base_column *column, size_t count, const void *key, size_t key_size);
 
-// Grows a dynamic array to hold `wanted` elements by doubling its capacity. The array may move.
+// Grows a dynamic array to hold `wanted` elements in amortized constant time. The array may move.
 #define GROW(array, wanted, capacity) ((array) = base_grow((array), &(capacity), (wanted), sizeof *(array)))
 // Appends an uninitialized element to a dynamic array and returns a pointer to it.
 #define APPEND(array, count, capacity) (GROW(array, (count) + 1, capacity), &(array)[(count)++])

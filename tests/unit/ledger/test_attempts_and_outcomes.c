@@ -147,7 +147,7 @@ static void eviction_frees_the_memory_of_a_long_history(void **state)
     }
     assert_int_equal(known.count, 2000);
     attempts_evict(&known, 3000000, 64);
-    assert_in_range(known.capacity, 64, 4 * 64);
+    assert_in_range(known.capacity, 64, 64 + 64 / 3);
     assert_int_equal(run_status_so_far(due_at(&known, 1999000)), LEDGER_OK);
     attempts_deinit(&known);
 }
