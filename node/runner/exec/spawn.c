@@ -472,17 +472,36 @@ static bool prepare_limits(struct child_state *child)
     return child->cgroup >= 0 || fail(child, STAGE_CGROUP);
 }
 
+// Returns the top of the stack for this thread's children, or NULL with errno set. It is never freed. As a
+// local array, it would take its full size in every thread, because the probes against stack clashes touch
+// each page.
+static char *child_stack(void)
+{
+    static _Thread_local char *top;
+    if (top)
+        return top;
+    char *guard =
+        mmap(NULL, 2 * STACK_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+    if (guard == MAP_FAILED)
+        return NULL;
+    (void)mprotect(guard, STACK_SIZE, PROT_NONE);
+    top = guard + 2 * STACK_SIZE;
+    return top;
+}
+
 static pid_t clone_child(struct child_state *child, pid_t *ret_pid)
 {
-    _Alignas(16) char stack[STACK_SIZE];
+    char *stack = child_stack();
+    if (!stack)
+        return -1;
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     const int flags = CLONE_VM | CLONE_VFORK | CLONE_PARENT_SETTID | SIGCHLD;
-    pid_t pid = clone(child_main, stack + sizeof stack, flags | CLONE_FILES, child, ret_pid);
+    pid_t pid = clone(child_main, stack, flags | CLONE_FILES, child, ret_pid);
     // Try again without CLONE_FILES, which qemu's user-mode emulation rejects.
     if (pid < 0 && errno == EINVAL)
-        pid = clone(child_main, stack + sizeof stack, flags, child, ret_pid);
+        pid = clone(child_main, stack, flags, child, ret_pid);
     int error = errno;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     errno = error;
