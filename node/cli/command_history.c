@@ -28,7 +28,7 @@ static const struct command_option TOP[] = {
 
 static const struct command_option TIMELINE[] = {
     {"since", "TIME", .help = "start at this time, like 10m or 02:00",
-     .default_text = "the runs of the last hour"},
+     .default_text = "the runs of the last hour, at most 10,000"},
 };
 
 static const struct command_option LOGS[] = {

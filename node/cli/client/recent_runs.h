@@ -5,18 +5,19 @@
 #include "node/cli/client/queues.h"
 #include "node/cli/output/timeline.h"
 
+enum { RECENT_ALL = INT32_MAX }; // as a limit
+
 struct recent {
-    struct control_run *runs; // owned; newest first; the only strings kept are job and node
-    size_t count, capacity;
-    struct arena arena;
+    struct timeline ended; // only its spans are used
+    struct arena arena;    // holds their strings
     // Runs that were due before this time may be missing because the query hit its row limit; 0 if the list
     // is complete.
     int64_t complete_since_ms;
 };
 
-// Fills the zeroed `recent` with the runs that ended since `since_ms`. A run that consists of several tasks
-// appears only as those tasks. Returns false if not even a partial result arrived; client->end then holds the
-// reason.
+// Fills the zeroed `recent` with the runs that ended since `since_ms`, among the newest `limit`. A run that
+// consists of several tasks appears only as those tasks. Returns false if not even a partial result arrived;
+// client->end then holds the reason.
 bool recent_fetch(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent);
 void recent_deinit(struct recent *recent);
 

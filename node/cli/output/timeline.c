@@ -30,9 +30,7 @@ void timeline_deinit(struct timeline *timeline)
     *timeline = (struct timeline){0};
 }
 
-// Adds a bar to the chart if it overlaps the displayed time range. Times are clamped to now, because another
-// node's clock may be ahead of ours.
-static void add(struct timeline *timeline, struct timeline_span span)
+void timeline_add_span(struct timeline *timeline, struct timeline_span span)
 {
     span.until_ms = MIN_OF(span.until_ms, timeline->until_ms);
     span.from_ms = MIN_OF(span.from_ms, span.until_ms);
@@ -46,7 +44,7 @@ static void add_wait(struct timeline *timeline, struct timeline_span span, uint6
     span.until_ms = span.from_ms;
     span.from_ms -= (int64_t)waited_ms;
     if (waited_ms)
-        add(timeline, span);
+        timeline_add_span(timeline, span);
 }
 
 void timeline_add_run(struct timeline *timeline, const struct control_run *run)
@@ -63,7 +61,7 @@ void timeline_add_run(struct timeline *timeline, const struct control_run *run)
     span.from_ms = run->started_ms ? run->started_ms : run->ended_ms;
     span.until_ms = MAX_OF(run->ended_ms, span.from_ms);
     add_wait(timeline, span, usage->waited_ms);
-    add(timeline, span);
+    timeline_add_span(timeline, span);
 }
 
 void timeline_add_entry(struct timeline *timeline, const struct control_queue_entry *run)
@@ -75,7 +73,7 @@ void timeline_add_entry(struct timeline *timeline, const struct control_queue_en
     span.until_ms = timeline->until_ms;
     add_wait(timeline, span, run->waited_ms);
     if (has_started)
-        add(timeline, span);
+        timeline_add_span(timeline, span);
 }
 
 static int compare_places(const struct timeline_span *left, const struct timeline_span *right)

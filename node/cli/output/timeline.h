@@ -41,6 +41,9 @@ enum { TIMELINE_FRAME_HEIGHT = 2 }; // number of lines for the time axis and the
 
 void timeline_deinit(struct timeline *timeline);
 
+// Adds a bar to the chart if it overlaps the displayed time range. Times are clamped to now, because another
+// node's clock may be ahead of ours.
+void timeline_add_span(struct timeline *timeline, struct timeline_span span);
 // Adds a run from the history. Ignores runs that have not ended.
 void timeline_add_run(struct timeline *timeline, const struct control_run *run);
 // Adds a queue entry: a run that is waiting or in progress.

@@ -11,7 +11,7 @@
 enum {
     SINCE_DEFAULT_MS = 3600 * 1000,
     SPAN_MIN_MS = 1000,
-    RUN_COUNT_MAX = 10000,
+    RUN_COUNT_DEFAULT = 10000, // without --since, the chart goes back no further than this many runs
 };
 
 // Moves the start of the timeline to where the first bar begins, so that no width is wasted on idle time.
@@ -43,7 +43,8 @@ static int show(const struct command_line *line, struct client *client, int64_t 
 {
     CLEANUP(recent_deinit) struct recent recent = {0};
     CLEANUP(queues_deinit) struct queues queues = {0};
-    if (!recent_fetch(client, since_ms, RUN_COUNT_MAX, &recent))
+    if (!recent_fetch(client, since_ms, command_line_has(line, "since") ? RECENT_ALL : RUN_COUNT_DEFAULT,
+                      &recent))
         return client_end(client);
     queues_fetch_extra(client, "", NULL, 0, &queues);
     CLEANUP(timeline_deinit)
@@ -56,7 +57,8 @@ static int show(const struct command_line *line, struct client *client, int64_t 
     else
         print_screen(line, &timeline, zone);
     if (recent.complete_since_ms)
-        print_notice("only the last %d due times are shown, those since %s", RUN_COUNT_MAX,
+        print_notice("only the last %d due times are shown, those since %s; use --since to see more",
+                     RUN_COUNT_DEFAULT,
                      local_time_short(zone, recent.complete_since_ms, timeline.until_ms).text);
     return client_end(client);
 }
