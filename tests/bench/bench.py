@@ -328,6 +328,7 @@ def main():
     parser.add_argument("--tasks", type=int, default=500000, help="for endurance: the number of tasks")
     parser.add_argument("--runs", type=int, default=20000, help="for history: the number of runs")
     parser.add_argument("--against", default="1.0.0", metavar="VERSION|PROGRAM", help="for regression: the baseline")
+    parser.add_argument("--only", choices=["timings", "counts"], help="for regression: only timings need a quiet machine")
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"one of: {' '.join(PARTS)} (default all)")
     options = parser.parse_args()
     unknown = set(options.parts) - set(PARTS)
@@ -335,9 +336,9 @@ def main():
         parser.error(f"no such part: {' '.join(sorted(unknown))}")
     table, begun = Table(), time.monotonic()
     parts = {**PARTS, "drain": functools.partial(PARTS["drain"], soak_minutes=options.soak_minutes)}
-    parts["regression"] = functools.partial(PARTS["regression"], build=BUILD, against=options.against)
+    parts["regression"] = functools.partial(PARTS["regression"], build=BUILD, against=options.against, only=options.only)
     parts["fleet"] = functools.partial(PARTS["fleet"], node_count=options.nodes)
-    parts["history"] = functools.partial(PARTS["history"], run_count=options.runs)
+    parts["history"] = functools.partial(PARTS["history"], run_count=options.runs, build=BUILD)
     parts["endurance"] = functools.partial(PARTS["endurance"], build=BUILD, task_count=options.tasks)
     for name in options.parts or parts:
         print(f"== {name} (load {os.getloadavg()[0]:.1f})", flush=True)

@@ -1,10 +1,12 @@
 """Measures what queries cost: `status`, `run --wait`, and `runs JOB` in a large fleet. Needs root, network namespaces
 and nftables, except for `wait` and `history`."""
 import json
+import math
 import os
 import re
 import resource
 import sqlite3
+import subprocess
 import time
 
 import fleet
@@ -14,6 +16,7 @@ import tables
 import traffic
 
 NEVER = "0 0 1 1 *"
+EXECUTED_COUNT_MAX = 20000  # a longer history consists of copies
 STATUS_NODE_COUNT = 10
 STATUS_JOB_COUNT = 200
 STATUS_SECONDS = 210  # with a run every 10 s, each node stores some 1,300 runs
@@ -90,7 +93,21 @@ def scan_ms(path, run_count):
     return 1000 * spent
 
 
-def measure_history(table, rounds, run_count):
+def lengthen_history(nodes, copy_count, span_s, build):
+    """Adds earlier copies of all runs, which were due within `span_s` of each other."""
+    for node in nodes:
+        node.stop()
+    subprocess.run([os.path.join(build, "tests", "bench", "bench_history"), str(copy_count), str(1000 * math.ceil(span_s)),
+                    *(os.path.join(node.directory, "net") for node in nodes)], check=True)
+    for node in nodes:
+        node.start("--store-size", "10G", wait=False)  # the default holds about 300,000 runs
+    for node in nodes:
+        fleet.wait_until(lambda: node.run("members", status=None).returncode == fleet.DONE, 600, f"{node} has loaded its history")
+    time.sleep(SETTLE_SECONDS)
+
+
+def measure_history(table, rounds, run_count, build):
+    factor = math.ceil(run_count / EXECUTED_COUNT_MAX)
     with tables.Agents() as agents:
         first, witness = agents.first_node("n1"), agents.path("runs")
         nodes = [first, agents.join("n2", first), agents.join("n3", first)]
@@ -98,14 +115,21 @@ def measure_history(table, rounds, run_count):
         def cpu_ms():
             return sum(map(starts.cpu_us_of, nodes)) / 1000 + 1000 * sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
 
+        begun = time.time()
         apply(first, {f"job-{i}": {"every": "1s", "run": ["sh", "-c", f"echo output; echo >>{witness}"]}
                       for i in range(STATUS_JOB_COUNT)})
-        fleet.wait_until(lambda: os.path.exists(witness) and os.path.getsize(witness) >= run_count, 60 + run_count / 20,
-                         "the runs are made")
+        fleet.wait_until(lambda: os.path.exists(witness) and os.path.getsize(witness) >= run_count / factor,
+                         60 + run_count / 20, "the runs are made")
         first.run("pause", "job-*")
+        span_s = time.time() - begun
         time.sleep(SETTLE_SECONDS)
+        if factor > 1:
+            lengthen_history(nodes, factor - 1, span_s, build)
+        made_count = factor * os.path.getsize(witness)
+        drawn = first.ask("timeline", "--since", "1d", status=None, timeout=600)["items"]
+        table.add("runs that timeline --since draws (bare: that ran)", sum(span["what"] == "ran" for span in drawn), made_count, "", "1")
         for _ in range(rounds):
-            bare_ms = scan_ms(agents.path("bare.db"), os.path.getsize(witness))
+            bare_ms = scan_ms(agents.path("bare.db"), made_count)
             for command in ("status", "doctor", "runs --node n2", "runs --duplicates", "timeline"):
                 spent_ms, answer = cost_of(cpu_ms, first, *command.split())
                 table.add(f"{command} on {run_count} runs, CPU (bare: SQLite scans)", spent_ms, bare_ms, "ms", "<= 10")

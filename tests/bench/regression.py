@@ -69,11 +69,14 @@ def compare_idle(table, rounds, binaries):
                 table.add(f"idle wake-ups a second, {name}", wakeups[name, 0], wakeups[name, 1], "", AT_MOST)
 
 
-def measure(table, rounds, build, against):
+def measure(table, rounds, build, against, only):
     binaries = (fleet.BINARY, released.resolve(against, is_optimized=True))
     table.remark(f"regression: the baseline is {against}")
-    compare_starts(table, rounds, binaries, os.path.join(build, "tests", "bench", "bench_mark"))
-    compare_failover(table, rounds, binaries)
+    if only != "counts":
+        compare_starts(table, rounds, binaries, os.path.join(build, "tests", "bench", "bench_mark"))
+        compare_failover(table, rounds, binaries)
+    if only == "timings":
+        return
     if flash.can_run(table):
         compare_flash(table, min(rounds, COUNTED_ROUNDS_MAX), binaries)
     if traffic.can_run(table, "regression of traffic and wake-ups"):
