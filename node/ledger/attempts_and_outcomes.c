@@ -567,6 +567,23 @@ static void shrink(struct attempt_table *table)
     OWN(table, capacity) = wanted;
 }
 
+// Frees all attempts and allocates them again, so that they fill the smallest gaps of the heap. Those that
+// arrived in a catch-up lie scattered among its freed buffers, where each keeps a page resident.
+static void defragment(struct attempt_table *table)
+{
+    CLEANUP(buffer_deinit) struct buffer saved = {0};
+    for (struct attempts_row *due = table->items; due < table->items + table->count; due++) {
+        buffer_add(&saved, due->attempts, due->attempt_count * sizeof *due->attempts);
+        free(due->attempts);
+    }
+    struct reader reader = reader_of(buffer_view(&saved));
+    for (struct attempts_row *due = table->items; due < table->items + table->count; due++) {
+        const size_t size = due->attempt_count * sizeof *due->attempts;
+        due->attempts = size ? base_copy(reader_bytes(&reader, size).data, size) : NULL;
+        due->attempt_capacity = due->attempt_count;
+    }
+}
+
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
 {
     size_t settled = 0, kept = 0;
@@ -589,8 +606,11 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
         table->items[kept++] = *due;
     }
     assert(kept >= MIN_OF(keep, table->count));
+    const bool has_evicted = kept < table->count;
     OWN(table, count) = kept;
     shrink(table);
+    if (has_evicted)
+        defragment(table);
 }
 
 static bool is_evictable(const struct attempt_table *table, const struct attempts_row *due,
@@ -660,11 +680,9 @@ void attempts_condense(struct attempt_table *table, uint32_t prompt_triggers, in
 {
     AUTO_FREE struct finished *found = base_alloc(table->count + 1, sizeof *found);
     size_t found_count = 0;
-    for (size_t i = 0; i < table->count; i++) {
-        const struct attempts_row *due = &table->items[i];
-        if (may_condense(table, due, prompt_triggers, before_ms))
-            found[found_count++] = (struct finished){due->settled_ms, i};
-    }
+    for (size_t i = 0; i < table->count; i++)
+        if (may_condense(table, &table->items[i], prompt_triggers, before_ms))
+            found[found_count++] = (struct finished){table->items[i].settled_ms, i};
     evict_first(table, found, found_count, found_count - MIN_OF(found_count, keep));
 }
 
