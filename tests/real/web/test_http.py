@@ -8,7 +8,6 @@ import re
 import resource
 import select
 import shlex
-import signal
 import socket
 import subprocess
 
@@ -177,10 +176,9 @@ class Api(fleet_case.FleetCase):
             connection.close()
 
     def test_pending_record_buffer_is_bounded(self):
-        web, process, waiting = http_client.by_web(self.node), self.node.network_process(), []
+        web, waiting = http_client.by_web(self.node), []
         self.addCleanup(web.close)
-        os.kill(process, signal.SIGSTOP)
-        self.addCleanup(os.kill, process, signal.SIGCONT)
+        self.node.freeze()  # the runner too, which would replace a silent network process after 5 s
         for number in range(30):
             body = json.dumps({"records": 4 * [f"{number:060000}"]})
             waiting.append(web.connect())
