@@ -71,6 +71,7 @@ set_source_files_properties(${cold_sources} PROPERTIES COMPILE_OPTIONS "${KATYDI
 add_executable(katydid node/main.c)
 target_compile_definitions(katydid PRIVATE _GNU_SOURCE)
 target_link_libraries(katydid PRIVATE cli io)
+set_target_properties(katydid PROPERTIES KATYDID_STATIC ${KATYDID_SANITIZE}) # the tests start it thousands of times
 
 include(install)
 

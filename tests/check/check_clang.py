@@ -12,6 +12,7 @@ import tempfile
 
 import tree
 
+GCC_ONLY = ("-Wno-maybe-uninitialized", "--param=")
 BATCH_COUNT = 25  # files per process; starting clang takes as long as parsing a file
 
 
@@ -19,7 +20,7 @@ def compile_flags(build):
     """Maps the absolute path of each of our C files to its first compiler flags. Generated code has no -Wall."""
     with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as file:
         commands = {entry["file"]: shlex.split(entry["command"]) for entry in reversed(json.load(file))}
-    return {path: [word for word in words[1:words.index("-o")] if word != "-Wno-maybe-uninitialized"]  # gcc only
+    return {path: [word for word in words[1:words.index("-o")] if not word.startswith(GCC_ONLY)]
             for path, words in commands.items() if "-Wall" in words}
 
 

@@ -2,15 +2,16 @@
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 
-# Defines the target PkgConfig::NAME. With KATYDID_STATIC it uses the first static archive found, if any, because each
-# shared library costs memory for relocations and time at startup.
+# Defines the target PkgConfig::NAME. With KATYDID_STATIC, or in a program that has the property of that name, it uses the
+# first static archive found, if any, because each shared library costs memory for relocations and time at startup.
 function(library name module)
     pkg_check_modules(${name} REQUIRED IMPORTED_TARGET GLOBAL ${module})
-    if(KATYDID_STATIC)
-        find_library(${name}_archive NAMES ${ARGN} HINTS ${${name}_LIBDIR})
-    endif()
+    find_library(${name}_archive NAMES ${ARGN} HINTS ${${name}_LIBDIR})
     if(KATYDID_STATIC AND ${name}_archive)
         set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES "${${name}_archive};m")
+    elseif(${name}_archive)
+        set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES
+            "$<IF:$<BOOL:$<TARGET_PROPERTY:KATYDID_STATIC>>,${${name}_archive};m,${${name}_LINK_LIBRARIES}>")
     endif()
 endfunction()
 
