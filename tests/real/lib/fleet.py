@@ -288,8 +288,8 @@ class Fleet:
             "KATYDID_KEYS": self.keys,
             # The unit tests check for leaks. A small quarantine keeps memory measurements meaningful. Recording
             # where memory was allocated and freed would cause half of a command's page faults.
-            "ASAN_OPTIONS": "detect_leaks=0:quarantine_size_mb=1:thread_local_quarantine_size_kb=64:"
-                            "malloc_context_size=0:" + os.environ.get("ASAN_OPTIONS", ""),
+            "ASAN_OPTIONS": f"detect_leaks=0:malloc_context_size=0:{os.environ.get('ASAN_OPTIONS', '')}:"
+                            "quarantine_size_mb=1:thread_local_quarantine_size_kb=64",
             "UBSAN_OPTIONS": "print_stacktrace=1",
         }
 
