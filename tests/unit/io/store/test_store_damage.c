@@ -29,6 +29,12 @@ static struct support_store fixture;
 static int directory;
 static struct buffer image[FILE_COUNT];
 
+// The step between the kill points, offsets or rounds that are tried. unit.store_damage_slow tries all.
+static size_t stride(size_t sampled)
+{
+    return getenv("KATYDID_SLOW_CASES") ? 1 : sampled;
+}
+
 struct contents {
     uint64_t records, everything; // sums of the hashes of rows
     int64_t ledger_count, is_repaired, has_lost, names_job;
@@ -215,12 +221,12 @@ static void kill_at_each_change(bool is_damaged)
     assert_int_equal(expected.is_repaired, is_damaged);
     assert_true(expected.ledger_count > 0);
     size_t count = 0;
-    for (restore_image(); kill_start_at(count); count++) {
+    for (restore_image(); kill_start_at(count); count += stride(23)) {
         const struct contents found = recover();
         assert_memory_equal(&found, &expected, sizeof found);
         restore_image();
     }
-    print_message("killed at %zu points\n", count);
+    print_message("killed at %zu points\n", count / stride(23));
     assert_true(count > 50);
 }
 
@@ -295,7 +301,7 @@ static void random_damage_costs_no_job_and_no_loss_is_silent(void **state)
     (void)state;
     const struct contents whole = make_current_image();
     const char *wanted = getenv("KATYDID_DAMAGE_ROUNDS");
-    const uint64_t round_count = wanted ? strtoull(wanted, NULL, 10) : 160;
+    const uint64_t round_count = wanted ? strtoull(wanted, NULL, 10) : 160 / stride(5);
     int64_t repaired[FILE_COUNT] = {0}, kept[FILE_COUNT] = {0};
     for (uint64_t round = 0; round < round_count; round++) {
         uint64_t random = round;
@@ -338,7 +344,7 @@ static void damage_to_an_old_file_header_stops_no_start(void **state)
     unlinkat(directory, NAMES[WAL], 0); // it would replace the header
     save_image();
     const struct contents whole = recover();
-    for (size_t at = 15; at < 100; at++) {
+    for (size_t at = 15; at < 100; at += stride(5)) {
         restore_image();
         flip(DATABASE, at, 3);
         const struct contents found = recover();
@@ -352,7 +358,7 @@ static void a_bad_redo_sector_costs_at_most_its_frame(void **state)
     (void)state;
     static const uint8_t zeroes[SECTOR_SIZE];
     const struct contents whole = make_current_image();
-    for (size_t at = 0; at < image[REDO].size; at += SECTOR_SIZE) {
+    for (size_t at = 0; at < image[REDO].size; at += stride(3) * SECTOR_SIZE) {
         restore_image();
         overwrite(REDO, at, zeroes, sizeof zeroes);
         const struct contents found = recover();
