@@ -112,17 +112,17 @@ static void add_runs(struct history *history, const struct history_nodes *nodes)
 {
     const size_t count = history->count;
     for (size_t first = 0, end = 0; first < count; first = end) {
-        const struct history_item *rows = history->items, *earliest = NULL;
+        const struct history_item *rows = history->items, *earliest = &rows[first];
         bool has_begun = false, has_row = false;
         for (; end < count && history_is_same_run(&rows[first], &rows[end]); end++) {
             const struct history_item *row = &rows[end];
             has_row |= run_target_of(&row->key.target) != RUN_ONE_NODE;
             has_begun |= !history_never_ran(row) && !attempts_is_provisional(row->reason);
-            if (!earliest || history_time_ms(row) < history_time_ms(earliest))
+            if (history_time_ms(row) < history_time_ms(earliest))
                 earliest = row;
         }
         has_begun |= nodes->wanted && history_is_same_run(&rows[first], nodes->wanted);
-        if (earliest && has_begun && !has_row && nodes->is_per_node(nodes->context, earliest))
+        if (has_begun && !has_row && nodes->is_per_node(nodes->context, earliest))
             add_derived(history, earliest, (struct node_id){{0}});
     }
 }

@@ -132,7 +132,7 @@ uint64_t dropped_maintain(struct schedule *schedule, struct job *job)
             OWN(state, drops) = NULL;
             (void)jobs_set_warning(state, "");
         }
-        if (is_unwritten(state))
+        if (state->drops && is_unwritten(state))
             next_ms = MIN_OF(next_ms, state->drops->reported_ms + DROPPED_REWRITE_MS);
     }
     return next_ms;
