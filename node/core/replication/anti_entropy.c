@@ -64,6 +64,12 @@ static void add_job(struct ledger *ledger, const char *name)
     page->jobs[page->job_count++] = job;
 }
 
+static void extend_deadline(struct ledger *ledger)
+{
+    struct anti_entropy_page *page = &ledger->anti_entropy.page;
+    page->deadline_ms = MAX_OF(ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS, page->patience_ms);
+}
+
 static void query_names(struct ledger *ledger)
 {
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
@@ -72,7 +78,9 @@ static void query_names(struct ledger *ledger)
     anti_entropy_page_clear(page);
     page->number = ++ledger->anti_entropy.number;
     page->serial = ledger->anti_entropy.serial;
-    page->deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
+    page->began_ms = ledger->self->now_ms;
+    page->patience_ms = 0;
+    extend_deadline(ledger);
     // Round the time down, so that comparisons made within seconds of each other use the same time windows
     // and the store can reuse its cached digests.
     page->moment_ms = ledger->self->wall_ms / MESSAGE_WINDOW_MS * MESSAGE_WINDOW_MS;
@@ -249,6 +257,10 @@ static void on_job_read(struct ledger *ledger)
     assert(page->reading > 0);
     if (--page->reading)
         return;
+    const uint64_t read_ms = ledger->self->now_ms - page->began_ms;
+    page->patience_ms = ledger->self->now_ms +
+                        MIN_OF(ANTI_ENTROPY_SLOWER_FACTOR * read_ms, (uint64_t)ANTI_ENTROPY_RETRY_MS_MAX);
+    extend_deadline(ledger);
     for (size_t i = 0; i < page->peer_count; i++)
         send_compare(ledger, &page->peers[i]);
 }
@@ -297,7 +309,7 @@ bool anti_entropy_on_compared(struct ledger *ledger, const struct node_id *from,
     if (!peer || peer->has_compared)
         return true;
     peer->has_compared = true;
-    ledger->anti_entropy.page.deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
+    extend_deadline(ledger);
     for (size_t i = 0; i < compared.count; i++)
         read_differing(ledger, peer, &compared.differing[i]);
     end_page_if_answered(ledger);
@@ -347,7 +359,7 @@ static void offer_next(struct ledger *ledger, struct anti_entropy_peer *peer)
     peer->first = peer->end;
     peer->end += count;
     peer->is_offered = true;
-    ledger->anti_entropy.page.deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
+    extend_deadline(ledger);
     message_offer_encode(&offer, &body);
     (void)links_send(ledger->net, &peer->id, MESSAGE_OFFER, buffer_view(&body));
 }
@@ -389,7 +401,7 @@ bool anti_entropy_on_missing(struct ledger *ledger, const struct node_id *from, 
         return true;
     }
     peer->is_offered = false;
-    ledger->anti_entropy.page.deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
+    extend_deadline(ledger);
     if (!missing.count) {
         end_offer(ledger, peer, NULL);
         return true;
@@ -444,7 +456,7 @@ void anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_
         return;
     // Reading long histories takes time, which does not count against the peers.
     if (scan->mode != ANTI_ENTROPY_COMPARING && is_current(page, scan->number))
-        page->deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
+        extend_deadline(ledger);
     switch (scan->mode) {
     case ANTI_ENTROPY_NAMING:
         if (is_current(page, scan->number))

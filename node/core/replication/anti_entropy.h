@@ -50,6 +50,8 @@ enum {
     ANTI_ENTROPY_SPREAD_MS = 10,
     // The comparison of a batch of jobs is abandoned after this long without a reply
     ANTI_ENTROPY_TIMEOUT_MS = 10000,
+    // A replica may take this many times as long as this node to read the digests: it serves other nodes too
+    ANTI_ENTROPY_SLOWER_FACTOR = 16,
     // Delay before comparing all jobs again after missing records were found; doubles each time
     ANTI_ENTROPY_RETRY_MS = 5000,
     ANTI_ENTROPY_RETRY_MS_MAX = 5 * 60 * 1000,
@@ -91,10 +93,11 @@ struct anti_entropy_page {         // a batch of jobs that are compared together
     size_t job_count;
     struct anti_entropy_peer *peers; // owned
     size_t peer_count, peer_capacity;
-    size_t reading;       // number of jobs with a disk query in progress
-    uint64_t number;      // identifies this batch of jobs in messages to peers
-    uint64_t serial;      // value of anti_entropy.serial when this batch was started
-    uint64_t deadline_ms; // monotonic time at which the batch times out, or 0 if there is none
+    size_t reading;                 // number of jobs with a disk query in progress
+    uint64_t number;                // identifies this batch of jobs in messages to peers
+    uint64_t serial;                // value of anti_entropy.serial when this batch was started
+    uint64_t deadline_ms;           // monotonic time at which the batch times out, or 0 if there is none
+    uint64_t began_ms, patience_ms; // monotonic; the batch does not time out before the second
     // Wall time from which record ages are measured, to group the records into windows for comparison
     int64_t moment_ms;
     char last[NAME_JOB_SIZE];

@@ -20,6 +20,10 @@
 // gossip, which continues for some seconds after other activity.
 static const uint64_t trim_after_ms[] = {5000, 15000};
 
+// While other queries keep coming, scans get a fifth of the thread's time. A search consists of hundreds of
+// short queries in a row, and would otherwise wait for a scan before each.
+enum { SCAN_PAUSE_FACTOR = 4, SCAN_QUIET_MS = 250 };
+
 struct store {
     struct database database; // used only by the store thread once started
     struct commit commit;     // used only by the store thread, except for its atomic counters
@@ -37,6 +41,7 @@ struct store {
 
     struct request_list
         scans; // owned; queries that read a job's whole history; used only by the store thread
+    uint64_t scan_turn_ms, quiet_ms; // the next scan starts at the earlier of these monotonic times
     // Number of times that memory was released since the last activity, and when to do so next; used only by
     // the store thread
     size_t trim_count;
@@ -253,14 +258,19 @@ static void trim_memory(struct store *store)
     plan_trim(store, store->trim_count + 1);
 }
 
+static uint64_t next_scan_ms(const struct store *store)
+{
+    return store->scans.first ? MIN_OF(store->scan_turn_ms, store->quiet_ms) : UINT64_MAX;
+}
+
 // Waits for work or a timeout and takes the queued requests. Returns false once the store is closing and the
 // queues are empty.
 static bool wait_for_work(struct store *store, struct request_list *writes, struct request_list *queries)
 {
-    const uint64_t commit_ms = commit_deadline_ms(&store->commit);
-    const uint64_t deadline_ms = MIN_OF(commit_ms, store->trim_ms);
+    const uint64_t work_ms = MIN_OF(commit_deadline_ms(&store->commit), next_scan_ms(store));
+    const uint64_t deadline_ms = MIN_OF(work_ms, store->trim_ms);
     uv_mutex_lock(&store->lock);
-    while (!store->closing && !store->writes.first && !store->queries.first && !store->scans.first &&
+    while (!store->closing && !store->writes.first && !store->queries.first &&
            !commit_has_tasks(&store->commit)) {
         const uint64_t now_ms = clock_now_ms();
         if (now_ms >= deadline_ms)
@@ -290,11 +300,15 @@ static void answer_queries(struct store *store, struct request_list *queries)
         }
         answer(store, &request->query);
         request_free(request);
+        store->quiet_ms = clock_now_ms() + SCAN_QUIET_MS;
     }
-    if ((request = request_pop(&store->scans))) {
-        answer(store, &request->query);
-        request_free(request);
-    }
+    const uint64_t began_ms = clock_now_ms();
+    if (began_ms < next_scan_ms(store))
+        return;
+    request = request_pop(&store->scans);
+    answer(store, &request->query);
+    request_free(request);
+    store->scan_turn_ms = began_ms + (1 + SCAN_PAUSE_FACTOR) * (clock_now_ms() - began_ms);
 }
 
 static void run(void *context)

@@ -172,6 +172,21 @@ static void unresponsive_replica_is_retried_with_backoff(void **state)
     }
 }
 
+static void replica_gets_time_to_read_a_long_history(void **state)
+{
+    (void)state;
+    anti_entropy_changed(ledger, &replica);
+    support_core_advance(core, 2 * ANTI_ENTROPY_SETTLE_MS);
+    support_core_run_timers(core);
+    answer_query(EFFECT_QUERY_JOBS, bytes_of("main/backup", sizeof "main/backup"));
+    support_core_advance(core, ANTI_ENTROPY_TIMEOUT_MS / 2);
+    answer_query(EFFECT_QUERY_DIGESTS, bytes_of(&here, sizeof here));
+    support_core_advance(core, 2 * ANTI_ENTROPY_TIMEOUT_MS);
+    support_core_run_timers(core);
+    reply_compared(ledger->anti_entropy.number, NULL);
+    assert_int_equal(ledger->anti_entropy.settled.count, 1);
+}
+
 static void replica_restart_invalidates_running_comparison(void **state)
 {
     (void)state;
@@ -290,6 +305,7 @@ int main(void)
         TEST(window_that_is_empty_here_is_not_offered),
         TEST(offer_omits_matching_and_pruned_windows),
         TEST(unresponsive_replica_is_retried_with_backoff),
+        TEST(replica_gets_time_to_read_a_long_history),
         TEST(replica_restart_invalidates_running_comparison),
         TEST(responder_lists_the_jobs_that_differ),
         TEST(record_from_departed_node_unsettles_the_job),
