@@ -13,7 +13,8 @@ static bool wait_for_agent(void *context, int socket)
     struct doctor_context *doctor = context;
     struct pollfd waiting = {.fd = socket, .events = POLLIN};
     int ready = 0;
-    while (!doctor->timed_out && (ready = poll(&waiting, 1, DOCTOR_TIMEOUT_MS)) < 0 && errno == EINTR)
+    while (!doctor->timed_out && (ready = poll(&waiting, 1, DOCTOR_TIMEOUT_MS + doctor->extra_wait_ms)) < 0 &&
+           errno == EINTR)
         ;
     doctor->timed_out = ready <= 0;
     return !doctor->timed_out;

@@ -26,6 +26,7 @@ struct doctor_context {
     int64_t since_ms, now_ms;
     uint64_t until_ms;  // deadline on clock_now_ms()
     bool timed_out;     // true once the agent has failed to reply within DOCTOR_TIMEOUT_MS
+    int extra_wait_ms;  // added to DOCTOR_TIMEOUT_MS for the current request
     struct arena arena; // holds strings until doctor_close()
     const char *fleet;  // name of the fleet
     struct control_problem problems[PROBLEMS_COUNT_MAX]; // the problems that `katydid status` reports

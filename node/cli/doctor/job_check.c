@@ -10,6 +10,7 @@
 #include "node/cli/doctor/log_check.h"
 #include "node/cli/doctor/not_run_check.h"
 #include "node/ledger/run_outcome.h"
+#include "node/os/clock.h"
 
 enum {
     FAILURE_COUNT_MAX = 2000, // unsuccessful runs fetched from the whole fleet
@@ -117,9 +118,14 @@ static void screen_runs(struct survey *survey)
                                                   .failed = true});
     while (doctor_next(doctor, CONTROL_REPLY_RUN, &reply))
         mark_suspect(survey, reply.is.run.job);
+    // Counting a long history is no sign of a stuck agent, and leaves the other checks their time.
+    const uint64_t began_ms = clock_now_ms();
+    doctor->extra_wait_ms = CLIENT_TIMEOUT_MS - DOCTOR_TIMEOUT_MS;
     const bool is_complete =
         !doctor->timed_out &&
         run_counts_fetch(&doctor->client, doctor->since_ms, mark_suspect, survey).is_complete;
+    doctor->extra_wait_ms = 0;
+    doctor->until_ms += clock_now_ms() - began_ms;
     if (!is_complete && !doctor->unreachable_count)
         report_skipped(&doctor->report, "the recent runs of some jobs (`katydid doctor JOB` checks one)");
 }
