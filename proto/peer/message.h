@@ -427,7 +427,10 @@ struct message_reply {
     const struct node_id *referrals;
     size_t referral_count;
     bool refers_to_all;
-    struct bytes counts; // for a COUNTS query: an encoded CONTROL_REPLY_TALLY; for a seek: its answer
+    // For a COUNTS query: an encoded CONTROL_REPLY_TALLY. For a seek: its answer. With `envelopes`: the
+    // claims that match the query, in order, each as u16 index of the envelope and u16 index within it; if
+    // empty, all.
+    struct bytes counts;
 };
 int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret) WARN_UNUSED;
 void message_reply_encode(const struct message_reply *reply, struct buffer *out);

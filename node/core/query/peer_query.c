@@ -43,6 +43,7 @@ static void drop_held(struct peer_query_incoming *incoming)
     for (size_t i = 0; i < incoming->entry_count; i++)
         free((void *)(uintptr_t)incoming->entries[i].what);
     incoming->held_count = incoming->entry_count = incoming->held_size = 0;
+    buffer_deinit(&incoming->claims);
 }
 
 static void incoming_deinit(struct peer_query_incoming *incoming)
@@ -460,6 +461,7 @@ static struct peer_query_incoming *find_incoming(struct ingest *ingest, uint64_t
 static void flush_held(struct ingest *ingest, struct peer_query_incoming *incoming)
 {
     struct message_reply reply = {.envelopes = {incoming->held, incoming->held_count},
+                                  .counts = buffer_view(&incoming->claims),
                                   .log_entries = incoming->entries,
                                   .log_entry_count = incoming->entry_count};
     if (incoming->held_count || incoming->entry_count)
@@ -480,13 +482,19 @@ static void reserve_space(struct ingest *ingest, struct peer_query_incoming *inc
 static void hold_record(struct ingest *ingest, struct peer_query_incoming *incoming,
                         const struct event_row *row)
 {
-    if (hash_equal(&incoming->last, &row->record) ||
-        !worker_may_read(ingest->jobs, &incoming->from, MESSAGE_REPLY, row->envelope))
-        return;
-    reserve_space(ingest, incoming, row->envelope.size);
-    *APPEND(incoming->held, incoming->held_count, incoming->held_capacity) =
-        bytes_of(base_copy(row->envelope.data, row->envelope.size), row->envelope.size);
-    incoming->last = row->record;
+    if (!incoming->held_count || !hash_equal(&incoming->last, &row->record)) {
+        if (!worker_may_read(ingest->jobs, &incoming->from, MESSAGE_REPLY, row->envelope))
+            return;
+        reserve_space(ingest, incoming, row->envelope.size);
+        *APPEND(incoming->held, incoming->held_count, incoming->held_capacity) =
+            bytes_of(base_copy(row->envelope.data, row->envelope.size), row->envelope.size);
+        incoming->last = row->record;
+    }
+    if (row->kind == EVENT_ROW_CLAIM) {
+        buffer_add_u16(&incoming->claims, (uint16_t)(incoming->held_count - 1));
+        buffer_add_u16(&incoming->claims, (uint16_t)row->index);
+        incoming->held_size += 2 * sizeof(uint16_t);
+    }
 }
 
 // Buffers an event-log entry if this node wrote it.

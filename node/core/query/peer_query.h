@@ -31,6 +31,7 @@ struct peer_query_incoming { // a peer's query that is being answered from the l
     char job[NAME_JOB_SIZE];
     struct bytes *held; // owned, including contents; records buffered for the next reply message
     size_t held_count, held_capacity;
+    struct buffer claims;              // owned; those in `held` that match the query (message_reply.counts)
     struct message_log_entry *entries; // owned, including texts; event-log entries for the next reply
     size_t entry_count, entry_capacity;
     size_t held_size;             // total bytes in `held` and `entries`

@@ -107,12 +107,29 @@ struct source {
     struct api *api;
     uint64_t query;
     const struct node_id *from;
+    size_t envelope; // index of the record that is being read
+    bool selects_claims;
+    struct reader claims; // the rest of message_reply.counts
 };
+
+// Returns true if the peer has named this claim of the current record. A record stays whole while any of its
+// claims is kept, so the others may have lost their results to pruning, and would seem open.
+static bool is_selected(struct source *source, uint32_t index)
+{
+    for (struct reader next = source->claims;; source->claims = next) {
+        const size_t envelope = reader_u16(&next), selected = reader_u16(&next);
+        if (next.failed || envelope > source->envelope)
+            return false;
+        if (envelope == source->envelope && selected >= index)
+            return selected == index;
+    }
+}
 
 static void accept_row(void *context, const struct event_row *row)
 {
-    const struct source *source = context;
-    api_row(source->api, source->query, row, source->from);
+    struct source *source = context;
+    if (row->kind != EVENT_ROW_CLAIM || !source->selects_claims || is_selected(source, row->index))
+        api_row(source->api, source->query, row, source->from);
 }
 
 static size_t find_peer(const struct api *api, uint64_t query, const struct node_id *node)
@@ -192,15 +209,16 @@ static void accept_same(struct api *api, struct answer *answer, const struct nod
 static void apply_rows(struct api *api, struct answer *answer, const struct message_reply *reply,
                        const struct node_id *from)
 {
-    struct source source = {api, reply->number, from};
+    struct source source = {api, reply->number, from, 0, reply->counts.size > 0, reader_of(reply->counts)};
     // Records in reply to a seek mean that the node has ignored the filter. A worker has no say on counts.
     if (answer->is_seeking && (reply->counts.size || reply->envelopes.count))
-        history_seek_merge(&answer->seek,
-                           answer->counter && is_limited(api, from) ? (struct bytes){0} : reply->counts);
+        history_seek_merge(&answer->seek, reply->envelopes.count || (answer->counter && is_limited(api, from))
+                                              ? (struct bytes){0}
+                                              : reply->counts);
     if (bytes_equal(reply->counts, bytes_of_text(HISTORY_SAME)) && !is_limited(api, from))
         accept_same(api, answer, from);
-    for (size_t i = 0; !answer->is_seeking && i < reply->envelopes.count; i++)
-        accept_record(&source, answer, reply->envelopes.items[i]);
+    for (; !answer->is_seeking && source.envelope < reply->envelopes.count; source.envelope++)
+        accept_record(&source, answer, reply->envelopes.items[source.envelope]);
     if (reply->history_end.size && !is_limited(api, from))
         accept_row(&source, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = reply->history_end});
     for (size_t i = 0; i < reply->log_entry_count; i++)
