@@ -46,11 +46,21 @@ enum {
 #define FOLLOWS_BACKLOG                                                                                      \
     "EXISTS (SELECT 1 FROM backlog b WHERE b.job = i.job AND b.stamp <= (i.last + 60000) << 16)"
 #define IS_PINNED "(" ANSWERS_CAUSE " OR " IS_HELD " OR " FOLLOWS_BACKLOG ")"
+// The time from which runs of the job may still be waiting. The low-water mark stays below it.
+#define WAITING_SINCE(job)                                                                                   \
+    "MIN(IFNULL((SELECT since FROM hold WHERE job = " job "), 1 << 62), "                                    \
+    "IFNULL((SELECT (MIN(stamp) >> 16) - 60000 FROM backlog WHERE job = " job "), 1 << 62))"
+// True for the claim of a node's task in a triggered run. It is filed with the run's first task, but its
+// cause may have come much later, so deleting it raises the low-water mark to the time of the claim.
+#define IS_NODE_CLAIM                                                                                        \
+    "(kind = 64 AND cause IS NOT NULL AND target <> x'' AND substr(target, 1, 8) <> zeroblob(8))"
+
 // True if item `i` of job ?1, due in [?2, ?3), belongs to a run with a cause that has records from time ?4
 // on. A backfill is filed under the dates that it is for, but ages from when it ran.
 #define RAN_LATER                                                                                            \
     "(cause IS NOT NULL AND (cause, last) IN (SELECT cause, last FROM item WHERE job = ?1 AND last >= ?2 "   \
-    "AND last < ?3 AND at >= ?4 AND cause IS NOT NULL))"
+    "AND last < ?3 AND (at >= ?4 OR " IS_NODE_CLAIM                                                          \
+    " AND at >= " WAITING_SINCE("?1") ") AND cause IS NOT NULL))"
 // The job of segment `s`, or NULL if its run has been deleted.
 #define JOB_OF_SEGMENT SCHEMA_FROM_SAME_RUN("job", "s", "TRUE")
 
@@ -113,8 +123,11 @@ static int drop_items(struct database *database, const char *sql, const struct s
                       enum history_limit limit)
 {
     static const char note[] =
-        "INSERT INTO pruned SELECT job, last, ?3 FROM item WHERE ledger = ?1 AND position = ?2 ON CONFLICT "
-        "(job) DO UPDATE SET last = excluded.last, cause = excluded.cause WHERE excluded.last > last";
+        "INSERT INTO pruned SELECT job, iif(" IS_NODE_CLAIM ", MAX(last, MIN(at, " WAITING_SINCE(
+            "i.job") " - 1)), last), ?3 "
+                     "FROM item i WHERE ledger = ?1 AND position = ?2 ON CONFLICT "
+                     "(job) DO UPDATE SET last = excluded.last, cause = excluded.cause WHERE excluded.last > "
+                     "last";
     static const char output[] = "SELECT ledger, position" SCHEMA_OF_RUN(
         "segment", "?1") "AND NOT EXISTS (SELECT 1" SCHEMA_OF_RUN("item", "?1") ")";
     struct references items = {0};
@@ -157,19 +170,16 @@ int prune_plan(struct database *database, const char *job, int64_t before_ms, ui
     return outcome;
 }
 
-// Deletes a batch of old claims that have no outcome. The low-water mark stays, as their runs may still be
+// Deletes the old claims that have no outcome. The low-water mark stays, as their runs may still be
 // going on.
 static int drop_open_claims(struct database *database, const char *job, int64_t before_ms)
 {
     static const char sql[] =
         "SELECT ledger, position FROM item i WHERE job = ?1 AND last < ?2 AND at < ?2 AND NOT " ANSWERS_CAUSE
-        " AND NOT " ENDED " LIMIT ?3";
+        " AND NOT " ENDED;
     struct references claims = {0};
     int outcome = gather(
-        database,
-        database_prepare(database, sql,
-                         SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(before_ms), SQL_NUMBER(BATCH_ITEM_COUNT))),
-        &claims);
+        database, database_prepare(database, sql, SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(before_ms))), &claims);
     if (!outcome)
         outcome = drop_rows(database, "DELETE FROM item WHERE ledger = ?1 AND position = ?2", &claims);
     free(claims.items);
