@@ -52,7 +52,9 @@ static int64_t until_ms(const struct schedule *schedule, const struct job *job,
     int64_t end_ms = ready_ms + definition_catch_up_ms(definition, INT64_MAX);
     int64_t limit_ms =
         MIN_OF(ready_ms + DEFINITION_WAIT_LIMIT_MS_MAX, start_time_limit_ms(schedule->jobs, job, key));
-    if (event) {
+    if (event && attempt > 1) { // a retry outlives its event
+        end_ms = MAX_OF(end_ms, event->expires_ms);
+    } else if (event) {
         end_ms = event->expires_ms;
         limit_ms = MIN_OF(limit_ms, end_ms);
     } else if (attempt == 1 && request) {

@@ -565,6 +565,27 @@ static void two_upstream_jobs_with_one_due_time_trigger_two_starts(void **state)
     scenario_end(sim);
 }
 
+static void retry_waits_for_votes_after_its_event_has_expired(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(
+        &(struct sim_job){.name = "pay",
+                          .node = "n1",
+                          .waits = &(struct definition_trigger){.kind = DEFINITION_EVENT, .name = "main/go"},
+                          .guarantee = DEFINITION_AT_MOST_ONCE,
+                          .work = {"fails=1"},
+                          .retry_times = 1,
+                          .retry_delay_ms = MINUTES(3)});
+    put(sim->nodes[0], sim_job_emit(sim, "go", MINUTES(1)));
+    expect_starts_by(sim, "10:02:00", 1);
+    sim_net_isolate(sim, 1);
+    sim_net_isolate(sim, 2);
+    expect_starts_by(sim, "10:05:30", 1);
+    sim_net_heal_all(sim);
+    expect_starts_by(sim, "10:07:00", 2);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -593,6 +614,7 @@ int main(void)
         cmocka_unit_test(lists_set_on_both_sides_of_a_partition),
         cmocka_unit_test(edit_in_the_minority_does_not_repeat_a_due_time),
         cmocka_unit_test(edit_of_the_guarantee_does_not_repeat_a_lost_run),
+        cmocka_unit_test(retry_waits_for_votes_after_its_event_has_expired),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

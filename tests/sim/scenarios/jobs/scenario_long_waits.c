@@ -126,9 +126,9 @@ static void returned_owner_does_not_repeat_a_pruned_rerun(void **state)
     end_with_starts(sim, 2);
 }
 
-static void returned_owner_does_not_repeat_a_pruned_retry(void **state)
+// The owner dies before a retry, which the other node runs and prunes. `*ret_owner` is still off.
+static struct sim *begin_with_pruned_retry(struct sim_node **ret_owner)
 {
-    (void)state;
     struct sim *sim = begin(2);
     define(sim, "j",
            (struct sim_job){.waits = &AFTER_A,
@@ -142,7 +142,30 @@ static void returned_owner_does_not_repeat_a_pruned_retry(void **state)
     sim_node_power_cut(owner);
     sim_run(sim, MINUTES(6));
     assert_int_equal(scenario_starts(sim, "j"), 2);
+    *ret_owner = owner;
+    return sim;
+}
+
+static void returned_owner_does_not_repeat_a_pruned_retry(void **state)
+{
+    (void)state;
+    struct sim_node *owner;
+    struct sim *sim = begin_with_pruned_retry(&owner);
     sim_node_switch_on(owner);
+    end_with_starts(sim, 2);
+}
+
+static void returned_owner_remembers_its_gap_over_a_pause_and_a_reboot(void **state)
+{
+    (void)state;
+    struct sim_node *owner;
+    struct sim *sim = begin_with_pruned_retry(&owner);
+    (void)scenario_pause(sim->nodes[!owner->index], "j");
+    sim_node_switch_on(owner);
+    sim_run(sim, SECONDS(40));
+    reboot_all(sim);
+    sim_run(sim, SECONDS(20));
+    put(sim, sim_job_resume(sim, "j", NULL));
     end_with_starts(sim, 2);
 }
 
@@ -385,6 +408,7 @@ int main(void)
         cmocka_unit_test(retry_outlives_its_event_across_a_reboot),
         cmocka_unit_test(rollout_outlives_its_event),
         cmocka_unit_test(retry_that_falls_due_during_an_outage_runs),
+        cmocka_unit_test(returned_owner_remembers_its_gap_over_a_pause_and_a_reboot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
