@@ -282,7 +282,8 @@ bool jobs_awaits_reply(const struct job *job, const struct node_id *id)
 bool jobs_pause_holds(const struct job *job, int64_t caused_ms)
 {
     // Services and alerts follow from the state at the end of the pause
-    return job->spec.is_paused && job->suspension && caused_ms && caused_ms < job->suspension->from_ms &&
+    return job->spec.is_paused && job->suspension && caused_ms &&
+           (caused_ms < job->suspension->from_ms || caused_ms >= job->suspension->until_ms) &&
            !job->spec.is_service && !job->spec.has_alert_trigger;
 }
 

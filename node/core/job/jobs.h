@@ -455,7 +455,7 @@ const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job);
 bool jobs_awaits_reply(const struct job *job, const struct node_id *id);
 
 // Returns true if a run for a cause from wall time `caused_ms` was accepted before an operator paused the
-// job. It waits for the end of the pause, whereas later ones are skipped.
+// job, or after the end of a timed pause that this node has yet to see. Such a run waits; others are skipped.
 bool jobs_pause_holds(const struct job *job, int64_t caused_ms);
 bool jobs_is_held(const struct job *job, const struct jobs_pending *pending); // the same for a claimed run
 // Returns the wall time at which an operator last resumed the job, or 0 if never.
