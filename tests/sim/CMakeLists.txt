@@ -99,6 +99,8 @@ katydid_test(sim.voting_piled_up NICE PROGRAM sim_seeds --at-most-once --seed 70
 katydid_test(sim.voting_blocked NICE PROGRAM sim_seeds --at-most-once --seed 7019 --count 1)
 # A claimed run is due just after a timed pause has ended.
 katydid_test(sim.voting_after_pause NICE PROGRAM sim_seeds --at-most-once --seed 7043 --count 1)
+# An event follows the end of a timed pause, which its owner's slow clock has not reached.
+katydid_test(sim.voting_event_after_pause NICE PROGRAM sim_seeds --at-most-once --seed 26007 --count 1)
 # With a short history (crossings/aging.h): every trigger of a burst, and the calendar triggers of a crossing.
 katydid_test(sim.bursts_aging NICE PROGRAM sim_seeds --bursts --seed 6024 --count 16 --parallel 2)
 katydid_test(sim.crossings_aging NICE PROGRAM sim_seeds --crossings --seed 6010 --count 11 --parallel 2)
@@ -108,6 +110,12 @@ katydid_test(sim.bursts_aged_queue NICE PROGRAM sim_seeds --bursts --seed 6164 -
 katydid_test(sim.bursts_aged_stream NICE PROGRAM sim_seeds --bursts --seed 16111 --count 1)
 # The node that writes a run's summary returns when the other tasks are older than the history.
 katydid_test(sim.crossings_aged_summary NICE PROGRAM sim_seeds --crossings --seed 16068 --count 1)
+# A former replica keeps a record with the claims of pruned shards.
+katydid_test(sim.crossings_aged_claims NICE PROGRAM sim_seeds --crossings --seed 26020 --count 1)
+# A node's task is triggered a minute after the first task of its run, and after the next run.
+katydid_test(sim.crossings_aged_task NICE PROGRAM sim_seeds --crossings --seed 26093 --count 1)
+# The node that writes a run's summary returns, skips its own task, and gets no record of the others.
+katydid_test(sim.crossings_aged_skip NICE PROGRAM sim_seeds --crossings --seed 16017 --count 1)
 # A rollout hangs, and changes its owner twice.
 katydid_test(sim.crossings_hung_rollout NICE PROGRAM sim_seeds --crossings --seed 16077 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)

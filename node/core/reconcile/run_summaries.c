@@ -4,7 +4,7 @@
 // The first selected replica writes it once every task has ended, or once only offline nodes remain and their
 // catch-up window has closed. The outcome is the one that `katydid runs` shows. A late result may raise it,
 // and two summaries of one run trigger the same downstream run. The other replicas keep watching the run
-// until they see its summary, in case they become the first.
+// until they see its summary, in case they become the first or it takes SUMMARIES_STAND_IN_MS.
 #include "crdt/node_directory.h"
 
 #include "node/core/ingest/ingest.h"
@@ -70,19 +70,23 @@ static void write_summary(struct api *api, const struct job *job, const struct i
     ledger_writer_write_result(api->ledger, &result);
 }
 
+static bool is_selected(const struct api *api, const struct job *job, const struct node_id *id)
+{
+    const struct signer_statement now = {
+        .began_ms = api->self->wall_ms, .written_ms = api->self->wall_ms, .is_summary = true};
+    const struct directory_node *node = directory_find(&api->self->directory, id);
+    return node && signer_counts(signer_judge(&now, node, jobs_definition(api->jobs, job), INT64_MAX));
+}
+
 // Returns true if this node is the first replica that the job selects. If there is none, the first replica
 // writes the summary, except of a success, which would not count (ledger/record_signer.h).
 static bool is_writer(const struct api *api, const struct job *job, enum ledger_status status)
 {
-    const struct signer_statement now = {
-        .began_ms = api->self->wall_ms, .written_ms = api->self->wall_ms, .is_summary = true};
     struct owner_rank rank;
     owner_rank(api->jobs, job, NULL, 0, &rank);
-    for (size_t i = 0; i < rank.count; i++) {
-        const struct directory_node *node = directory_find(&api->self->directory, &rank.nodes[i]);
-        if (node && signer_counts(signer_judge(&now, node, jobs_definition(api->jobs, job), INT64_MAX)))
-            return node_id_equal(&node->id, &api->self->id);
-    }
+    for (size_t i = 0; i < rank.count; i++)
+        if (is_selected(api, job, &rank.nodes[i]))
+            return node_id_equal(&rank.nodes[i], &api->self->id);
     return status != LEDGER_OK && rank.count && node_id_equal(&rank.nodes[0], &api->self->id);
 }
 
@@ -137,16 +141,30 @@ static void note_absent_tasks(const struct api *api, const struct history_item *
     item->absent_ms = 0;
 }
 
+// Returns true if this replica is to write a summary that is overdue in the whole fleet. The writer may never
+// learn of the run, if it was offline for longer than the job's history.
+static bool stands_in(struct api *api, const struct answer *answer, const struct job *job,
+                      struct inquiry *inquiry)
+{
+    struct summaries_item *item = inquiry->detail;
+    if (!item->ended_ms || !is_selected(api, job, &api->self->id))
+        return false;
+    const int64_t left_ms = item->ended_ms + SUMMARIES_STAND_IN_MS - api->self->wall_ms;
+    if (left_ms <= 0 && !answer->local)
+        return true;
+    item->asks_fleet = left_ms <= 0;
+    inquiry_wake(api->self, inquiry, (uint64_t)MAX_OF(left_ms, 0));
+    return false;
+}
+
 // Watches a successful run whose summary is up to another node. Only the job's own nodes can sign it, and
 // they may all be offline. Returns true if the run is given up.
 static bool await_writer(struct api *api, const struct answer *answer, struct inquiry *inquiry)
 {
     struct summaries_item *item = inquiry->detail;
-    if (!item->succeeded_ms)
-        item->succeeded_ms = api->self->wall_ms;
-    const int64_t waited_ms = api->self->wall_ms - item->succeeded_ms;
-    item->asks_fleet = waited_ms >= SUMMARIES_LATE_MS;
-    item->is_late = item->asks_fleet && !answer->local;
+    const int64_t waited_ms = api->self->wall_ms - item->ended_ms;
+    item->asks_fleet |= waited_ms >= SUMMARIES_LATE_MS;
+    item->is_late = waited_ms >= SUMMARIES_LATE_MS && !answer->local;
     if (!item->is_late || waited_ms < SUMMARIES_EXPIRY_MS)
         return false;
     summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_EXPIRED);
@@ -179,7 +197,8 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
                            is_writer(api, job, LEDGER_OK);
         return false;
     }
-    if (!is_writer(api, job, outcome.status))
+    item->ended_ms = outcome.status == LEDGER_OPEN ? 0 : item->ended_ms ? item->ended_ms : api->self->wall_ms;
+    if (!is_writer(api, job, outcome.status) && !stands_in(api, answer, job, inquiry))
         return outcome.status == LEDGER_OK && await_writer(api, answer, inquiry);
     // This node may lack records, for example if it became a replica only recently. Only a success is certain
     // without asking the others.

@@ -68,7 +68,7 @@ int64_t summaries_find_problem(const struct trigger_sources *sources, const stru
         if (item->is_late && inquiry->subject.incarnation == job->incarnation && !item->is_done &&
             !has_summary(&sources->completions, inquiry)) {
             *ret = reason_make(REASON_SUMMARY_AWAITS_NODE);
-            return item->succeeded_ms;
+            return item->ended_ms;
         }
     }
     return 0;

@@ -19,6 +19,7 @@ enum {
     SUMMARIES_COUNT_MAX = BOUND(4096, 2), // further runs wait on disk,
     SUMMARIES_JOB_COUNT = BOUND(64, 2),   // if their job has this many
 
+    SUMMARIES_STAND_IN_MS = 30 * 1000, // after this, another replica writes a missing summary
     // How long a successful run may lack its summary before that is reported, and before the run is dropped
     SUMMARIES_LATE_MS = 60 * 1000,
     SUMMARIES_EXPIRY_MS = 24 * 3600 * 1000,
@@ -28,8 +29,8 @@ struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no t
     int64_t began_ms;   // wall time of the run, from which its job's history is kept; 0 until it is checked
     int64_t absent_ms;  // wall time since which checks have found an online node without a record, or 0
     struct node_id absent; // one such node
-    int64_t succeeded_ms;  // wall time since which checks have found a success without a summary, or 0
-    bool is_late;          // no online node has that summary, SUMMARIES_LATE_MS later
+    int64_t ended_ms;      // wall time since which checks have found an outcome without a summary, or 0
+    bool is_late;          // no online node has the summary of that success, SUMMARIES_LATE_MS later
     bool is_waiting;       // a check has found that the run lacks its summary
     bool is_done;          // the summary of a success has arrived
     bool has_failure;      // a task has ended with an outcome other than ok
