@@ -62,8 +62,14 @@ const struct definition *table_job_definition(struct table_job *job, struct tabl
 
 void table_job_cache_trim(struct table_job_cache *cache)
 {
-    while (cache->count > TABLE_JOB_DECODED_COUNT_MAX)
+    while (cache->count > (cache->is_expired ? 0 : TABLE_JOB_DECODED_COUNT_MAX))
         cache_evict(cache->oldest->job);
+    cache->is_expired = false;
+}
+
+void table_job_cache_expire(struct table_job_cache *cache)
+{
+    cache->is_expired = true;
 }
 
 void table_job_cache_rewind(struct table_job_cache *cache, size_t count)

@@ -28,7 +28,9 @@ enum { TABLE_JOB_DECODED_COUNT_MAX = BOUND(64, 1) }; // definitions that the cac
 
 // Decoded definitions, in the order of decoding. A fleet may have 100,000 jobs, but only a few are in use at
 // a time. Lookups only add entries; the owner of the table frees them where it holds no pointer.
-struct table_job_cache { // a zeroed struct is an empty cache
+struct table_job_cache {
+    bool is_expired; // the next trim frees all entries
+                     // a zeroed struct is an empty cache
     struct table_job_decoded *newest, *oldest;
     size_t count;
 };
@@ -96,6 +98,9 @@ enum permission table_job_permission(const struct table_job *job);
 const struct definition *table_job_definition(struct table_job *job, struct table_job_cache *cache);
 // Frees the oldest entries beyond TABLE_JOB_DECODED_COUNT_MAX. Invalidates all pointers into the cache.
 void table_job_cache_trim(struct table_job_cache *cache);
+// Makes the next trim free all entries. Those that were decoded in a burst of work lie scattered over the
+// heap, where each keeps a page resident.
+void table_job_cache_expire(struct table_job_cache *cache);
 // Like table_job_cache_trim(), but frees only entries that were added since the cache had `count` of them.
 // Pointers from before then stay valid.
 void table_job_cache_rewind(struct table_job_cache *cache, size_t count);

@@ -211,6 +211,7 @@ static void prune_and_trim(void *context, struct timeout *timer)
     (void)timer;
     retention_trim_next(&core->ledger, &core->sources);
     prune(core);
+    table_job_cache_expire(core->self.table.decoded);
     housekeeping_plan_pruning(core);
 }
 

@@ -181,6 +181,11 @@ void takeover_answer_waiting(struct takeovers *takeovers, bool all)
             ready[count++] = waiting;
     }
     takeovers->waiting_count = kept;
+    if (!kept) { // the end of a partition has put every job on the list
+        free(takeovers->waiting);
+        takeovers->waiting = NULL;
+        takeovers->waiting_capacity = 0;
+    }
     for (size_t i = 0; i < count;)
         i += answer_together(takeovers, ready + i, count - i);
 }

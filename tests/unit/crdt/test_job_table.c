@@ -565,6 +565,10 @@ static void only_recently_used_definitions_stay_cached(void **state)
     assert_non_null(job("job-20")->decoded);
     support_table_take(&fx, support_delete(&fx, &fx.bob, "job-20", 2, 1000));
     assert_int_equal(fx.table.decoded->count, TABLE_JOB_DECODED_COUNT_MAX - 1);
+    table_job_cache_expire(fx.table.decoded);
+    assert_non_null(job("job-21")->decoded);
+    table_job_cache_trim(fx.table.decoded);
+    assert_int_equal(fx.table.decoded->count, 0);
 }
 
 static void jobs_are_walked_in_name_order(void **state)
