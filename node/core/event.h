@@ -64,6 +64,7 @@ struct event_row {
     struct bytes envelope; // the complete signed record; not set for log entries, metadata and lists
     struct hash record;    // id of the envelope
     uint32_t index;        // position of this entry within the signed record, which may hold several
+    bool is_shared;        // the record does hold several
     struct node_id signer;
     union {
         struct ledger_claim claim;

@@ -34,6 +34,7 @@ void row_list_get(const struct row_list *list, size_t index, struct event_row *r
     assert(index < list->count && list->item_size <= sizeof row->is);
     row->kind = list->kind;
     row->index = (uint32_t)index;
+    row->is_shared = list->count > 1;
     memcpy(&row->is, (const char *)list->any + index * list->item_size, list->item_size);
 }
 

@@ -348,7 +348,7 @@ const struct job_key job_keys[] = {
             .default_text = "only if the job is pinned to a worker"),
      .read = read_workers, .print = print_workers},
     {"when", NULL, TYPE(MAP, 0),
-     OPTION("when", "K=V", "wait, up to the wait limit, until the node meets a condition: mains=yes, "
+     OPTION("when", "K=V", "skip a run unless the node meets a condition within --wait-limit: mains=yes, "
             "battery=30, load_below=2, temperature_below=70, memory_pressure_below=10, io_pressure_below=10, "
             "link=eth0, unmetered=yes or command=LINE", REPEATABLE)},
     CONDITION("mains", MAINS, "yes", "the machine is on mains power"),

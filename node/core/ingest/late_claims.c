@@ -52,6 +52,18 @@ static bool has_all_due_times(const struct job *job, const struct ledger_claim *
     return true;
 }
 
+// Returns true if the claim's run has been pruned, and the claim came only because it shares a record. A
+// takeover may bring runs that really wait, so it trusts only this node's own gap (job/low_water_mark.h).
+static bool is_pruned(const struct ingest *ingest, const struct job *job, const struct event_row *row)
+{
+    const struct hash *cause = &row->is.claim.occurrence.cause;
+    const int64_t mark_ms =
+        MIN_OF(job->low_water_ms, job->ownership.role == OWNER_STATE_TAKING ? job->gap_ms : INT64_MAX);
+    return row->is_shared && ingest->self->is_ready &&
+           MAX_OF(row->is.claim.at_ms, row_last_due_ms(row)) <= mark_ms &&
+           !event_set_find(&ingest->self->events, cause) && !jobs_find_request(ingest->jobs, cause);
+}
+
 bool late_claims_defer(struct ingest *ingest, struct job *job, const struct event_row *row,
                        enum late_claims_source source)
 {
@@ -66,7 +78,7 @@ bool late_claims_defer(struct ingest *ingest, struct job *job, const struct even
     if ((source == LATE_CLAIMS_LIVE && claim->at_ms > wall_ms - LATE_CLAIMS_LATE_MS) ||
         has_all_due_times(job, claim))
         return false;
-    if (is_own)
+    if (is_own || is_pruned(ingest, job, row))
         return true;
     // The claim of an event or a request is needed for as long as it keeps that from starting a second run.
     int64_t after_ms =

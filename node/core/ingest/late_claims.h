@@ -12,6 +12,7 @@
 // - After any other late claim, the outcomes of the table's unfinished due times are read from disk.
 // - A node that is not a replica receives a job's claims, in records shared with other jobs, but not its
 //   results. It defers such claims too, until it becomes a replica or the owner.
+// - A shared record outlives the history of some of its jobs. Their claims are neither entered nor indexed.
 //
 // Deferring loses nothing: a restart loads all claims without a result, and a node that takes the job over
 // meanwhile is told of open claims by the nodes that it queries.

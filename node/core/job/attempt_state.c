@@ -37,3 +37,8 @@ bool attempt_awaits_votes(const struct attempt_progress *progress)
 {
     return progress->hold == ATTEMPT_HOLD_VOTES || progress->hold == ATTEMPT_HOLD_VOTERS;
 }
+
+bool attempt_has_failed_round(const struct attempt_progress *progress)
+{
+    return attempt_awaits_votes(progress) || progress->hold == ATTEMPT_HOLD_RESULT;
+}

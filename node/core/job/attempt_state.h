@@ -36,6 +36,9 @@ struct attempt_progress { // all zero for a new claim
     int64_t ready_ms;  // earliest Unix time at which it could have started; set once it is held or starting
     int64_t caused_ms; // Unix time of its cause, which orders the job's runs, or 0
     uint64_t held_ms;  // monotonic time since which `hold` has had its value
+    // Monotonic time at which its last failed round of votes began, and since which it has had a majority in
+    // the pre-vote; each 0 if none
+    uint64_t refused_ms, approved_ms;
 };
 
 // Changes the state. Asserts that the transition is allowed.
@@ -46,5 +49,7 @@ void attempt_hold(struct attempt_progress *progress, enum attempt_hold hold, uin
 bool attempt_is_starting(const struct attempt_progress *progress);
 // Returns true if the attempt's last round of votes found no majority for any node.
 bool attempt_awaits_votes(const struct attempt_progress *progress);
+// Returns true if its last round of votes has failed, whether or not another node has won.
+bool attempt_has_failed_round(const struct attempt_progress *progress);
 
 #endif

@@ -207,7 +207,7 @@ bool concurrency_has_room(const struct schedule *schedule, const struct job *job
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
         ahead_count += other->progress.caused_ms && other->progress.caused_ms <= caused_ms &&
-                       !other->key.due_ms &&
+                       !other->key.due_ms && !attempt_has_failed_round(&other->progress) &&
                        (other->attempt == 1 || other->start_ms <= schedule->self->wall_ms);
     }
     return ahead_count <= definition_parallel_count(definition);

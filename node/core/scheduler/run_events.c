@@ -532,6 +532,10 @@ static void check_votes(struct schedule *schedule, struct run *run)
         resend_start(schedule, run, job); // ends or withdraws the run
         return;
     }
+    if (is_ours && vote_wait_gives_way(schedule, job, run)) {
+        discard_run(schedule, run, job);
+        return;
+    }
     vote_round_advance(run->round, schedule->voter);
     // A run that the new owner awaits cannot go back to waiting, so it asks a new list of voters at once.
     const struct hash list = voter_list_current(&schedule->self->authority).id;

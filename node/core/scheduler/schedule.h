@@ -89,9 +89,11 @@ bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pend
 // waiting attempts has to go first.
 bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending);
+// Returns true if the cause of attempt `a` came before that of `b`.
+bool schedule_is_before(const struct job *job, const struct jobs_pending *a, const struct jobs_pending *b);
 // Returns the wall time from which the attempt may start. A due time that was blocked during a partition
 // waits for the sync at its end: the other side may have run it, and the edit that unblocks it arrives before
-// that result.
+// that result. After a sleep, retries and triggered runs wait likewise, for a cancellation.
 int64_t schedule_ready_ms(const struct schedule *schedule, const struct job *job,
                           const struct jobs_pending *pending);
 // Returns true if a first attempt that never waited in a queue is now so late that the runner would reject

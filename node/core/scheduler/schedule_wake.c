@@ -129,7 +129,9 @@ static bool is_preceded(const struct schedule *schedule, const struct job *job,
 static bool follows_vote(const struct job *job, const struct jobs_pending *pending)
 {
     for (size_t i = 0; job->spec.is_at_most_once && i < job->pending.count; i++)
-        if (job->pending.items[i].progress.hold == ATTEMPT_HOLD_VOTERS)
+        if (job->pending.items[i].progress.hold == ATTEMPT_HOLD_VOTERS &&
+            !(pending->progress.caused_ms &&
+              pending->progress.caused_ms <= job->pending.items[i].progress.caused_ms))
             return !attempt_awaits_votes(&pending->progress);
     return false;
 }
@@ -140,7 +142,7 @@ static int64_t claimed_ms(const struct job *job, const struct jobs_pending *pend
     return due ? due->earliest_claim_ms : 0;
 }
 
-static bool is_before(const struct job *job, const struct jobs_pending *a, const struct jobs_pending *b)
+bool schedule_is_before(const struct job *job, const struct jobs_pending *a, const struct jobs_pending *b)
 {
     if (a->progress.caused_ms != b->progress.caused_ms)
         return a->progress.caused_ms < b->progress.caused_ms;
@@ -149,17 +151,17 @@ static bool is_before(const struct job *job, const struct jobs_pending *a, const
 }
 
 // Returns true if the attempt has to let the run of an earlier cause go first, even if that run waits for a
-// retry. The days of a backfill are ordered among themselves.
+// retry. The days of a backfill are ordered among themselves. For a run that waits for votes, see
+// vote_wait_gives_way().
 static bool follows_cause(const struct definition *definition, const struct job *job,
                           const struct jobs_pending *pending)
 {
-    if (!pending->progress.caused_ms || attempt_awaits_votes(&pending->progress) ||
-        definition->busy == DEFINITION_BUSY_REPLACE)
+    if (!pending->progress.caused_ms || definition->busy == DEFINITION_BUSY_REPLACE)
         return false;
     for (size_t i = 0; definition_parallel_count(definition) == 1 && i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
-        if (other->progress.caused_ms && !other->key.due_ms == !pending->key.due_ms &&
-            is_before(job, other, pending))
+        if (other->progress.caused_ms && !attempt_has_failed_round(&other->progress) &&
+            !other->key.due_ms == !pending->key.due_ms && schedule_is_before(job, other, pending))
             return true;
     }
     return backlog_has_undecided(job, pending->progress.caused_ms);
@@ -204,6 +206,11 @@ int64_t schedule_ready_ms(const struct schedule *schedule, const struct job *job
                           const struct jobs_pending *pending)
 {
     const int64_t wall_ms = schedule->self->wall_ms;
+    const int64_t awake_ms = (int64_t)schedule->self->now_ms - schedule->fleet->contacts.awake_ms;
+    if (awake_ms < SYNC_RETURN_MS && (pending->attempt > 1 || pending->progress.caused_ms) &&
+        claimed_ms(job, pending) < wall_ms - awake_ms - SYNC_RETURN_MS &&
+        schedule->self->directory.nodes.count > 1)
+        return MAX_OF(pending->start_ms, wall_ms - awake_ms + SYNC_RETURN_MS);
     const int64_t left_ms = (int64_t)(sync_rejoin_end_ms(schedule->net) - schedule->self->now_ms);
     const bool was_blocked =
         pending->cause == FRAME_SCHEDULED && !pending->entry && pending->start_ms <= wall_ms - SYNC_RETURN_MS;

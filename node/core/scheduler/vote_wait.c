@@ -148,10 +148,33 @@ static void try_again(const struct schedule *schedule, struct job *job, const st
         pause_ms = 0;
     struct jobs_pending pending = runs_hold(
         schedule->runs, job, run, hold, MAX_OF(MIN_OF(self->wall_ms + pause_ms, limit_ms), run->key.due_ms));
-    pending.progress.caused_ms = 0; // split votes may never give a majority, so later runs can pass
+    if (run->round->state == VOTE_ROUND_FAILED) {
+        pending.progress.refused_ms = run->round->begun_ms;
+        pending.progress.approved_ms = 0;
+    }
     if (is_deferred)
         attempt_move(&pending.progress, ATTEMPT_DEFERRED);
     jobs_add_pending(job, &pending);
+}
+
+bool vote_wait_gives_way(struct schedule *schedule, struct job *job, struct run *run)
+{
+    const struct jobs_pending own = {.key = run->key, .progress = run->progress};
+    if (run->key.due_ms || !vote_wait_can_yield(run) || !vote_round_has_majority(run->round) ||
+        definition_parallel_count(jobs_definition(schedule->jobs, job)) > 1)
+        return false;
+    if (!run->progress.approved_ms)
+        run->progress.approved_ms = schedule->self->now_ms;
+    for (size_t i = 0; i < job->pending.count; i++) {
+        const struct jobs_pending *other = &job->pending.items[i];
+        if (other->key.due_ms || jobs_is_task(job, &other->key.target) ||
+            !attempt_awaits_votes(&other->progress) ||
+            other->progress.refused_ms >= run->progress.approved_ms || !schedule_is_before(job, other, &own))
+            continue;
+        try_again(schedule, job, run, INT64_MAX, ATTEMPT_HOLD_VOTES);
+        return true;
+    }
+    return false;
 }
 
 // Another start has the votes. Just after a partition its node still seems offline, and its result is on the
@@ -272,17 +295,12 @@ static bool may_be_voting_elsewhere(const struct schedule *schedule, const struc
            schedule->self->now_ms <= job->evidence.takeover_ms + HANDOVER_MS;
 }
 
-static bool has_failed_round(const struct jobs_pending *pending)
-{
-    return attempt_awaits_votes(&pending->progress) || pending->progress.hold == ATTEMPT_HOLD_RESULT;
-}
-
 bool vote_wait_is_behind(const struct schedule *schedule, const struct job *job)
 {
     if (!job->spec.is_at_most_once)
         return false;
     for (size_t i = 0; i < job->pending.count; i++)
-        if (has_failed_round(&job->pending.items[i]))
+        if (attempt_has_failed_round(&job->pending.items[i].progress))
             return true;
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
@@ -315,7 +333,7 @@ void vote_wait_for_causes(struct schedule *schedule, struct job *job)
     const int64_t wall_ms = schedule->self->wall_ms;
     for (size_t i = job->spec.is_at_most_once ? job->pending.count : 0; i-- > 0;) {
         struct jobs_pending pending = job->pending.items[i];
-        if (pending.entry || has_failed_round(&pending) || pending.start_ms > wall_ms ||
+        if (pending.entry || attempt_has_failed_round(&pending.progress) || pending.start_ms > wall_ms ||
             !vote_wait_lacks_cause(schedule, job, &pending.key))
             continue;
         (void)jobs_remove_pending(schedule->jobs, job, i);

@@ -40,6 +40,11 @@ bool vote_wait_can_yield(const struct run *run);
 // Returns true if the run can yield, but its first pre-vote has only just begun. A takeover waits for the
 // answers, because it might otherwise last until the run is missed.
 bool vote_wait_is_prompt(const struct schedule *schedule, const struct run *run);
+// Makes a triggered run pending again and returns true, if it has won its pre-vote but an earlier run has not
+// asked since then. Split votes may never give a majority, so later runs can pass, but only those that the
+// voters really prefer. The caller then frees `run`.
+bool vote_wait_gives_way(struct schedule *schedule, struct job *job, struct run *run);
+
 // Handles a failed round: makes the attempt pending again, or records its outcome. This node must be allowed
 // to start the job. The caller frees `run`.
 void vote_wait_on_failure(struct schedule *schedule, struct job *job, const struct run *run);

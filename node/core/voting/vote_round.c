@@ -25,6 +25,11 @@ static size_t count_in_favour(const struct vote_round *round)
     return count_of(round, round->request.is_pre_vote ? VOTE_WILLING : VOTE_GRANTED);
 }
 
+bool vote_round_has_majority(const struct vote_round *round)
+{
+    return count_in_favour(round) >= voter_list_majority(&round->list);
+}
+
 static void ask(struct vote_round *round, struct voter *voter)
 {
     round->resend_ms = voter->self->now_ms + VOTE_ROUND_RESEND_MS;
@@ -98,7 +103,7 @@ static void send_votes(struct vote_round *round, struct self *self)
 void vote_round_advance(struct vote_round *round, struct voter *voter)
 {
     const uint64_t now_ms = voter->self->now_ms;
-    const bool has_majority = count_in_favour(round) >= voter_list_majority(&round->list);
+    const bool has_majority = vote_round_has_majority(round);
     if (round->state != VOTE_ROUND_OPEN)
         return;
     if (has_majority && round->request.is_pre_vote) {

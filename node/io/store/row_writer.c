@@ -155,12 +155,47 @@ static int add_entry(struct database *database, const struct decoded_record *rec
     return add_item(database, record, index, ledger);
 }
 
-int writer_index(struct database *database, const struct decoded_record *record, int64_t ledger)
+// Sets `*ret_is_pruned` if the claim lies below its job's low-water mark and has no outcome. It would seem
+// open.
+static int check_claim(struct database *database, const struct decoded_record *record, size_t index,
+                       int64_t *ret_is_pruned)
+{
+    static const char sql[] =
+        "SELECT 1 FROM history_end WHERE job = ?1 AND last >= MAX(?8, ?9) AND (?6 IS NULL OR "
+        "?6 NOT IN (" SCHEMA_CAUSES ")) AND NOT EXISTS (SELECT 1 FROM item WHERE" SERIES_IS
+        "AND last >= ?7 AND "
+        "(?8 = 0 OR first <= ?8))";
+    struct item item;
+    item_of(record, index, &item);
+    return database_number(database, sql, SQL_VALUES(SERIES_VALUES(&item.series), SQL_NUMBER(item.at_ms)),
+                           ret_is_pruned);
+}
+
+static int add_entries(struct database *database, const struct decoded_record *record, int64_t ledger,
+                       bool skips_pruned)
 {
     int outcome = 0;
-    for (size_t i = 0; i < record->items.count && !outcome; i++)
-        outcome = add_entry(database, record, i, ledger);
+    for (size_t i = 0; i < record->items.count && !outcome; i++) {
+        int64_t is_pruned = 0;
+        if (skips_pruned)
+            outcome = check_claim(database, record, i, &is_pruned);
+        if (!outcome && !is_pruned)
+            outcome = add_entry(database, record, i, ledger);
+    }
     return outcome;
+}
+
+// A record of several claims travels for the sake of any one, and must not bring back those that were pruned.
+// If all seem to be, the peer has meant one of them.
+int writer_index(struct database *database, const struct decoded_record *record, int64_t ledger)
+{
+    const bool is_shared = record->envelope.kind == ENVELOPE_CLAIM && record->items.count > 1;
+    int64_t is_empty = 0;
+    int outcome = add_entries(database, record, ledger, is_shared);
+    if (!outcome && is_shared)
+        outcome = database_number(database, "SELECT NOT EXISTS (SELECT 1 FROM item WHERE ledger = ?1)",
+                                  SQL_VALUES(SQL_NUMBER(ledger)), &is_empty);
+    return is_empty ? add_entries(database, record, ledger, false) : outcome;
 }
 
 // Inserts a record that is not stored yet. Sets `*ret_ledger` to the new row.

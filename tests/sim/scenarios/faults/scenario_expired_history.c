@@ -300,6 +300,48 @@ static void waiting_upstream_result_outlasts_the_history(void **state)
     scenario_end(sim);
 }
 
+static void expect_success(const struct control_reply *reply, void *context)
+{
+    (void)context;
+    if (reply->kind == CONTROL_REPLY_RUN)
+        assert_string_equal(reply->is.run.status == LEDGER_OK ? "" : reply->is.run.job, "");
+}
+
+// Jobs that are due together share their claim records, which live as long as the longest history.
+static void shared_record_revives_no_pruned_run(void **state)
+{
+    (void)state;
+    static const char *const UP[] = {"main/up"}, *const NAMES[] = {"a", "b", "c", "d", "e", "f"};
+    static const struct definition_trigger AFTER = {.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
+    for (size_t round = 0; round < 4; round++) {
+        struct sim *sim = begin(3 + round % 2 * 2);
+        const int64_t due_ms = sim_wall_ms(sim) + (int64_t)MINUTES(1);
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "up", .at_ms = due_ms});
+        for (size_t i = 0; i < COUNT_OF(NAMES); i++)
+            scenario_define(sim->nodes[0],
+                            &(struct sim_job){.name = NAMES[i],
+                                              .waits = round < 2 ? &AFTER : NULL,
+                                              .at_ms = round < 2 ? 0 : due_ms,
+                                              .keep_ms = i < 3 ? MINUTES(1) : 0,
+                                              .prefer = i % 3 == 0 ? "n3" : NULL,
+                                              .node = i % 3 == 1 ? "n3" : NULL,
+                                              .spread = i % 3 == 2 ? DEFINITION_SPREAD_ALL : 0});
+        sim_run(sim, MINUTES(12));
+        const size_t start_count = sim->check->start_count;
+        for (size_t i = 0; i < 2 * sim->node_count; i++) {
+            sim_node_power_cut(sim->nodes[i % sim->node_count]);
+            sim_run(sim, SECONDS(15));
+            sim_node_switch_on(sim->nodes[i % sim->node_count]);
+            sim_run(sim, SECONDS(15));
+            scenario_request(sim->nodes[0],
+                             &(struct control_request){.kind = CONTROL_RUNS, .job = "", .limit = 50},
+                             expect_success, NULL);
+        }
+        assert_int_equal(sim->check->start_count, start_count);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -311,6 +353,7 @@ int main(void)
         cmocka_unit_test(waiting_retry_outlasts_the_history),
         cmocka_unit_test(waiting_upstream_result_outlasts_the_history),
         cmocka_unit_test(honest_returning_node_is_not_accused),
+        cmocka_unit_test(shared_record_revives_no_pruned_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

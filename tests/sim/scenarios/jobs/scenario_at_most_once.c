@@ -586,6 +586,34 @@ static void retry_waits_for_votes_after_its_event_has_expired(void **state)
     scenario_end(sim);
 }
 
+// The voters restart one after the other, so that for a while a majority answers but abstains.
+static void events_that_waited_for_voters_run_in_order(void **state)
+{
+    (void)state;
+    static const struct definition_trigger ON_GO = {.kind = DEFINITION_EVENT, .name = "main/go"};
+    for (uint32_t round = 0; round < 4; round++) {
+        struct sim *sim = begin(&(struct sim_job){.name = "pay",
+                                                  .node = "n1",
+                                                  .waits = &ON_GO,
+                                                  .guarantee = DEFINITION_AT_MOST_ONCE,
+                                                  .work = {"fails=1"},
+                                                  .retry_times = round % 2,
+                                                  .retry_delay_ms = SECONDS(3)});
+        sim_node_power_cut(sim->nodes[1]);
+        sim_node_power_cut(sim->nodes[2]);
+        for (int i = 0; i < 5; i++) {
+            sim_run(sim, SECONDS(1));
+            put(sim->nodes[0], sim_job_emit(sim, "go", HOURS(1)));
+        }
+        sim_node_switch_on(sim->nodes[1]);
+        sim_run(sim, SECONDS(5 * round));
+        sim_node_switch_on(sim->nodes[2]);
+        expect_starts_by(sim, "10:03:00", 5 + 5 * (round % 2));
+        expect_rising_fences(sim);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -615,6 +643,7 @@ int main(void)
         cmocka_unit_test(edit_in_the_minority_does_not_repeat_a_due_time),
         cmocka_unit_test(edit_of_the_guarantee_does_not_repeat_a_lost_run),
         cmocka_unit_test(retry_waits_for_votes_after_its_event_has_expired),
+        cmocka_unit_test(events_that_waited_for_voters_run_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -387,6 +387,29 @@ static void retry_that_falls_due_during_an_outage_runs(void **state)
     end_with_starts(sim, 2);
 }
 
+static void retry_that_was_cancelled_while_its_node_slept_does_not_start(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < 4; kind++) {
+        struct sim *sim = begin(2);
+        define(sim, "j",
+               (struct sim_job){.waits = kind & 1 ? &ON_GO : NULL,
+                                .spread = kind & 2 ? 0 : DEFINITION_SPREAD_ALL,
+                                .not_node = "n1",
+                                .work = {"fails=1"},
+                                .retry_times = 1,
+                                .retry_delay_ms = MINUTES(2)});
+        put(sim, sim_job_emit(sim, "go", HOURS(1)));
+        sim_run(sim, MINUTES(1));
+        sim_node_stop(sim->nodes[1]);
+        sim_run(sim, SECONDS(20));
+        put(sim, sim_job_cancel(sim, "j"));
+        sim_run(sim, MINUTES(3));
+        sim_node_continue(sim->nodes[1]);
+        end_with_starts(sim, 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -409,6 +432,7 @@ int main(void)
         cmocka_unit_test(rollout_outlives_its_event),
         cmocka_unit_test(retry_that_falls_due_during_an_outage_runs),
         cmocka_unit_test(returned_owner_remembers_its_gap_over_a_pause_and_a_reboot),
+        cmocka_unit_test(retry_that_was_cancelled_while_its_node_slept_does_not_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
