@@ -167,9 +167,11 @@ bool vote_wait_gives_way(struct schedule *schedule, struct job *job, struct run 
         run->progress.approved_ms = schedule->self->now_ms;
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
+        const bool is_hopeless = other->progress.refused_ms >= run->progress.approved_ms &&
+                                 (schedule->self->now_ms - other->progress.held_ms > VOTE_WAIT_REBOOT_MS ||
+                                  !vote_round_reaches_all(run->round, schedule->voter));
         if (other->key.due_ms || jobs_is_task(job, &other->key.target) ||
-            !attempt_awaits_votes(&other->progress) ||
-            other->progress.refused_ms >= run->progress.approved_ms || !schedule_is_before(job, other, &own))
+            !attempt_awaits_votes(&other->progress) || is_hopeless || !schedule_is_before(job, other, &own))
             continue;
         try_again(schedule, job, run, INT64_MAX, ATTEMPT_HOLD_VOTES);
         return true;

@@ -17,7 +17,14 @@
 #include "crdt/voter_list.h"
 #include "tests/sim/voting/voting_world.h"
 
-enum { PROMPT_MS = 10000, ROUND_MS = 3000, EARLY_MS = 250, BUSY_MARGIN_MS = 200, BALLOT_INTERVAL_MS = 5000 };
+enum {
+    PROMPT_MS = 10000,
+    RECOVERY_MS = 45000,
+    ROUND_MS = 3000,
+    EARLY_MS = 250,
+    BUSY_MARGIN_MS = 200,
+    BALLOT_INTERVAL_MS = 5000
+};
 
 // --- the history of the faults ---
 
@@ -171,12 +178,16 @@ static bool is_paused(const struct voting_world *world, const struct voting_netw
 // sharded run that has a vote may have begun, and is active while its other shards wait for theirs.
 static bool was_busy(const struct voting_job *job, const struct voting_occurrence *run)
 {
+    // Triggered runs keep their order, so one that starts once the voters have recovered also goes first.
+    const int64_t turn_ms =
+        job->trigger > BY_ONE_TIME ? MIN_OF(run->started_ms, run->ready_ms + RECOVERY_MS) : 0;
     for (const struct voting_occurrence *other = job->runs; other < run; other++) {
         if (job->options.parts.count && other->vote_ms && other->vote_ms < run->ready_ms + PROMPT_MS &&
             other->last_ballot_ms > other->ballot_ms + ROUND_MS &&
             other->last_ballot_ms + BALLOT_INTERVAL_MS > run->ready_ms)
             return true;
-        if (other->ended_ms + BUSY_MARGIN_MS > run->ready_ms && other->started_ms < run->ready_ms + PROMPT_MS)
+        if (other->ended_ms + BUSY_MARGIN_MS > run->ready_ms &&
+            other->started_ms < MAX_OF(run->ready_ms + PROMPT_MS, turn_ms))
             return true;
     }
     return false;

@@ -614,6 +614,31 @@ static void events_that_waited_for_voters_run_in_order(void **state)
     }
 }
 
+// After a power cut, the voters can decide on a new event sooner than on an old one.
+static void new_event_does_not_pass_a_retry_while_the_voters_recover(void **state)
+{
+    (void)state;
+    static const struct definition_trigger ON_GO = {.kind = DEFINITION_EVENT, .name = "main/go"};
+    struct sim *sim = begin(&(struct sim_job){.name = "pay",
+                                              .node = "n1",
+                                              .waits = &ON_GO,
+                                              .guarantee = DEFINITION_AT_MOST_ONCE,
+                                              .work = {"fails=1"},
+                                              .retry_times = 1,
+                                              .retry_delay_ms = SECONDS(10)});
+    put(sim->nodes[0], sim_job_emit(sim, "go", HOURS(1)));
+    expect_starts_by(sim, "10:01:05", 1);
+    for (size_t i = 0; i < 3; i++) {
+        sim_node_power_cut(sim->nodes[i]);
+        sim_node_switch_on(sim->nodes[i]);
+    }
+    sim_run(sim, SECONDS(15));
+    put(sim->nodes[0], sim_job_emit(sim, "go", HOURS(1)));
+    expect_starts_by(sim, "10:03:00", 4);
+    expect_rising_fences(sim);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -644,6 +669,7 @@ int main(void)
         cmocka_unit_test(edit_of_the_guarantee_does_not_repeat_a_lost_run),
         cmocka_unit_test(retry_waits_for_votes_after_its_event_has_expired),
         cmocka_unit_test(events_that_waited_for_voters_run_in_order),
+        cmocka_unit_test(new_event_does_not_pass_a_retry_while_the_voters_recover),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
