@@ -80,7 +80,8 @@ struct effect_write {
     // entries. If only some of them are deleted, the record is then treated as missing, so that it can be
     // fetched again.
     bool is_disputable;
-    // For EFFECT_WRITE_RETAIN: claims from before this Unix time are deleted even without an outcome
+    // For EFFECT_WRITE_RETAIN: claims from before this Unix time that are older than the history are deleted
+    // even without an outcome
     int64_t claimed_before_ms;
     bool holds_all; // for EFFECT_WRITE_RETAIN: the hold from `after_ms` on also covers successful due times
     uint32_t keep_runs;

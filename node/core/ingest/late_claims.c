@@ -4,6 +4,7 @@
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/replication/anti_entropy.h"
@@ -56,12 +57,11 @@ static bool has_all_due_times(const struct job *job, const struct ledger_claim *
 // takeover may bring runs that really wait, so it trusts only this node's own gap (job/low_water_mark.h).
 static bool is_pruned(const struct ingest *ingest, const struct job *job, const struct event_row *row)
 {
-    const struct hash *cause = &row->is.claim.occurrence.cause;
     const int64_t mark_ms =
         MIN_OF(job->low_water_ms, job->ownership.role == OWNER_STATE_TAKING ? job->gap_ms : INT64_MAX);
     return row->is_shared && ingest->self->is_ready &&
            MAX_OF(row->is.claim.at_ms, row_last_due_ms(row)) <= mark_ms &&
-           !event_set_find(&ingest->self->events, cause) && !jobs_find_request(ingest->jobs, cause);
+           !low_water_spares_cause(ingest->jobs, &row->is.claim.occurrence.cause);
 }
 
 bool late_claims_defer(struct ingest *ingest, struct job *job, const struct event_row *row,

@@ -26,6 +26,11 @@ bool low_water_spares_waiting(const struct job *job)
     return job->spec.has_event_trigger || job->spec.fanout_kind;
 }
 
+bool low_water_spares_cause(const struct jobs *jobs, const struct hash *cause)
+{
+    return event_set_find(&jobs->self->events, cause) || jobs_find_request(jobs, cause);
+}
+
 void low_water_note_gap(struct job *job, int64_t until_ms)
 {
     OWN(job, gap_ms) = MAX_OF(job->gap_ms, until_ms);

@@ -17,6 +17,7 @@
 
 #include "proto/base/bytes.h"
 
+struct hash;
 struct job;
 struct jobs;
 
@@ -37,6 +38,8 @@ bool low_water_covers(const struct jobs *jobs, const struct job *job, int64_t at
 
 // Returns true if the job's unfinished runs hold back its pruning, so that its gap ends before them.
 bool low_water_spares_waiting(const struct job *job);
+// Returns true if the cause is an event or run request that this node still has.
+bool low_water_spares_cause(const struct jobs *jobs, const struct hash *cause);
 // Notes that this node may lack outcomes of the job's runs up to the Unix time `until_ms`.
 void low_water_note_gap(struct job *job, int64_t until_ms);
 // Like low_water_covers(), for a row that is already in the backlog.

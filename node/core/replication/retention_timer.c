@@ -5,6 +5,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/replication/history_deletion.h"
 #include "node/core/replication/ledger.h"
@@ -69,10 +70,7 @@ static int64_t awaited_since_ms(const struct ledger *ledger, const struct job *j
     int64_t oldest_ms = INT64_MAX;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        // The owner closes a claim below the mark only if it lacks the result too.
-        const bool is_pruned = job->ownership.role == OWNER_STATE_NONE && !due->key.due_ms &&
-                               due->earliest_claim_ms <= MIN_OF(job->low_water_ms, job->gap_ms);
-        const bool is_awaited = is_pruned || jobs_is_task(job, &due->key.target)
+        const bool is_awaited = jobs_is_task(job, &due->key.target)
                                     ? attempts_find_assigned(due)
                                     : run_task_of_attempts(jobs_definition(ledger->jobs, job), due).next.open;
         if (is_awaited)
@@ -81,22 +79,40 @@ static int64_t awaited_since_ms(const struct ledger *ledger, const struct job *j
     return oldest_ms;
 }
 
+// Forgets the triggered runs below the low-water mark that a replica has pruned, or whose results may have
+// been sent while it was not listening. The owner closes such a run only if it lacks the result too.
+static void forget_pruned(const struct ledger *ledger, struct job *job)
+{
+    if (!job || !job->low_water_ms || job->ownership.role != OWNER_STATE_NONE || job->spec.is_per_node)
+        return;
+    const int64_t unseen_ms = evidence_receiving_since_ms(ledger->jobs, job, &job->ownership.promised.node);
+    const int64_t mark_ms = MIN_OF(job->low_water_ms, MAX_OF(job->gap_ms, unseen_ms));
+    for (size_t i = job->run_count || job->pending.count ? 0 : job->attempts.count; i-- > 0;) {
+        const struct attempts_row due = job->attempts.items[i];
+        if (!due.key.due_ms && due.attempt_count && due.earliest_claim_ms <= mark_ms &&
+            run_status_so_far(&due) == LEDGER_OPEN && !attempts_find_assigned(&due) &&
+            !low_water_spares_cause(ledger->jobs, &due.key.cause))
+            attempts_remove(&job->attempts, &due.key);
+    }
+}
+
 static void trim(struct ledger *ledger, struct trigger_sources *sources, const char *name)
 {
     CLEANUP(buffer_deinit) struct buffer needed = {0};
     completions_list_needed(sources, name, &needed);
-    const struct job *job = jobs_find(ledger->jobs, name);
+    struct job *job = jobs_find(ledger->jobs, name);
+    forget_pruned(ledger, job);
     const struct jobs_retention history = jobs_retention(ledger->jobs, name);
-    const struct effect_write write = {
-        .kind = EFFECT_WRITE_RETAIN,
-        .class = EFFECT_WRITE_MUST,
-        .job = name,
-        .value = buffer_view(&needed),
-        .before_ms = history.since_ms,
-        .after_ms = hold_ms(ledger, job),
-        .holds_all = job && (job->spec.fanout_kind || job->spec.is_per_node),
-        .claimed_before_ms = job && job->row ? MIN_OF(history.since_ms, awaited_since_ms(ledger, job)) : 0,
-        .keep_runs = history.drop_runs};
+    const struct effect_write write = {.kind = EFFECT_WRITE_RETAIN,
+                                       .class = EFFECT_WRITE_MUST,
+                                       .job = name,
+                                       .value = buffer_view(&needed),
+                                       .before_ms = history.since_ms,
+                                       .after_ms = hold_ms(ledger, job),
+                                       .holds_all = job && (job->spec.fanout_kind || job->spec.is_per_node),
+                                       .claimed_before_ms =
+                                           job && job->row ? awaited_since_ms(ledger, job) : 0,
+                                       .keep_runs = history.drop_runs};
     if (history.since_ms || history.drop_runs)
         outbox_write(&ledger->self->outbox, &write);
 }

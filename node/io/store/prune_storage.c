@@ -194,8 +194,13 @@ int prune_plan_write(struct database *database, const struct effect_write *write
         database, write->after_ms || write->value.size ? hold : "DELETE FROM hold WHERE job = ?1",
         SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms ? write->after_ms : INT64_MAX),
                    SQL_BYTES(write->value), SQL_NUMBER(write->holds_all)));
+    int64_t kept_ms = 0;
     if (!outcome)
-        outcome = drop_open_claims(database, write->job, write->claimed_before_ms);
+        outcome = database_number(database, "SELECT MAX(last) + 1 FROM history_end WHERE job = ?1",
+                                  SQL_VALUES(SQL_TEXT(write->job)), &kept_ms);
+    if (!outcome)
+        outcome = drop_open_claims(database, write->job,
+                                   MIN_OF(write->claimed_before_ms, MAX_OF(write->before_ms, kept_ms)));
     return outcome ? outcome : prune_plan(database, write->job, write->before_ms, write->keep_runs, ret_task);
 }
 
