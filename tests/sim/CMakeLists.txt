@@ -116,6 +116,9 @@ katydid_test(sim.crossings_aged_claims NICE PROGRAM sim_seeds --crossings --seed
 katydid_test(sim.crossings_aged_task NICE PROGRAM sim_seeds --crossings --seed 26093 --count 1)
 # The node that writes a run's summary returns, skips its own task, and gets no record of the others.
 katydid_test(sim.crossings_aged_skip NICE PROGRAM sim_seeds --crossings --seed 16017 --count 1)
+# A former replica brings back the second claim of a pruned run, which is later than the low-water mark.
+katydid_test(sim.crossings_aged_event NICE PROGRAM sim_seeds --crossings --seed 36082 --count 1)
+katydid_test(sim.bursts_aged_rerun NICE PROGRAM sim_seeds --bursts --seed 46220 --count 1)
 # A rollout hangs, and changes its owner twice.
 katydid_test(sim.crossings_hung_rollout NICE PROGRAM sim_seeds --crossings --seed 16077 --count 1)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)

@@ -50,16 +50,16 @@ enum {
 #define WAITING_SINCE(job)                                                                                   \
     "MIN(IFNULL((SELECT since FROM hold WHERE job = " job "), 1 << 62), "                                    \
     "IFNULL((SELECT (MIN(stamp) >> 16) - 60000 FROM backlog WHERE job = " job "), 1 << 62))"
-// True for the claim of a node's task in a triggered run. It is filed with the run's first task, but its
-// cause may have come much later, so deleting it raises the low-water mark to the time of the claim.
-#define IS_NODE_CLAIM                                                                                        \
-    "(kind = 64 AND cause IS NOT NULL AND target <> x'' AND substr(target, 1, 8) <> zeroblob(8))"
+// True for a claim of a triggered run. It is filed with the run's first, but a retry, a takeover or the cause
+// of a node's task may have come much later. Deleting it therefore raises the low-water mark to its own time.
+#define IS_LATER_CLAIM                                                                                       \
+    "(kind = 64 AND cause IS NOT NULL AND at > last AND substr(target, 1, 8) IS NOT zeroblob(8))"
 
 // True if item `i` of job ?1, due in [?2, ?3), belongs to a run with a cause that has records from time ?4
 // on. A backfill is filed under the dates that it is for, but ages from when it ran.
 #define RAN_LATER                                                                                            \
     "(cause IS NOT NULL AND (cause, last) IN (SELECT cause, last FROM item WHERE job = ?1 AND last >= ?2 "   \
-    "AND last < ?3 AND (at >= ?4 OR " IS_NODE_CLAIM                                                          \
+    "AND last < ?3 AND (at >= ?4 OR " IS_LATER_CLAIM                                                         \
     " AND at >= " WAITING_SINCE("?1") ") AND cause IS NOT NULL))"
 // The job of segment `s`, or NULL if its run has been deleted.
 #define JOB_OF_SEGMENT SCHEMA_FROM_SAME_RUN("job", "s", "TRUE")
@@ -123,7 +123,7 @@ static int drop_items(struct database *database, const char *sql, const struct s
                       enum history_limit limit)
 {
     static const char note[] =
-        "INSERT INTO pruned SELECT job, iif(" IS_NODE_CLAIM ", MAX(last, MIN(at, " WAITING_SINCE(
+        "INSERT INTO pruned SELECT job, iif(" IS_LATER_CLAIM ", MAX(last, MIN(at, " WAITING_SINCE(
             "i.job") " - 1)), last), ?3 "
                      "FROM item i WHERE ledger = ?1 AND position = ?2 ON CONFLICT "
                      "(job) DO UPDATE SET last = excluded.last, cause = excluded.cause WHERE excluded.last > "
