@@ -53,15 +53,19 @@ static bool has_all_due_times(const struct job *job, const struct ledger_claim *
     return true;
 }
 
-// Returns true if the claim's run has been pruned, and the claim came only because it shares a record. A
-// takeover may bring runs that really wait, so it trusts only this node's own gap (job/low_water_mark.h).
+// Returns true if a claim that the attempt table lacks belongs to a pruned run. It may have come along in a
+// shared record, or from a returning node that missed the result. Only a takeover brings runs that still
+// wait, and not those that this node has claimed.
 static bool is_pruned(const struct ingest *ingest, const struct job *job, const struct event_row *row)
 {
-    const int64_t mark_ms =
-        MIN_OF(job->low_water_ms, job->ownership.role == OWNER_STATE_TAKING ? job->gap_ms : INT64_MAX);
-    return row->is_shared && ingest->self->is_ready &&
-           MAX_OF(row->is.claim.at_ms, row_last_due_ms(row)) <= mark_ms &&
-           !low_water_spares_cause(ingest->jobs, &row->is.claim.occurrence.cause);
+    const int64_t at_ms = MAX_OF(row->is.claim.at_ms, row_last_due_ms(row));
+    const bool is_taking = job->ownership.role == OWNER_STATE_TAKING;
+    if (!ingest->self->is_ready || at_ms > job->low_water_ms ||
+        low_water_spares_cause(ingest->jobs, &row->is.claim.occurrence.cause))
+        return false;
+    if (at_ms > job->gap_ms) // only another node's mark has passed it (job/low_water_mark.h)
+        return row->is_shared && !is_taking;
+    return row->is_shared || !is_taking || node_id_equal(&row->signer, &ingest->self->id);
 }
 
 bool late_claims_defer(struct ingest *ingest, struct job *job, const struct event_row *row,
