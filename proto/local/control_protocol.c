@@ -378,6 +378,7 @@ static const struct codec_field QUEUE_FIELDS[] = {
     CODEC_ANY(7, struct control_queue, frozen),
     CODEC_ANY(8, struct control_queue, waiting),
     CODEC_ANY(40, struct control_queue, jobs_owned),
+    CODEC_ANY(41, struct control_queue, is_offline),
 };
 
 static const struct codec_field QUEUE_ENTRY_FIELDS[] = {

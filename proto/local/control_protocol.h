@@ -433,6 +433,7 @@ struct control_queue { // the run queue of one node
     struct resources capacity, used;
     uint32_t running, frozen, waiting;
     uint32_t jobs_owned;
+    bool is_offline; // listed only if the request has `tasks`; the entries are what awaits the node's return
 };
 
 enum control_queue_state { CONTROL_WAITING, CONTROL_RUNNING, CONTROL_FROZEN };

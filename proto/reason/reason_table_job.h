@@ -161,6 +161,8 @@
     ROW(WAITS_FOR_NODE, OTHER, "a node that can run the job") \
     ROW(WAITS_FOR_RECORDS, OTHER, "records from other nodes") \
     ROW(WAITS_FOR_RESUME, OTHER, "the end of the pause") \
+    ROW(WAITS_FOR_RETURN, OTHER, "the node's return") \
+    ROW(MAY_WAIT_FOR_RETURN, OTHER, "the node's return, unless it ran there earlier") \
     ROW(WAITS_FOR_COMMAND, OTHER, "an earlier command") \
     ROW(BOOT_EXPIRED, OTHER, "the job could not run within an hour of the boot") \
     ROW(STREAM_LINES_CANCELLED, OTHER, "waiting lines were cancelled: {count:number}") \

@@ -244,10 +244,14 @@ static bool is_in_forecast(const struct forecast *forecast, const struct queue_e
     return false;
 }
 
+uint32_t queue_view_limit(uint32_t requested)
+{
+    return requested ? MIN_OF(requested, (uint32_t)QUEUE_VIEW_LIMIT_MAX) : QUEUE_VIEW_LIMIT_DEFAULT;
+}
+
 void queue_view_list(const struct schedule *schedule, const struct queue_view *view)
 {
-    uint32_t left =
-        view->limit ? MIN_OF(view->limit, (uint32_t)QUEUE_VIEW_LIMIT_MAX) : QUEUE_VIEW_LIMIT_DEFAULT;
+    uint32_t left = queue_view_limit(view->limit);
     const struct job *job = view->job[0] ? jobs_find(schedule->jobs, view->job) : NULL;
     CLEANUP(forecast_deinit) struct forecast forecast = {0};
     emit_summary(schedule, view);

@@ -20,6 +20,8 @@ struct queue_view {
     void *context;
 };
 
+// Returns how many entries of one node to list. `requested` is 0 for the default.
+uint32_t queue_view_limit(uint32_t requested);
 void queue_view_list(const struct schedule *schedule, const struct queue_view *view);
 
 #endif

@@ -282,6 +282,7 @@ static void describe_queue(struct object out, const void *item)
     object_count(out, "frozen", queue->frozen);
     object_count(out, "waiting", queue->waiting);
     object_count(out, "jobs_owned", queue->jobs_owned);
+    object_bool(out, "offline", queue->is_offline);
     object_placeholder(out, "runs", "queue_entry");
     // `more` counts the runs that `runs` does not list. reply_json_nest() decrements it for each run added.
     object_count(out, "more", (uint64_t)queue->running + queue->frozen + queue->waiting);

@@ -108,6 +108,10 @@ class Exec(fleet_case.FleetCase):
         self.exec("--within", "7d", "--rolling", "1", "--shell", self.mark("rolled"), status=5)
         name, states = self.states("--within", "7d", "--node", "c", "--shell", "echo back", status=5)
         self.assertEqual(states, {"c": "offline"})
+        self.a.add("update", "--event", "release", "--spread", "all", "--", "true")
+        self.a.run("emit", "release")
+        (queue,) = [item for item in self.a.ask("queue", status=5)["items"] if item["offline"]]
+        self.assertEqual((queue["node"], [run["job"] for run in queue["runs"]]), ("c", [name, "update"]))
         self.c.start()
         fleet.wait_until(lambda: "back" in self.a.run("logs", name, status=None).stdout, 60, "c has caught up")
         fleet.wait_until(lambda: self.marks("rolled") == "abc", 90, "the rollout has reached c")

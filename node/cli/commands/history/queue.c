@@ -14,6 +14,10 @@
 
 static void print_head(const struct control_queue *queue)
 {
+    if (queue->is_offline) {
+        print_line("%s: offline; %u waiting", queue->node, queue->waiting);
+        return;
+    }
     CLEANUP(buffer_deinit) struct buffer used = {0};
     queue_row_print_used(queue, &used);
     print_line("%s: %s (%s); %s; %u running, %s%u waiting", queue->node, queue->discipline,
@@ -67,7 +71,7 @@ static void print_screen(const struct queues *queues)
 static int show(const struct command_line *line)
 {
     const char *names[CONTROL_NAME_COUNT_MAX];
-    struct control_request request = {.kind = CONTROL_QUEUE, .names = names};
+    struct control_request request = {.kind = CONTROL_QUEUE, .names = names, .tasks = true};
     CLEANUP(client_close) struct client client = {0};
     CLEANUP(queues_deinit) struct queues queues = {0};
     while (request.name_count < COUNT_OF(names) &&
