@@ -60,3 +60,16 @@ void wire_rest(struct wire *wire, struct bytes *member)
     else
         *member = reader_bytes(&wire->reader, wire->reader.rest.size);
 }
+
+void wire_full_name(struct wire *wire, char member[NAME_JOB_SIZE])
+{
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    size_t size = strlen(member);
+    WIRE_NUMBER(wire, size, 1);
+    wire_check(wire, size > 0 && size < NAME_JOB_SIZE);
+    if (wire->failed)
+        return;
+    wire_bytes(wire, member, size);
+    wire_check(wire,
+               strlen(member) == size && strchr(member, '/') && name_split_job(member, namespace_name, name));
+}

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "proto/base/bytes.h"
+#include "proto/base/name_validation.h"
 
 struct wire {
     struct reader reader; // the input, when reading
@@ -28,6 +29,8 @@ void wire_number(struct wire *wire, void *member, size_t member_size, size_t siz
 void wire_bool(struct wire *wire, bool *member);
 #define WIRE_BYTES(wire, array) wire_bytes(wire, array, sizeof(array))
 void wire_bytes(struct wire *wire, void *member, size_t size);
+// Reads or writes a valid "namespace/name" after its length. When reading, `member` must be zeroed.
+void wire_full_name(struct wire *wire, char member[NAME_JOB_SIZE]);
 // Reads or writes all remaining bytes. When reading, `member` becomes a slice of the input.
 void wire_rest(struct wire *wire, struct bytes *member);
 

@@ -10,19 +10,6 @@ _Static_assert((LIMIT_PERMIT_COUNT_MAX + 2) * (ITEM_SIZE_BEFORE_JOB + NAME_JOB_S
                    LIMIT_STREAM_FRAME_SIZE_MAX,
                "a full list must fit in one message");
 
-static void full_name(struct wire *wire, char member[NAME_JOB_SIZE])
-{
-    char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    size_t size = strlen(member);
-    WIRE_NUMBER(wire, size, 1);
-    wire_check(wire, size > 0 && size < NAME_JOB_SIZE);
-    if (wire->failed)
-        return;
-    wire_bytes(wire, member, size);
-    wire_check(wire,
-               strlen(member) == size && strchr(member, '/') && name_split_job(member, namespace_name, name));
-}
-
 static void item_layout(struct wire *wire, struct permit_list_item *item)
 {
     WIRE_NUMBER(wire, item->id, 8);
@@ -32,14 +19,14 @@ static void item_layout(struct wire *wire, struct permit_list_item *item)
     WIRE_NUMBER(wire, item->held_count, 2);
     WIRE_NUMBER(wire, item->priority, 1);
     wire_bool(wire, &item->is_held);
-    full_name(wire, item->job);
+    wire_full_name(wire, item->job);
     wire_check(wire, item->limit > 0 && item->limit <= LIMIT_GROUP_COUNT_MAX && item->priority <= 100);
 }
 
 // Encodes or decodes a permit list. For decoding, `list` must be zeroed.
 static void layout(struct wire *wire, struct permit_list *list)
 {
-    full_name(wire, list->group);
+    wire_full_name(wire, list->group);
     WIRE_NUMBER(wire, list->generation, 8);
     WIRE_NUMBER(wire, list->serial, 8);
     WIRE_NUMBER(wire, list->challenge, 8);
