@@ -91,6 +91,7 @@ enum message_type {
     MESSAGE_SEAL,
     MESSAGE_VOTE_COPY_WANT,
     MESSAGE_VOTE_COPY,
+    MESSAGE_LIVE_RUN, // since 1.1 (proto/peer/live_run_message.h)
     MESSAGE_TYPE_COUNT,
 };
 

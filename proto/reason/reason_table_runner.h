@@ -285,7 +285,14 @@
     ROW(SERVICE_PAUSED, OTHER, "stopped because the job was paused") \
     ROW(SERVICE_REMOVED, OTHER, "stopped because the job was removed") \
     ROW(SERVICE_MOVED, OTHER, "stopped because the node was drained or may no longer run the job") \
-    ROW(SERVICE_SUPERSEDED, OTHER, "stopped because a newer run has taken its place") \
+    ROW(SERVICE_SUPERSEDED, OTHER, "stopped because another copy is running") \
+    ROW(SERVICE_SECRET_CHANGED, OTHER, "stopped because one of its secrets was changed") \
+    ROW(SERVICE_UPDATE_HALTED, OTHER, \
+        "the update has stopped at {node}, where the service has not stayed up; old copies left: {count:number}" \
+        "|; see `katydid logs {job:job}`, then edit the job again") \
+    ROW(RUNS_OVERLAP, OTHER, \
+        "{count:number} runs overlap, on {node} and {other}, because a node was cut off|; see `katydid runs {job:job}`, " \
+        "and stop one with `katydid cancel`") \
     ROW(SERVICE_CRASH_LOOP, OTHER, \
         "crash loop: the command keeps ending within {stable:duration} of its start|; see `katydid logs {job:job}`") \
     ROW(AGENT_STOPPED, OTHER, "the agent was stopped") \

@@ -1,4 +1,5 @@
 // fuzz_message.c - passes the same input to the decoder of every peer message.
+#include "proto/peer/live_run_message.h"
 #include "proto/peer/message.h"
 #include "proto/peer/permit_list_message.h"
 
@@ -36,6 +37,16 @@ static void try_healths(struct bytes input)
     }
     buffer_deinit(&again);
     arena_deinit(&arena);
+}
+
+static void try_live_run(struct bytes input)
+{
+    struct live_run_message message;
+    CLEANUP(buffer_deinit) struct buffer again = {0};
+    if (!live_run_message_decode(input, &message))
+        return;
+    live_run_message_encode(&message, &again);
+    assert(is_prefix(&again, input));
 }
 
 static void try_permits(struct bytes input)
@@ -106,6 +117,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     try_queries(input);
     try_healths(input);
     try_permits(input);
+    try_live_run(input);
     try_dispatch(input);
     buffer_deinit(&again);
     arena_deinit(&arena);

@@ -7,6 +7,7 @@
 #include "node/core/alerts/overdue.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/live_runs.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/services.h"
 #include "node/core/membership/fleet_membership.h"
@@ -82,9 +83,9 @@ static int64_t tolerated_wait_ms(const char *vote_problem)
 }
 
 // Finds something that this node has lately dropped or cannot pass on: health reports, if the job is an alert
-// channel, a run that lacks a majority, or a run that downstream jobs wait for. No other node can know
-// that, so this one reports the problem whether or not it owns the job. Returns its wall time, or 0 if there
-// is none.
+// channel, a run that lacks a majority, a conflict among live runs, or a run that downstream jobs wait for.
+// No other node can know that, so this one reports the problem whether or not it owns the job. Returns its
+// wall time, or 0 if there is none.
 static int64_t find_dropped(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
     const int64_t full_ms = schedule->sources->health.full_since_ms;
@@ -97,7 +98,8 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
         reason_append(ret, job->vote_problem);
         return blocked_ms;
     }
-    return summaries_find_problem(schedule->sources, job, ret);
+    const int64_t live_ms = live_runs_find_problem(schedule->jobs, job, ret);
+    return live_ms ? live_ms : summaries_find_problem(schedule->sources, job, ret);
 }
 
 // Returns the time from which the job's problem has affected runs, or 0 if it has not yet. The skip record of

@@ -31,7 +31,7 @@ static bool has_unfinished_runs(const struct job *job)
     for (size_t i = 0; i < job->attempts.count; i++)
         if (run_task_may_be_open(&job->attempts.items[i]))
             return true;
-    return job->pending.count || job->run_count || job->backlog || job->open ||
+    return job->pending.count || job->run_count || job->backlog || job->live || job->open ||
            outcomes_reported(job)->summary.retry_ms;
 }
 

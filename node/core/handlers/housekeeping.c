@@ -18,6 +18,7 @@
 #include "node/core/replication/retention_timer.h"
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/fanout.h"
+#include "node/core/scheduler/live_run_reports.h"
 #include "node/core/scheduler/path_warning.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/triggers/dropped_causes.h"
@@ -140,6 +141,7 @@ static void maintain_job(struct core *core, struct job *job)
 {
     JOBS_WORK_ON(&core->jobs, job);
     poison_guard_review(&core->schedule, job);
+    live_reports_review(&core->schedule, job);
     uint64_t next_ms = late_claims_maintain(&core->ingest, job);
     lower(&next_ms, takeover_maintain(&core->takeovers, job));
     health_report_tick_job(&core->schedule, job);

@@ -20,6 +20,7 @@
 #include "node/core/job/zone_agreement.h"
 #include "node/core/ownership/owner_update.h"
 #include "node/core/replication/anti_entropy.h"
+#include "node/core/scheduler/live_run_reports.h"
 #include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/links.h"
@@ -296,6 +297,7 @@ void fleet_pump(struct core *core)
     if (changes != core->fleet_changes) {
         core->fleet_changes = changes;
         groups_follow_fleet(&core->groups);
+        live_reports_follow_fleet(&core->schedule);
         timer_hasten(core->answers.watch.timers, &core->answers.watch.timer);
     }
     if (core->self.now_ms >= core->fleet.recheck_ms)

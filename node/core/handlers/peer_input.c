@@ -24,6 +24,7 @@
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/replication.h"
+#include "node/core/scheduler/live_run_reports.h"
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/transport/connection_limit.h"
 #include "node/core/transport/datagram_peers.h"
@@ -236,6 +237,8 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
         return sync_on_members_want(&core->net, from, body);
     case MESSAGE_DISPATCH:
         return executor_receive(&core->takeovers, from, body);
+    case MESSAGE_LIVE_RUN:
+        return live_reports_receive(&core->schedule, from, body);
     case MESSAGE_ECHO:
         return stall_detection_on_echo(core, from, body);
     case MESSAGE_PERMITS:

@@ -1,7 +1,9 @@
 #include "node/core/job/fixed_delay.h"
 
 #include "node/core/job/jobs.h"
+#include "node/core/job/live_runs.h"
 #include "node/core/job/services.h"
+#include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
@@ -27,7 +29,10 @@ bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const st
     const struct definition *definition = jobs_definition(jobs, job);
     const int64_t horizon_ms =
         job->ownership.role == OWNER_STATE_OWNER ? evidence_horizon_ms(jobs, job) : EVIDENCE_COMPLETE;
-    int64_t end_ms = state->cursor.decided_ms;
+    if (job->run_count || live_runs_count_nodes(jobs, job)) // the run may have been given up as lost
+        return false;
+    int64_t end_ms =
+        MAX_OF(state->cursor.decided_ms, job->live ? MIN_OF(job->live->seen_ms, jobs->self->wall_ms) : 0);
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (jobs_is_task(job, &due->key.target))

@@ -1,5 +1,6 @@
 // job_teardown.c - frees jobs, with the parts that other modules own.
 #include "node/core/job/jobs.h"
+#include "node/core/job/live_runs.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/state/self.h"
 #include "node/ledger/circuit_breaker.h"
@@ -30,6 +31,7 @@ static void job_free(struct job *job)
     free(job->late);
     open_free(job->open);
     free(job->pending.items);
+    live_runs_free(job);
     free(job);
 }
 
@@ -60,6 +62,8 @@ void jobs_free_if_deleted(struct jobs *jobs, struct job *job)
     heap_remove(&jobs->due, job->index);
     heap_remove(&jobs->upkeep, job->index);
     timer_stop(&jobs->self->timers, &job->fill_in_timer);
+    if (job->live)
+        timer_stop(&jobs->self->timers, &job->live->timer);
     jobs->excess_attempts -= job->excess_attempts;
     job_free(job);
 }

@@ -2,10 +2,15 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/live_runs.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/ledger/run_outcome.h"
 
-enum { DOUBLING_COUNT_MAX = 8 };
+enum {
+    DOUBLING_COUNT_MAX = 8,
+    EXCUSED_LOSS_COUNT = 3, // runs in a row that may end with their node before the service is blamed
+};
 
 // Returns the wall time of the last edit or resume, or 0 if a clock that was far ahead signed it.
 static int64_t changed_ms(const struct jobs *jobs, const struct job *job)
@@ -24,7 +29,7 @@ static enum ledger_status status_of(const struct jobs *jobs, const struct job *j
 static unsigned count_short_runs(const struct jobs *jobs, const struct job *job)
 {
     const int64_t since_ms = changed_ms(jobs, job);
-    unsigned count = 0;
+    unsigned count = 0, lost_count = 0;
     for (size_t i = job->attempts.count; i-- > 0 && count < DOUBLING_COUNT_MAX;) {
         const struct attempts_row *due = &job->attempts.items[i];
         const enum ledger_status status = status_of(jobs, job, due);
@@ -34,7 +39,7 @@ static unsigned count_short_runs(const struct jobs *jobs, const struct job *job)
         if (due->key.due_ms <= since_ms || status == LEDGER_CANCELLED ||
             end_ms - MAX_OF(due->key.due_ms, attempts_first_claimed_ms(due)) >= SERVICES_STABLE_MS)
             break;
-        count += status != LEDGER_OPEN;
+        count += status == LEDGER_LOST ? ++lost_count > EXCUSED_LOSS_COUNT : status != LEDGER_OPEN;
     }
     return count;
 }
@@ -46,10 +51,23 @@ int64_t services_restart_ms(const struct jobs *jobs, const struct job *job, int6
     return MAX_OF(end_ms + MIN_OF(delay_ms, (int64_t)SERVICES_DELAY_MS_MAX), changed_ms(jobs, job) + 1);
 }
 
+// Returns the uptime of the copy that an executor has reported, or 0. The ledger may have it as lost.
+static int64_t reported_uptime_ms(const struct jobs *jobs, const struct job *job)
+{
+    const struct live_run *copy = live_runs_find_oldest(jobs, job, LIVE_RUN_RUNNING);
+    return copy ? (int64_t)jobs->self->now_ms - copy->started_ms : 0;
+}
+
 bool services_is_crash_looping(const struct jobs *jobs, const struct job *job)
 {
     return job->spec.is_service && !job->spec.is_paused &&
+           reported_uptime_ms(jobs, job) < SERVICES_STABLE_MS &&
            count_short_runs(jobs, job) >= SERVICES_CRASH_LOOP_COUNT;
+}
+
+uint64_t services_trial_ms(const struct jobs *jobs, const struct job *job)
+{
+    return count_short_runs(jobs, job) ? SERVICES_STABLE_MS : SERVICES_TRIAL_MS;
 }
 
 int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job)
@@ -61,7 +79,62 @@ int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job)
         if (status_of(jobs, job, &job->attempts.items[i]) == LEDGER_OPEN)
             return attempts_first_claimed_ms(&job->attempts.items[i]);
     const struct attempts_row *last = &job->attempts.items[job->attempts.count - 1];
-    return status_of(jobs, job, last) == LEDGER_OPEN ? last->key.due_ms : 0;
+    return status_of(jobs, job, last) == LEDGER_OPEN || reported_uptime_ms(jobs, job) ? last->key.due_ms : 0;
+}
+
+// --- what a restart applies ---
+
+struct hash services_digest_command(const struct definition *definition)
+{
+    // Clears what a running process does not depend on, so that a new field restarts the service by default.
+    struct definition process = *definition;
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
+    process.version = process.stamp = process.nodes_since = process.retry_since = process.authority_number =
+        0;
+    process.schedule_version = process.since = 0;
+    process.edited_from = (struct hash){0};
+    process.settle_count = process.replaced_count = process.need_count = process.blackout_count = 0;
+    process.where.count = process.not_node_count = 0;
+    process.node[0] = process.prefer[0] = '\0';
+    process.workers = DEFINITION_WORKERS_NO;
+    process.when = (struct conditions){0};
+    process.note = NULL;
+    process.priority = 0;
+    process.keep_runs = process.pause_after = 0;
+    process.keep_ms = process.length_ms = process.expect_within_ms = process.wait_limit_ms =
+        process.jitter_ms = 0;
+    definition_encode(&process, &encoded);
+    return hash_tagged("katydid-service-command-1", buffer_view(&encoded));
+}
+
+struct hash services_digest_secrets(const struct jobs *jobs, const struct definition *definition,
+                                    int64_t until_ms)
+{
+    CLEANUP(buffer_deinit) struct buffer ids = {0};
+    for (size_t i = 0; i < definition->secret_count; i++) {
+        const struct table_job *secret =
+            table_find_secret(&jobs->self->table, definition->namespace_name, definition->secrets[i].name);
+        if (secret && secret->active && stamp_wall_ms(secret->active->stamp) <= until_ms)
+            buffer_add(&ids, &secret->active->id, sizeof secret->active->id);
+    }
+    return hash_tagged("katydid-service-secrets-1", buffer_view(&ids));
+}
+
+// --- nodes of version 1.0 ---
+
+bool services_node_reports(const struct jobs *jobs, const struct node_id *node)
+{
+    const struct features *features = fleet_features(jobs->fleet, node);
+    return !features || features_has(features, FEATURES_LIVE_RUNS);
+}
+
+bool services_newest_wins(const struct jobs *jobs, const struct job *job)
+{
+    for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));)
+        if (!services_node_reports(jobs, &node->id) && !fleet_is_offline(jobs->fleet, &node->id) &&
+            (!node->is_worker || jobs_runs_on(jobs, job, &node->id)))
+            return true;
+    return false;
 }
 
 bool services_is_superseded(const struct job *job, const struct attempts_key *key, const struct run_id *run)

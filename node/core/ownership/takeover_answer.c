@@ -8,6 +8,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/scheduler/live_run_reports.h"
 #include "node/core/scheduler/remote_dispatch.h"
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
@@ -212,6 +213,7 @@ static void add_item(struct takeovers *takeovers, struct reply *reply, const str
         if (node_id_equal(&item->previous_owner, &takeovers->self->id) && low_water_spares_waiting(job))
             entry->gap_ms = MAX_OF(job->gap_ms, 1);
         send_replaced(takeovers, job, &answer->to);
+        live_reports_forward(takeovers->schedule, job, &answer->to);
     }
     add_running(takeovers, reply, entry);
 }

@@ -7,6 +7,7 @@
 #include "gossip/gossip.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/live_runs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
@@ -106,6 +107,8 @@ void targets_refer(const struct ingest *ingest, const char *name, bool wants_exe
             refer(ingest, &node->id, storage, reply);
     if (wants_executors)
         refer(ingest, &job->ownership.promised.node, storage, reply);
+    for (size_t i = 0; wants_executors && job->live && !job->spec.is_per_node && i < job->live->count; i++)
+        refer(ingest, &job->live->items[i].report.node, storage, reply);
     for (size_t i = 0; wants_executors && i < job->attempts.count; i++) {
         const struct attempt *open = attempts_open_attempt(&job->attempts.items[i]);
         if (open && run_task_may_be_open(&job->attempts.items[i]))

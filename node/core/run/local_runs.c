@@ -228,3 +228,11 @@ size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only
     }
     return count;
 }
+
+void runs_stop_service(struct runs *runs, struct run *run, const char *reason)
+{
+    if (run->progress.state != ATTEMPT_RUNNING || run->stop_reason)
+        return;
+    run->stop_reason = reason;
+    runs_signal(runs, run, FRAME_TERM);
+}

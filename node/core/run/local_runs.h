@@ -43,9 +43,12 @@ struct run {
     bool is_reported; // a node that took the job over was told that the run is in progress here
     bool output_ended;
     bool is_cancelled;
-    bool is_service;         // started under a definition with `restart: always` (job/services.h)
-    const char *stop_reason; // static; why the service was told to stop, or NULL
-    bool is_frozen;          // the runner was told to freeze the run (scheduler/queue_dispatch.h)
+    bool is_service;              // started under a definition with `restart: always` (job/services.h)
+    const char *stop_reason;      // static; why the service was told to stop, or NULL
+    const char *restart_reason;   // static; why the service is outdated, or NULL
+    struct hash command, secrets; // of a service: the digests of services.h at its start
+    uint64_t table_generation;    // of the job table when they were last compared
+    bool is_frozen;               // the runner was told to freeze the run (scheduler/queue_dispatch.h)
     int64_t limit_ms;      // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never
     bool is_overdue;       // limit_ms has passed and the runner was told to stop the run
     struct frame ended;    // the ENDED or DENIED frame
@@ -90,6 +93,8 @@ struct runs {
 };
 
 void runs_deinit(struct runs *runs);
+// Terminates a service, unless that is under way. `reason` is static, and goes into its result.
+void runs_stop_service(struct runs *runs, struct run *run, const char *reason);
 // Returns the run, or NULL if it is not active on this node
 struct run *runs_find(const struct runs *runs, const struct run_id *id);
 // True if the run is active on this node, or has ended but its result is not on disk yet

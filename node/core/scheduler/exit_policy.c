@@ -13,9 +13,14 @@
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 
-static void set_policy(struct run *run, const struct definition *definition)
+static void set_policy(const struct schedule *schedule, struct run *run, const struct definition *definition)
 {
     run->is_service = definition && definition_is_service(definition);
+    if (run->is_service) {
+        run->command = services_digest_command(definition);
+        run->secrets = services_digest_secrets(schedule->jobs, definition,
+                                               run->started_ms ? run->started_ms : INT64_MAX);
+    }
     log_set_pattern(&run->log, LOG_SUCCESS, definition ? definition->success_pattern : NULL);
     log_set_pattern(&run->log, LOG_FAILURE, definition ? definition->failure_pattern : NULL);
 }
@@ -25,7 +30,7 @@ static void set_policy(struct run *run, const struct definition *definition)
 static void load_policy(const struct schedule *schedule, const struct job *job, struct run *run)
 {
     if (hash_equal(&run->start.definition, &job->spec.definition_id)) {
-        set_policy(run, jobs_definition(schedule->jobs, job));
+        set_policy(schedule, run, jobs_definition(schedule->jobs, job));
         return;
     }
     const struct table_record *record =
@@ -34,7 +39,8 @@ static void load_policy(const struct schedule *schedule, const struct job *job, 
     struct definition definition = {0};
     if (record && record->kind == TABLE_RECORD_DEFINITION)
         table_record_definition(record, &arena, &definition);
-    set_policy(run, &definition);
+    set_policy(schedule, run, &definition);
+    run->is_service |= !record && job->spec.is_service; // it then counts as outdated
 }
 
 void exit_policy_prepare(struct schedule *schedule, struct run *run)
@@ -48,28 +54,46 @@ void exit_policy_prepare(struct schedule *schedule, struct run *run)
         load_policy(schedule, job, run);
 }
 
+static const char *find_restart_reason(const struct schedule *schedule, const struct job *job,
+                                       const struct run *run)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const struct hash command = services_digest_command(definition),
+                      secrets = services_digest_secrets(schedule->jobs, definition, INT64_MAX);
+    if (!hash_equal(&command, &run->command))
+        return REASON_CONST(SERVICE_EDITED);
+    return hash_equal(&secrets, &run->secrets) ? NULL : REASON_CONST(SERVICE_SECRET_CHANGED);
+}
+
 // Returns why the run of a service has to stop, or NULL if it is still wanted.
-static const char *find_stop_reason(const struct schedule *schedule, const struct run *run)
+static const char *find_stop_reason(const struct schedule *schedule, struct run *run)
 {
     const struct job *job = jobs_find(schedule->jobs, run->job);
     if (!job || !job->row || job->incarnation != run->incarnation)
         return REASON_CONST(SERVICE_REMOVED);
     if (job->spec.is_paused)
         return REASON_CONST(SERVICE_PAUSED);
-    if (!hash_equal(&run->start.definition, &job->spec.definition_id))
+    if (!job->spec.is_service || job->spec.is_per_node != run->start.targeted)
         return REASON_CONST(SERVICE_EDITED);
     if (schedule->self->drained || !jobs_runs_on(schedule->jobs, job, &schedule->self->id))
         return REASON_CONST(SERVICE_MOVED);
-    return services_is_superseded(job, &run->key, &run->id) ? REASON_CONST(SERVICE_SUPERSEDED) : NULL;
+    if (run->table_generation != schedule->self->table.generation)
+        run->restart_reason = find_restart_reason(schedule, job, run);
+    run->table_generation = schedule->self->table.generation;
+    if (job->spec.is_per_node) // an outdated copy waits for its turn (live_run_reports.h)
+        return NULL;
+    return services_is_superseded(job, &run->key, &run->id) && services_newest_wins(schedule->jobs, job)
+               ? REASON_CONST(SERVICE_SUPERSEDED)
+               : run->restart_reason;
 }
 
 void exit_policy_enforce(struct schedule *schedule, struct run *run)
 {
     if (run->is_service && run->progress.state == ATTEMPT_RUNNING && !run->stop_reason &&
         schedule->self->is_ready) {
-        run->stop_reason = find_stop_reason(schedule, run);
-        if (run->stop_reason)
-            runs_signal(schedule->runs, run, FRAME_TERM);
+        const char *reason = find_stop_reason(schedule, run);
+        if (reason)
+            runs_stop_service(schedule->runs, run, reason);
     }
     if (run->progress.state != ATTEMPT_RUNNING || !run->limit_ms || run->is_overdue ||
         schedule->self->wall_ms < run->limit_ms)

@@ -34,7 +34,7 @@ static bool is_suspect(const struct schedule *schedule, const struct job *job,
 {
     int64_t since_ms =
         MAX_OF(schedule->self->wall_ms - POISON_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
-    return crash_evidence_of_job(&job->attempts, since_ms, evidence);
+    return !job->spec.is_service && crash_evidence_of_job(&job->attempts, since_ms, evidence);
 }
 
 bool poison_guard_suspects(const struct schedule *schedule, const struct job *job)

@@ -3,6 +3,8 @@
 // While the evidence of the last POISON_PAUSE_MS says so (ledger/crash_evidence.h), the job's due times are
 // skipped and the job shows a warning. A manual run or a new definition overrides the guard. It keeps no
 // state but the warnings, so every owner decides alike, and it lifts as soon as the evidence is refuted.
+//
+// A service is running at every death of its node, so a death is no evidence. It has its backoff instead.
 #ifndef NODE_CORE_SCHEDULER_POISON_GUARD_H
 #define NODE_CORE_SCHEDULER_POISON_GUARD_H
 

@@ -6,6 +6,7 @@
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/live_runs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/run_version.h"
@@ -93,7 +94,8 @@ static uint32_t count_active(const struct schedule *schedule, const struct job *
             count += !vote_deferral_holds(job, due, is_resuming) ||
                      (!is_resuming && ++deferred_count > SCHEDULE_QUEUE_MAX);
     }
-    return count;
+    return MAX_OF(count,
+                  live_runs_count_nodes(schedule->jobs, job)); // includes runs that were given up as lost
 }
 
 uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job)

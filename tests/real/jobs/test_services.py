@@ -1,4 +1,4 @@
-# test_services.py - `--restart always` on a real agent. sim.health covers backoff, failover and partitions.
+# test_services.py - `--restart always` on a real agent. sim.health and sim.services cover backoff, failover and partitions.
 import pathlib
 import signal
 
@@ -47,6 +47,18 @@ class Services(fleet_case.FleetCase):
         for options in (("never",), ("always", "--every", "1m"), ("always", "--retry", "1"), ("always", "--shards", "2"),
                         ("always", "--at-most-once")):
             node.run("add", "bad", *fleet.USER, "--restart", *options, "--", "true", status=2)
+
+    def test_a_secret_restarts_it_and_a_note_does_not(self):
+        node, log = self.fleet.first_node("one"), pathlib.Path(self.fleet.path("log"))
+        log.touch()
+        node.run("secret", "set", "TOKEN", stdin="old-value")
+        node.add("uploader", "--restart", "always", "--secret", "TOKEN", "--shell", f"echo $TOKEN >> {log}; exec sleep 999")
+        fleet.wait_until(log.read_text, 30, "the service has started")
+        node.run("set", "uploader", "--note", "sends the readings", "--prefer", "one", "--keep-for", "3d")
+        node.run("restart")
+        node.run("secret", "set", "TOKEN", stdin="new-value")
+        fleet.wait_until(lambda: "new-value" in log.read_text(), 30, "the service has the new value")
+        self.assertEqual([row["reason_code"] for row in node.ended("uploader", "cancelled")], ["service_secret_changed"])
 
 
 if __name__ == "__main__":

@@ -1,0 +1,173 @@
+#include "node/core/job/live_runs.h"
+
+#include <stdlib.h>
+
+#include "node/core/job/jobs.h"
+#include "node/core/job/services.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/self.h"
+
+#define MODULE live_runs
+
+enum {
+    RESTART_LEASE_MS = 15000, // a restarted agent has this long to confirm that its run has survived
+    PROBLEM_DELAY_MS = 5000,  // reports that are in transit settle within this time
+};
+
+struct live_runs *live_runs_get(struct job *job)
+{
+    if (!job->live) {
+        OWN(job, live) = base_alloc(1, sizeof *job->live);
+        job->live->job = job;
+    }
+    return job->live;
+}
+
+void live_runs_free(struct job *job)
+{
+    if (job->live)
+        free(job->live->items);
+    free(job->live);
+    OWN(job, live) = NULL;
+}
+
+static const struct attempt *find_attempt(const struct job *job, const struct live_run_report *report)
+{
+    for (size_t i = job->attempts.count; i-- > 0;) {
+        const struct attempt *attempt = attempts_find_attempt(&job->attempts.items[i], &report->run);
+        if (attempt && node_id_equal(&attempt->executor, &report->node))
+            return attempt;
+    }
+    return NULL;
+}
+
+void live_runs_update(struct jobs *jobs, struct job *job, const struct node_id *from,
+                      const struct live_run_message *message)
+{
+    const struct live_run_report *report = &message->report;
+    const uint64_t now_ms = jobs->self->now_ms;
+    struct live_runs *live = live_runs_get(job);
+    struct live_run *entry = FIND_BY(live->items, live->count, report.node, &report->node);
+    if (entry && !node_id_equal(from, &report->node))
+        return; // the node's own word is at least as new
+    const struct live_run before = entry ? *entry : (struct live_run){0};
+    if (!entry)
+        entry = APPEND(live->items, live->count, live->capacity);
+    *entry = (struct live_run){.report = *report,
+                               .incarnation = message->incarnation,
+                               .generation = fleet_generation(jobs->fleet, &report->node),
+                               .started_ms = (int64_t)now_ms - (int64_t)message->uptime_ms,
+                               .changed_ms = before.report.state == report->state &&
+                                                     before.report.version == report->version
+                                                 ? before.changed_ms
+                                                 : now_ms,
+                               .expires_ms = now_ms + message->lease_ms,
+                               .is_trusted = job->spec.is_per_node || !fleet_is_worker(jobs->fleet, from) ||
+                                             find_attempt(job, report)};
+    if (before.is_trusted && run_id_equal(&before.report.run, &report->run)) {
+        entry->is_trusted = true;
+        entry->started_ms = before.started_ms; // so that delays in transit cannot swap two ranks
+    }
+}
+
+static bool holds(const struct jobs *jobs, const struct job *job, const struct live_run *entry)
+{
+    const struct live_run_report *report = &entry->report;
+    if (!job->row || entry->incarnation != job->incarnation || report->state == LIVE_RUN_NONE ||
+        job->spec.is_per_node != (report->state >= LIVE_RUN_OUTDATED))
+        return false;
+    const bool is_heard =
+        jobs->self->now_ms < entry->expires_ms && !fleet_is_offline(jobs->fleet, &report->node);
+    // The edit may be what has silenced the node, so only another edit goes on without it.
+    if (report->state == LIVE_RUN_UPDATING)
+        return !job->spec.is_paused && jobs_runs_on(jobs, job, &report->node) &&
+               (is_heard || report->version >= jobs_definition(jobs, job)->version);
+    const struct attempt *attempt = find_attempt(job, report);
+    return is_heard && (!attempt || attempt->status == LEDGER_OPEN);
+}
+
+bool live_runs_prune(struct jobs *jobs, struct job *job)
+{
+    struct live_runs *live = job->live;
+    const size_t count = live->count;
+    live->count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct live_run entry = live->items[i];
+        if (entry.generation != fleet_generation(jobs->fleet, &entry.report.node))
+            entry.expires_ms = MIN_OF(entry.expires_ms, jobs->self->now_ms + RESTART_LEASE_MS);
+        entry.is_trusted = entry.is_trusted || find_attempt(job, &entry.report);
+        if (holds(jobs, job, &entry))
+            live->items[live->count++] = entry;
+    }
+    if (live_runs_count_nodes(jobs, job))
+        live->seen_ms = jobs->self->wall_ms;
+    return live->count < count;
+}
+
+uint32_t live_runs_count_nodes(const struct jobs *jobs, const struct job *job)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; job->live && !job->spec.is_per_node && i < job->live->count; i++)
+        count += job->live->items[i].is_trusted && holds(jobs, job, &job->live->items[i]);
+    return count;
+}
+
+const struct live_run *live_runs_find_oldest(const struct jobs *jobs, const struct job *job,
+                                             enum live_run_state state)
+{
+    const struct live_run *oldest = NULL;
+    for (size_t i = 0; job->live && i < job->live->count; i++) {
+        const struct live_run *entry = &job->live->items[i];
+        if (entry->report.state == state && entry->is_trusted &&
+            (!oldest || entry->started_ms < oldest->started_ms) && holds(jobs, job, entry))
+            oldest = entry;
+    }
+    return oldest;
+}
+
+// --- problems ---
+
+static const struct live_run *find_overlap(const struct jobs *jobs, const struct job *job, struct reason *ret)
+{
+    const struct live_run *oldest = live_runs_find_oldest(jobs, job, LIVE_RUN_RUNNING), *other = NULL;
+    uint32_t run_count = 0;
+    for (size_t i = 0; oldest && i < job->live->count; i++) {
+        const struct live_run *entry = &job->live->items[i];
+        if (entry->report.state != LIVE_RUN_RUNNING || !entry->is_trusted ||
+            jobs->self->now_ms - entry->changed_ms < PROBLEM_DELAY_MS || !holds(jobs, job, entry))
+            continue;
+        run_count += entry->report.run_count;
+        other = entry == oldest ? other : entry;
+    }
+    if (!other || run_count <= definition_parallel_count(jobs_definition(jobs, job)))
+        return NULL;
+    *ret = reason_make(REASON_RUNS_OVERLAP, run_count, fleet_node_name(jobs->fleet, &oldest->report.node),
+                       fleet_node_name(jobs->fleet, &other->report.node), job->name);
+    return other->changed_ms > oldest->changed_ms ? other : oldest;
+}
+
+static const struct live_run *find_halted_update(const struct jobs *jobs, const struct job *job,
+                                                 struct reason *ret)
+{
+    const struct live_run *updating = live_runs_find_oldest(jobs, job, LIVE_RUN_UPDATING);
+    uint32_t outdated_count = 0;
+    for (size_t i = 0; i < job->live->count; i++)
+        outdated_count += job->live->items[i].report.state == LIVE_RUN_OUTDATED;
+    if (!updating || !outdated_count ||
+        jobs->self->now_ms - updating->changed_ms <
+            MAX_OF(jobs_definition(jobs, job)->grace_ms, (uint64_t)DEFINITION_GRACE_MS_DEFAULT) +
+                SERVICES_TRIAL_MS + PROBLEM_DELAY_MS)
+        return NULL;
+    *ret = reason_make(REASON_SERVICE_UPDATE_HALTED, fleet_node_name(jobs->fleet, &updating->report.node),
+                       outdated_count, job->name);
+    return updating;
+}
+
+int64_t live_runs_find_problem(const struct jobs *jobs, const struct job *job, struct reason *ret)
+{
+    if (!job->live || !job->live->is_arbiter)
+        return 0;
+    const struct live_run *cause =
+        (job->spec.is_per_node ? find_halted_update : find_overlap)(jobs, job, ret);
+    return cause ? jobs->self->wall_ms - (int64_t)(jobs->self->now_ms - cause->changed_ms) : 0;
+}
