@@ -3,7 +3,8 @@
 
 A busy fleet has jobs that are due every few seconds. A quiet fleet has only daily, one-time, manual, event and
 dependent jobs, and is left alone between faults until its links have closed. Both have ordinary and at-most-once jobs.
-Without --load, a busy fleet of 5 nodes and a quiet fleet of 10 run side by side. Needs root.
+A fleet with services has two workers, and must run exactly one copy of each service 15 s after each heal.
+Without --load, a busy fleet of 5 nodes, a quiet one of 10 and one of 7 with services run side by side. Needs root.
 Exits with 0 if all rules held, 1 if not, and 77 if it cannot run here.
 """
 import argparse
@@ -29,9 +30,10 @@ from chaos_network import FilteredNetwork
 from chaos_workload import Workload, read_witness
 from fleet import DONE, PATIENCE, Fleet, wait_until
 
-FAULT_SECONDS = {"busy": [2, 6, 12, 25, 25, 40], "quiet": [20, 30, 45]}
-PAUSE_SECONDS = {"busy": [2, 8, 20, 30], "quiet": [15, 70, 70, 130]}  # links close after 60 idle seconds
-DEFAULT_FLEETS = [["--load", "busy", "--nodes", "5", "--nat", "1"], ["--load", "quiet", "--nodes", "10", "--nat", "3"]]
+FAULT_SECONDS = {"busy": [2, 6, 12, 25, 25, 40], "quiet": [20, 30, 45], "services": [6, 15, 15, 30]}
+PAUSE_SECONDS = {"busy": [2, 8, 20, 30], "quiet": [15, 70, 70, 130], "services": [1, 5, 50]}  # links close after 60 idle seconds
+DEFAULT_FLEETS = [["--load", "busy", "--nodes", "5", "--nat", "1"], ["--load", "quiet", "--nodes", "10", "--nat", "3"],
+                  ["--load", "services", "--nodes", "7"]]
 REQUEST_INTERVAL_MIN_S = 65  # events start a job at most 60 times an hour
 STALL_S = 1
 LOG_SAMPLE_COUNT = 20
@@ -47,8 +49,9 @@ class Chaos:
         self.workload = Workload(self.fleet, random.Random(seed))
         self.profiles = {f"n{number + 1}": profiles[number % len(profiles)] for number in range(node_count)}
         self.old_binary = old_binary  # for the nodes with even numbers; the memory rule watches n1
-        self.faults, self.memory, self.crashes = [], [], []
-        self.first_voters = ["n2", "n3", f"n{node_count}"]
+        self.faults, self.memory, self.crashes, self.censuses = [], [], [], []
+        self.peer_count = max(4, node_count - 2) if load == "services" else node_count
+        self.first_voters = ["n2", "n3", f"n{self.peer_count}"]
         self.begin = self.end = None
         self.done = threading.Event()
 
@@ -69,11 +72,15 @@ class Chaos:
             self.fleet.node(name).agent_options = ["--profile", profile]
         first = self.fleet.first_node("n1")
         for number in range(2, self.node_count + 1):
-            self.fleet.join(f"n{number}", first, binary=None if number % 2 else self.old_binary)
+            role = ["--worker"] if number > self.peer_count else []
+            self.fleet.join(f"n{number}", first, *role, binary=None if number % 2 else self.old_binary)
         for node in self.nodes:
             wait_until(lambda: node.status()["members"]["alive"] == self.node_count, 120, f"{node} sees all nodes")
         first.run("voters", "set", *self.first_voters)
-        self.workload.add_standing_jobs(self.load == "busy")
+        if self.load == "services":
+            self.workload.add_services(self.nodes[:self.node_count - 2])
+        else:
+            self.workload.add_standing_jobs(self.load == "busy")
         threading.Thread(target=self._watch_machine, daemon=True).start()
         time.sleep(chaos_rules.SETTLE_S)
 
@@ -108,7 +115,7 @@ class Chaos:
         def wait(length, disabled=()):
             nonlocal next_request
             until = min(time.time() + length, deadline)
-            if next_request < until:
+            if next_request < until and self.workload.jobs:
                 time.sleep(max(0, next_request - time.time()))
                 self.workload.request_runs([node for node in self.nodes if node.name not in disabled])
                 next_request = time.time() + REQUEST_INTERVAL_MIN_S * self.rng.uniform(1, 2.5 if self.load == "quiet" else 1.2)
@@ -123,6 +130,9 @@ class Chaos:
             for record, undo in reversed(active):
                 undo()
                 self.faults.append({**record, "end": time.time()})
+            if self.workload.services:
+                time.sleep(chaos_rules.SETTLE_S + max(map(chaos_rules.NOTICE_S.get, self.profiles.values())))
+                self.censuses.append({"at": time.time(), "copies": self.workload.find_copies()})
             wait(self.rng.choice(PAUSE_SECONDS[self.load]))
         self.end = time.time()
 
@@ -158,7 +168,8 @@ class Chaos:
                 facts["anchor"] = history.ms_of(anchor) / 1000 if anchor else 0
         return {"nodes": list(self.fleet.nodes), "begin": self.begin, "end": self.end, "faults": list(self.faults),
                 "executions": read_witness(self.workload.witness), "jobs": self.workload.jobs, "voters": self.first_voters,
-                "requests": self.workload.requests, "views": views, "memory": self.memory, "profiles": self.profiles}
+                "requests": self.workload.requests, "views": views, "memory": self.memory, "profiles": self.profiles,
+                "censuses": self.censuses}
 
     def evidence(self):
         """Lets the fleet heal and returns the evidence. Asks again while there are violations that time can mend."""

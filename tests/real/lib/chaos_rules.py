@@ -210,6 +210,15 @@ def unhealed(evidence):
         yield from (f"`runs {job}` on {name} is incomplete" for job in view["incomplete"])
 
 
+def wrong_copies(evidence):
+    """Each census was taken SETTLE_S after a heal. It does not count if this machine stalled in between."""
+    for census in evidence.get("censuses", []):
+        if not any(fault["kind"] == "machine_stall" and fault["begin"] < census["at"] < fault["end"] + SETTLE_S
+                   for fault in evidence["faults"]):
+            yield from (f"{name} runs on {nodes} at {history.text_of(round(census['at'] * 1000))}"
+                        for name, nodes in census["copies"].items() if len(nodes) != 1)
+
+
 def memory_by_third(evidence):
     """Returns the median of the first node's memory in bytes for each third of the run."""
     samples = [sample["bytes"] for sample in evidence["memory"]]
@@ -301,7 +310,7 @@ def minority_errors(evidence):
 
 
 RULES = [repeated_runs, missed_runs, lost_requests, unlisted_duplicates, false_history, unhealed, memory_growth,
-         second_starts, missed_retries, fences_out_of_order, jobs_never_run, minority_errors]
+         second_starts, missed_retries, fences_out_of_order, jobs_never_run, minority_errors, wrong_copies]
 MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed"]
 
 
@@ -318,7 +327,7 @@ def summary(evidence):
     return (f"{len(evidence['nodes'])} nodes, {(evidence['end'] - evidence['begin']) / 60:.0f} min, "
             f"{len(faults) - stalls} faults, {stalls} stalls of this machine, {len(evidence['executions'])} executions, "
             f"{sum(1 for _ in required_runs(evidence)) + len(evidence['requests'])} required runs, "
-            f"{len(duplicates(evidence))} duplicates; memory by third: "
+            f"{len(duplicates(evidence))} duplicates, {len(evidence.get('censuses', []))} counts of services; memory by third: "
             + ", ".join(f"{size / 1e6:.1f} MB" for size in memory_by_third(evidence))
             + f"\n  at most once: {len(voted_executions(evidence))} executions, {len(overtaken_runs(evidence))} overtaken by a newer run, "
             f"{sum(old != new for old, new in itertools.pairwise(lists))} list changes, "

@@ -4,6 +4,7 @@ import functools
 import time
 
 import history
+import processes
 from fleet import DONE, PARTIAL, USER
 
 SCRIPT = r"""#!/bin/bash
@@ -49,7 +50,7 @@ class Workload:
 
     def __init__(self, fleet, rng):
         self.fleet, self.rng = fleet, rng
-        self.jobs, self.requests = {}, []
+        self.jobs, self.requests, self.services = {}, [], []
         self.script, self.witness = fleet.path("job"), fleet.path("witness")
         with open(self.script, "w", encoding="ascii") as file, open(self.witness, "w", encoding="ascii"):
             file.write(SCRIPT)
@@ -64,6 +65,30 @@ class Workload:
             return False
         self.jobs[name] = {"steps": steps, "added": time.time(), **facts}
         return True
+
+    def add_services(self, peers):
+        """Adds services for any node, for peers only, for the other nodes only, and with a preferred node."""
+        others = [word for peer in peers for word in ("--not-node", peer.name)]
+        for number, options in enumerate([["--workers"], [], ["--workers", *others], ["--prefer", "n2"]] * 2):
+            name = f"service-{number}"
+            self.services.append(name)
+            open(self.fleet.path(name), "w", encoding="ascii").close()
+            peers[0].add(name, "--restart", "always", *options, "--shell",
+                         f"echo $KATYDID_NODE $$ $KATYDID_RUN >>{self.fleet.path(name)}; exec sleep infinity")
+
+    def find_copies(self):
+        """Returns {service: the nodes on which its process exists}."""
+        def exists(pid, run):
+            try:
+                with open(f"/proc/{pid}/environ", "rb") as file:
+                    return run.encode() in file.read() and processes.is_running(int(pid))
+            except OSError:
+                return False
+
+        def nodes_of(name):
+            with open(self.fleet.path(name), encoding="ascii") as file:
+                return [node for node, pid, run in map(str.split, file) if exists(pid, run)]
+        return {name: nodes_of(name) for name in self.services}
 
     def add_standing_jobs(self, is_busy):
         """A quiet fleet has only jobs that wait for a request, so that its links become idle and close."""
