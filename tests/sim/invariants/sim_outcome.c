@@ -157,8 +157,10 @@ static void check_run(struct sim *sim, const struct sim_node *node, const struct
     // A run that a wrong clock started is reported by that clock until shortly after the correction.
     const enum sim_exemption clock =
         sim_exempt_if(sim->check->is_time_unknown || sim_check_was_early(sim, start), EXEMPT_ACCURATE_CLOCK);
+    // A result cannot end before its start, although the clock may have been set back in between.
+    const int64_t ended_wall_ms = MAX_OF(start->ended_wall_ms, start->started_wall_ms);
     bool is_then = matches_time(sim, row->started_ms, start->started_wall_ms, start->started_ms) &&
-                   matches_time(sim, row->ended_ms, start->ended_wall_ms, start->ended_ms);
+                   matches_time(sim, row->ended_ms, ended_wall_ms, start->ended_ms);
     if (!sim_rule_unless(sim, SIM_RULE_ACCURATE, row->status == start->status,
                          start->is_judged ? EXEMPT_ACCURATE_JUDGED : forged) ||
         !sim_rule_unless(sim, SIM_RULE_ACCURATE, is_then, forged ? forged : clock))
