@@ -10,6 +10,7 @@ static void layout(struct wire *wire, struct live_run_message *message)
     WIRE_BYTES(wire, message->report.node.b);
     WIRE_NUMBER(wire, message->report.state, 1);
     WIRE_BYTES(wire, message->report.run.b);
+    WIRE_BYTES(wire, message->report.parent.hash.b);
     WIRE_NUMBER(wire, message->report.run_count, 2);
     WIRE_NUMBER(wire, message->report.version, 8);
     WIRE_NUMBER(wire, message->uptime_ms, 8);

@@ -19,9 +19,10 @@ enum live_run_state {
 struct live_run_report {
     struct node_id node;
     enum live_run_state state;
-    struct run_id run;  // the node's oldest run of the job, or zero
-    uint16_t run_count; // of the job on that node
-    uint64_t version;   // of the job's definition, as the node knows it
+    struct run_id run;           // the node's oldest run of the job, or zero
+    struct occurrence_id parent; // if that run is a task: the run as a whole; otherwise zero
+    uint16_t run_count;          // of the job on that node
+    uint64_t version;            // of the job's definition, as the node knows it
 };
 
 struct live_run_message {

@@ -18,8 +18,8 @@ struct permit_list_item {
     uint64_t scope; // permits with the same scope share one limit
     int64_t due_ms;
     uint16_t limit; // 1 to LIMIT_GROUP_COUNT_MAX
-    // Set in the group owner's reply if this permit is not yet granted: the number of permits in use that
-    // count against the same limit
+    // Set in the group owner's reply if this permit is not yet granted, or its limit is exceeded: the number
+    // of permits in use that count against the same limit
     uint16_t held_count;
     uint8_t priority;
     bool is_held; // in a node's list: it holds the permit; in the group owner's reply: granted

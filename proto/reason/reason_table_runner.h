@@ -290,6 +290,8 @@
     ROW(SERVICE_UPDATE_HALTED, OTHER, \
         "the update has stopped at {node}, where the service has not stayed up; old copies left: {count:number}" \
         "|; see `katydid logs {job:job}`, then edit the job again") \
+    ROW(GROUP_EXCEEDED, OTHER, \
+        "group {group} has more runs than its limit of {limit:number}, because a node was cut off|; see `katydid queue`") \
     ROW(RUNS_OVERLAP, OTHER, \
         "{count:number} runs overlap, on {node} and {other}, because a node was cut off|; see `katydid runs {job:job}`, " \
         "and stop one with `katydid cancel`") \

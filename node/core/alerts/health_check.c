@@ -5,6 +5,7 @@
 #include "crdt/node_directory.h"
 #include "node/calendar/due_times.h"
 #include "node/core/alerts/overdue.h"
+#include "node/core/groups/held_permits.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/live_runs.h"
@@ -98,8 +99,10 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
         reason_append(ret, job->vote_problem);
         return blocked_ms;
     }
-    const int64_t live_ms = live_runs_find_problem(schedule->jobs, job, ret);
-    return live_ms ? live_ms : summaries_find_problem(schedule->sources, job, ret);
+    int64_t since_ms = live_runs_find_problem(schedule->jobs, job, ret);
+    if (!since_ms)
+        since_ms = permits_find_problem(schedule->permits, job, ret);
+    return since_ms ? since_ms : summaries_find_problem(schedule->sources, job, ret);
 }
 
 // Returns the time from which the job's problem has affected runs, or 0 if it has not yet. The skip record of

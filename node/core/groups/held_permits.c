@@ -206,6 +206,20 @@ static size_t collect_listed(const struct permits_group *group, struct permit *o
     return count;
 }
 
+int64_t permits_find_problem(const struct permits *permits, const struct job *job, struct reason *ret)
+{
+    for (size_t i = 0; job->run_count && i < permits->count; i++) {
+        const struct tree *tree = &permits->groups[i]->permits;
+        for (const struct permit *held = tree_find_first(tree); held && held->is_held;
+             held = tree_find_after(tree, held))
+            if (held->exceeded_ms && strcmp(held->job, job->name) == 0) {
+                *ret = reason_make(REASON_GROUP_EXCEEDED, permits_group_name(held), (uint32_t)held->limit);
+                return held->exceeded_ms;
+            }
+    }
+    return 0;
+}
+
 void permits_receive(struct permits *permits, const struct permit_list *list)
 {
     const struct self *self = permits->jobs->self;
@@ -219,6 +233,13 @@ void permits_receive(struct permits *permits, const struct permit_list *list)
         for (size_t k = 0; k < list->count && !listed[i]->is_held; k++)
             if (list->items[k].id == listed[i]->id && list->serial >= listed[i]->first_serial)
                 apply_item(permits, listed[i], &list->items[k]);
+    for (struct permit *held = tree_find_first(&group->permits); held && held->is_held;
+         held = tree_find_after(&group->permits, held)) {
+        const struct permit_list_item *item = FIND_BY(list->items, list->count, id, &held->id);
+        held->exceeded_ms = item && item->is_held && item->held_count
+                                ? (held->exceeded_ms ? held->exceeded_ms : self->wall_ms)
+                                : 0;
+    }
     group->awaited = list->awaited;
     group->silent_ms = 0;
     if (list->serial == group->serial && group->send_ms)

@@ -18,6 +18,7 @@
 #include "proto/peer/permit_list_message.h"
 
 struct job;
+struct reason;
 
 enum {
     // Interval for resending our permit requests until the concurrency group's owner confirms them
@@ -41,6 +42,7 @@ struct permit {
     char *holder; // owned; name of a job that holds one of the group's permits, as last reported, or NULL
     // The group's concurrency limit, and the number of permit holders that its owner last reported
     uint16_t limit, held_count;
+    int64_t exceeded_ms; // Unix time since which the owner reports more holders than `limit`, or 0
     uint8_t priority;
     bool is_held;
     char job[];
@@ -78,6 +80,9 @@ void permits_sweep(struct permits *permits); // releases the permits whose queue
 // owner. `query` is the id of the query being answered, or 0 if there is none. Forgets the group if no
 // permits are left. Free the list with permit_list_deinit().
 struct permit_list permits_list(struct permits *permits, const char *name, uint64_t query);
+// Finds a run of the job on this node whose group is over its limit, as it can be after a partition. Returns
+// the Unix time since which that is known, or 0.
+int64_t permits_find_problem(const struct permits *permits, const struct job *job, struct reason *ret);
 void permits_receive(struct permits *permits, const struct permit_list *list); // applies the owner's reply
 
 #endif

@@ -206,8 +206,9 @@ static void grant_scope(const struct place *places, size_t count, bool may_grant
         places[held_count].row->must_send |= !item->is_held;
         item->is_held = true;
     }
-    for (size_t i = held_count; i < count; i++) {
-        places[i].entry->held_count = (uint16_t)MIN_OF(held_count, (size_t)UINT16_MAX);
+    for (size_t i = 0; i < count; i++) {
+        const bool is_within_limit = i < held_count && held_count <= places[i].entry->item.limit;
+        places[i].entry->held_count = is_within_limit ? 0 : (uint16_t)MIN_OF(held_count, (size_t)UINT16_MAX);
         places[i].entry->holder = held_count ? places[held_count - 1].entry : NULL;
     }
 }
@@ -256,8 +257,8 @@ struct permit_list permit_table_reply(const struct permit_table *table, const st
     for (size_t i = 0; i < row->count; i++) {
         const struct permit_table_entry *entry = &row->entries[i];
         list.items[i] = entry->item;
-        list.items[i].held_count = entry->item.is_held ? 0 : entry->held_count;
-        if (list.items[i].held_count)
+        list.items[i].held_count = entry->held_count;
+        if (entry->held_count && !entry->item.is_held)
             memcpy(list.items[i].job, entry->holder->item.job, sizeof list.items[i].job);
     }
     return list;

@@ -35,7 +35,7 @@ struct permit_table_entry {
     // The request as the node sent it, except that is_held is also set when we grant the permit
     struct permit_list_item item;
     uint64_t since_ms;   // time at which the entry was added to this table
-    uint16_t held_count; // for a waiting request: number of held permits that count against the same limit
+    uint16_t held_count; // as in struct permit_list_item
     // For a waiting request: one of the permit holders that it is waiting for. The pointer is valid from
     // permit_table_decide() until the table next changes.
     const struct permit_table_entry *holder;

@@ -107,7 +107,8 @@ bool live_runs_prune(struct jobs *jobs, struct job *job)
 uint32_t live_runs_count_nodes(const struct jobs *jobs, const struct job *job)
 {
     uint32_t count = 0;
-    for (size_t i = 0; job->live && !job->spec.is_per_node && i < job->live->count; i++)
+    for (size_t i = 0; job->live && !job->spec.is_per_node && !job->spec.fanout_kind && i < job->live->count;
+         i++)
         count += job->live->items[i].is_trusted && holds(jobs, job, &job->live->items[i]);
     return count;
 }
@@ -129,21 +130,24 @@ const struct live_run *live_runs_find_oldest(const struct jobs *jobs, const stru
 
 static const struct live_run *find_overlap(const struct jobs *jobs, const struct job *job, struct reason *ret)
 {
-    const struct live_run *oldest = live_runs_find_oldest(jobs, job, LIVE_RUN_RUNNING), *other = NULL;
+    const struct live_run *first = NULL, *other = NULL;
     uint32_t run_count = 0;
-    for (size_t i = 0; oldest && i < job->live->count; i++) {
+    for (size_t i = 0; i < job->live->count; i++) {
         const struct live_run *entry = &job->live->items[i];
         if (entry->report.state != LIVE_RUN_RUNNING || !entry->is_trusted ||
             jobs->self->now_ms - entry->changed_ms < PROBLEM_DELAY_MS || !holds(jobs, job, entry))
             continue;
+        if (job->spec.fanout_kind &&
+            entry != FIND_BY(job->live->items, i + 1, report.parent, &entry->report.parent))
+            continue; // another task of the same run
         run_count += entry->report.run_count;
-        other = entry == oldest ? other : entry;
+        *(first ? &other : &first) = entry;
     }
     if (!other || run_count <= definition_parallel_count(jobs_definition(jobs, job)))
         return NULL;
-    *ret = reason_make(REASON_RUNS_OVERLAP, run_count, fleet_node_name(jobs->fleet, &oldest->report.node),
+    *ret = reason_make(REASON_RUNS_OVERLAP, run_count, fleet_node_name(jobs->fleet, &first->report.node),
                        fleet_node_name(jobs->fleet, &other->report.node), job->name);
-    return other->changed_ms > oldest->changed_ms ? other : oldest;
+    return other->changed_ms > first->changed_ms ? other : first;
 }
 
 static const struct live_run *find_halted_update(const struct jobs *jobs, const struct job *job,

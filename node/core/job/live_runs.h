@@ -50,7 +50,7 @@ void live_runs_update(struct jobs *jobs, struct job *job, const struct node_id *
 // Removes the entries that no longer hold. Returns true if there were any.
 bool live_runs_prune(struct jobs *jobs, struct job *job);
 
-// Returns on how many nodes the job is reported to be running or stopping.
+// Returns on how many nodes the job is reported to be running or stopping. Tasks do not count.
 uint32_t live_runs_count_nodes(const struct jobs *jobs, const struct job *job);
 // Returns the trusted entry in this state whose run is the oldest, or NULL.
 const struct live_run *live_runs_find_oldest(const struct jobs *jobs, const struct job *job,

@@ -13,6 +13,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "proto/base/backoff.h"
+#include "proto/record/transient_job.h"
 
 enum {
     LONG_RUN_MS = 5000, // shorter runs are not worth a report, unless they are services
@@ -143,6 +144,11 @@ static const struct run *describe_runs(const struct schedule *schedule, const st
             message->uptime_ms = uptime_ms(schedule->self, run);
         }
     }
+    if (oldest && jobs_is_task(job, &oldest->key.target)) {
+        const struct attempts_key parent = attempts_parent_of(&oldest->key);
+        message->report.parent = jobs_occurrence_id(job, &parent);
+        message->report.run_count = 1;
+    }
     return oldest;
 }
 
@@ -249,12 +255,19 @@ void live_reports_review(struct schedule *schedule, struct job *job)
         begin_reports(schedule, job);
 }
 
+// Returns true if runs of the job on different nodes can exceed its limit.
+static bool can_overlap(const struct schedule *schedule, const struct job *job)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    return !job->spec.is_per_node && !transient_is_job(job->name) &&
+           (definition->busy != DEFINITION_BUSY_ALLOW || definition->max_parallel);
+}
+
 void live_reports_follow_fleet(struct schedule *schedule)
 {
     for (size_t i = 0; i < schedule->runs->count; i++) {
         struct job *job = jobs_find(schedule->jobs, schedule->runs->items[i]->job);
-        if (job && job->row && !job->spec.is_per_node && !job->spec.fanout_kind &&
-            (job->spec.is_service || jobs_definition(schedule->jobs, job)->busy != DEFINITION_BUSY_ALLOW))
+        if (job && job->row && can_overlap(schedule, job))
             begin_reports(schedule, job);
     }
 }

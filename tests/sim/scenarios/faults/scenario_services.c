@@ -41,16 +41,16 @@ static struct sim_node *node_of(struct sim *sim, const char *name)
 
 struct status {
     size_t bad_count;
-    bool is_halted, has_overlap;
+    bool is_halted, has_overlap, exceeds_group;
 };
 
 static void collect_status(const struct control_reply *reply, void *context)
 {
     struct status *status = context;
     if (reply->kind == CONTROL_REPLY_JOB && health_is_bad(reply->is.job.health))
-        *status =
-            (struct status){status->bad_count + 1, strstr(reply->is.job.problem, "SERVICE_UPDATE_HALTED"),
-                            strstr(reply->is.job.problem, "RUNS_OVERLAP")};
+        *status = (struct status){
+            status->bad_count + 1, strstr(reply->is.job.problem, "SERVICE_UPDATE_HALTED"),
+            strstr(reply->is.job.problem, "RUNS_OVERLAP"), strstr(reply->is.job.problem, "GROUP_EXCEEDED")};
 }
 
 static struct status status_at(struct sim_node *node)
@@ -278,6 +278,52 @@ static void runs_that_overlap_after_a_stall_are_reported_until_one_ends(void **s
     scenario_end(sim);
 }
 
+static void a_group_over_its_limit_is_reported_until_a_run_ends(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(6);
+    for (size_t i = 0; i < 2; i++) {
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = NAMES[i],
+                                                         .cron = "0 3 * * *",
+                                                         .node = i ? "n2" : "n4",
+                                                         .group = {"disk", 1},
+                                                         .work = {i ? "for=150000" : "for=900000"}});
+        scenario_run_now(sim->nodes[0], NAMES[i]);
+    }
+    sim_run(sim, 15000);
+    scenario_partition(sim, 0x03, 0x7c);
+    sim_run(sim, MINUTES(1));
+    sim_net_heal_all(sim);
+    sim_run(sim, 25000);
+    assert_true(status_at(sim->nodes[0]).exceeds_group);
+    sim_run(sim, MINUTES(2));
+    assert_false(status_at(sim->nodes[0]).exceeds_group);
+    scenario_end(sim);
+}
+
+static void only_tasks_of_different_runs_overlap(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(7);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "sync",
+                                                     .every_ms = 10000,
+                                                     .parts = {.kind = SPREAD_SHARDS, .count = 2},
+                                                     .on_lost = DEFINITION_ON_LOST_REPORT,
+                                                     .work = {"for=600000"}});
+    sim_run(sim, 20000);
+    sim_node_kill_network(sim->nodes[6]);
+    sim_run(sim, 20000);
+    assert_int_equal(status_at(sim->nodes[0]).bad_count, 0);
+    for (size_t i = 0; i < 2; i++)
+        sim_net_isolate(sim, sim->check->starts[i].node);
+    sim_run(sim, MINUTES(1));
+    sim_net_heal_all(sim);
+    sim_run(sim, 25000);
+    assert_true(copies_of(sim, "sync").count > 2);
+    assert_true(status_at(sim->nodes[0]).has_overlap);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +333,8 @@ int main(void)
         cmocka_unit_test(an_edit_rolls_node_by_node_and_stops_at_a_failure),
         cmocka_unit_test(an_edit_that_cuts_its_node_off_goes_no_further),
         cmocka_unit_test(runs_that_overlap_after_a_stall_are_reported_until_one_ends),
+        cmocka_unit_test(a_group_over_its_limit_is_reported_until_a_run_ends),
+        cmocka_unit_test(only_tasks_of_different_runs_overlap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
