@@ -12,7 +12,7 @@ static void layout(struct wire *wire, struct live_run_message *message)
     WIRE_BYTES(wire, message->report.run.b);
     WIRE_BYTES(wire, message->report.parent.hash.b);
     WIRE_NUMBER(wire, message->report.run_count, 2);
-    WIRE_NUMBER(wire, message->report.version, 8);
+    WIRE_NUMBER(wire, message->report.revised_ms, 8);
     WIRE_NUMBER(wire, message->uptime_ms, 8);
     WIRE_NUMBER(wire, message->lease_ms, 4);
     wire_check(wire, message->uptime_ms <= (uint64_t)LIMIT_PERIOD_MS_MAX);

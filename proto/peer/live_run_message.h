@@ -22,7 +22,7 @@ struct live_run_report {
     struct run_id run;           // the node's oldest run of the job, or zero
     struct occurrence_id parent; // if that run is a task: the run as a whole; otherwise zero
     uint16_t run_count;          // of the job on that node
-    uint64_t version;            // of the job's definition, as the node knows it
+    int64_t revised_ms;          // Unix time of the last change of the job or its secrets that the node knows
 };
 
 struct live_run_message {

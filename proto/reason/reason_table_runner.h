@@ -288,8 +288,11 @@
     ROW(SERVICE_SUPERSEDED, OTHER, "stopped because another copy is running") \
     ROW(SERVICE_SECRET_CHANGED, OTHER, "stopped because one of its secrets was changed") \
     ROW(SERVICE_UPDATE_HALTED, OTHER, \
-        "the update has stopped at {node}, where the service has not stayed up; old copies left: {count:number}" \
+        "the update has stopped at {node}, where the service has not stayed up" \
         "|; see `katydid logs {job:job}`, then edit the job again") \
+    ROW(SERVICE_UPDATE_STALLED, OTHER, \
+        "the update has stopped at {node}, which does not respond or is cut off from half of the peers|; see `katydid members`") \
+    ROW(SERVICE_HOLDS_UPDATES, OTHER, "updates wait until the service stays up on {node}") \
     ROW(GROUP_EXCEEDED, OTHER, \
         "group {group} has more runs than its limit of {limit:number}, because a node was cut off|; see `katydid queue`") \
     ROW(RUNS_OVERLAP, OTHER, \

@@ -45,6 +45,7 @@ static const struct codec_field SECRET_FIELDS[] = {
     CODEC_ID(10, struct secret, ephemeral_key),
     CODEC_IDS(11, struct secret, recipients, recipient_count, SECRET_NODE_COUNT_MAX + 1),
     CODEC_BYTES(12, struct secret, ciphertext, SECRET_CIPHERTEXT_SIZE_MAX),
+    CODEC_ANY(13, struct secret, value_stamp),
 };
 static const struct codec_record SECRET = {CODEC_ROWS(SECRET_FIELDS, struct secret),
                                            .descriptor = &katydid__secret__secret__descriptor,

@@ -45,6 +45,7 @@ struct secret {
     uint64_t incarnation; // distinguishes the secret from deleted ones of the same name; always odd
     uint64_t version;
     uint64_t stamp;
+    uint64_t value_stamp; // stamp of the version that set the value, or 0 if this one did
     uint64_t authority_number;
     struct secret_selection selection;
     struct public_key ephemeral_key;

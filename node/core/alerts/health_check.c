@@ -68,6 +68,10 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
     }
     if (!problem && backlog_is_responsible(job) && services_is_crash_looping(schedule->jobs, job)) {
         *ret = reason_make(REASON_SERVICE_CRASH_LOOP, SERVICES_STABLE_MS, job->name);
+        if (job->spec.is_per_node)
+            reason_append(ret, reason_make(REASON_SERVICE_HOLDS_UPDATES,
+                                           fleet_node_name(schedule->fleet, &schedule->self->id))
+                                   .packed);
         return true;
     }
     if (!problem || problem == job->path_warning)

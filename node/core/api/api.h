@@ -228,6 +228,10 @@ void api_event_log_done(struct api *api, struct answer *answer);
 struct control_reply api_event_log_reply(const struct api *api, const struct answer_line *line,
                                          const char *job);
 
+// For a request about the latest run of a service: if a copy is running that is older than the newest run in
+// the sorted history, as after a partition, queries the fleet for that copy instead and returns true
+// (api_logs.c).
+bool api_query_live_copy(struct api *api, struct answer *answer);
 // Searches the history collected in `answer` for the run whose id starts with the prefix that the client
 // gave. Returns the history entry that contains the run, or NULL (api_logs.c).
 const struct history_item *api_find_run(const struct answer *answer, const struct history_run **ret_run);

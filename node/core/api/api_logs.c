@@ -44,6 +44,27 @@ static void search_run(struct api *api, struct answer *answer)
     peer_query_fleet(api->ingest, answer, &query);
 }
 
+bool api_query_live_copy(struct api *api, struct answer *answer)
+{
+    const struct job *job = jobs_find(api->jobs, answer->job);
+    if (!job || !job->spec.is_service || job->spec.is_per_node || answer->has_live_copy || answer->at_ms ||
+        answer->run_prefix[0] || answer->failed || answer->node[0])
+        return false;
+    struct effect_query query = {.kind = EFFECT_QUERY_RUNS, .job = answer->job, .limit = 1};
+    for (size_t i = 0; i < answer->live_count; i++)
+        query.until_ms = MAX_OF(query.until_ms, answer->live[i].started_ms);
+    for (size_t i = 0; i < api->runs->count; i++)
+        if (strcmp(api->runs->items[i]->job, job->name) == 0)
+            query.until_ms = MAX_OF(query.until_ms, api->runs->items[i]->started_ms);
+    if (!query.until_ms || !answer->history.count ||
+        history_time_ms(&answer->history.items[0]) <= query.until_ms)
+        return false;
+    answer->has_live_copy = true;
+    history_deinit(&answer->history);
+    peer_query_fleet(api->ingest, answer, &query);
+    return true;
+}
+
 void api_logs(struct api *api, uint64_t client, const struct control_request *request)
 {
     if (!request->run[0] && !request->job[0]) {
@@ -223,6 +244,8 @@ bool api_logs_accept(struct api *api, struct answer *answer, const struct histor
 static void search_done(struct api *api, struct answer *answer)
 {
     api_sort_history(api, answer, &answer->history);
+    if (api_query_live_copy(api, answer))
+        return;
     const struct history_run *run = NULL;
     const struct history_item *due =
         answer->run_prefix[0] ? api_find_run(answer, &run) : choose_due(api, answer);

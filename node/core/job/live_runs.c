@@ -58,12 +58,16 @@ void live_runs_update(struct jobs *jobs, struct job *job, const struct node_id *
                                .generation = fleet_generation(jobs->fleet, &report->node),
                                .started_ms = (int64_t)now_ms - (int64_t)message->uptime_ms,
                                .changed_ms = before.report.state == report->state &&
-                                                     before.report.version == report->version
+                                                     before.report.revised_ms == report->revised_ms
                                                  ? before.changed_ms
                                                  : now_ms,
                                .expires_ms = now_ms + message->lease_ms,
                                .is_trusted = job->spec.is_per_node || !fleet_is_worker(jobs->fleet, from) ||
                                              find_attempt(job, report)};
+    const struct attempt *claim = fleet_is_worker(jobs->fleet, from) ? find_attempt(job, report) : NULL;
+    if (claim) // a worker cannot make its copy older than the claim
+        entry->started_ms =
+            MAX_OF(entry->started_ms, (int64_t)now_ms - MAX_OF(jobs->self->wall_ms - claim->claimed_ms, 0));
     if (before.is_trusted && run_id_equal(&before.report.run, &report->run)) {
         entry->is_trusted = true;
         entry->started_ms = before.started_ms; // so that delays in transit cannot swap two ranks
@@ -81,7 +85,8 @@ static bool holds(const struct jobs *jobs, const struct job *job, const struct l
     // The edit may be what has silenced the node, so only another edit goes on without it.
     if (report->state == LIVE_RUN_UPDATING)
         return !job->spec.is_paused && jobs_runs_on(jobs, job, &report->node) &&
-               (is_heard || report->version >= jobs_definition(jobs, job)->version);
+               (is_heard || (fleet_is_offline(jobs->fleet, &report->node) &&
+                             report->revised_ms == services_revised_ms(jobs, job)));
     const struct attempt *attempt = find_attempt(job, report);
     return is_heard && (!attempt || attempt->status == LEDGER_OPEN);
 }
@@ -126,6 +131,14 @@ const struct live_run *live_runs_find_oldest(const struct jobs *jobs, const stru
     return oldest;
 }
 
+const struct live_run *live_runs_find_next(const struct jobs *jobs, const struct job *job)
+{
+    const struct live_run *last = FIND_BY(job->live->items, job->live->count, report.node, &job->live->turn);
+    return last && last->report.state == LIVE_RUN_OUTDATED
+               ? last
+               : live_runs_find_oldest(jobs, job, LIVE_RUN_OUTDATED);
+}
+
 // --- problems ---
 
 static const struct live_run *find_overlap(const struct jobs *jobs, const struct job *job, struct reason *ret)
@@ -153,18 +166,18 @@ static const struct live_run *find_overlap(const struct jobs *jobs, const struct
 static const struct live_run *find_halted_update(const struct jobs *jobs, const struct job *job,
                                                  struct reason *ret)
 {
-    const struct live_run *updating = live_runs_find_oldest(jobs, job, LIVE_RUN_UPDATING);
-    uint32_t outdated_count = 0;
-    for (size_t i = 0; i < job->live->count; i++)
-        outdated_count += job->live->items[i].report.state == LIVE_RUN_OUTDATED;
-    if (!updating || !outdated_count ||
-        jobs->self->now_ms - updating->changed_ms <
-            MAX_OF(jobs_definition(jobs, job)->grace_ms, (uint64_t)DEFINITION_GRACE_MS_DEFAULT) +
-                SERVICES_TRIAL_MS + PROBLEM_DELAY_MS)
+    const struct live_run *updating = live_runs_find_oldest(jobs, job, LIVE_RUN_UPDATING),
+                          *next = live_runs_find_next(jobs, job);
+    const uint64_t turn_ms =
+        MAX_OF(jobs_definition(jobs, job)->grace_ms, (uint64_t)DEFINITION_GRACE_MS_DEFAULT) +
+        SERVICES_TRIAL_MS + PROBLEM_DELAY_MS;
+    if (!next || jobs->self->now_ms - MAX_OF(next->changed_ms, job->live->turn_ms) < turn_ms)
         return NULL;
-    *ret = reason_make(REASON_SERVICE_UPDATE_HALTED, fleet_node_name(jobs->fleet, &updating->report.node),
-                       outdated_count, job->name);
-    return updating;
+    *ret = updating
+               ? reason_make(REASON_SERVICE_UPDATE_HALTED,
+                             fleet_node_name(jobs->fleet, &updating->report.node), job->name)
+               : reason_make(REASON_SERVICE_UPDATE_STALLED, fleet_node_name(jobs->fleet, &next->report.node));
+    return next;
 }
 
 int64_t live_runs_find_problem(const struct jobs *jobs, const struct job *job, struct reason *ret)

@@ -25,8 +25,7 @@ struct live_run {
 struct live_reporter { // this node as an executor of the job
     bool is_active;
     struct live_run_report sent;
-    struct hash view;    // digest of the receivers of `sent`
-    uint32_t send_count; // since either of the two changed
+    uint32_t send_count; // since it or the view changed
     uint64_t next_ms;    // monotonic time of the next report, or UINT64_MAX
 };
 
@@ -38,7 +37,10 @@ struct live_runs { // exists only while it is needed
     int64_t seen_ms; // Unix time at which a run was last known to be in progress, or 0
     bool is_arbiter; // this node decides which copies stop
     struct node_id
-        turn; // the node that it last told to restart, which is also the first to get the next edit
+        turn;         // the node that it last told to restart, which is also the first to get the next edit
+    uint64_t turn_ms; // monotonic time at which that turn began
+    struct hash view; // digest of the nodes that get the reports
+    uint64_t view_ms; // monotonic time at which it changed
     struct live_reporter reporter;
 };
 
@@ -55,6 +57,8 @@ uint32_t live_runs_count_nodes(const struct jobs *jobs, const struct job *job);
 // Returns the trusted entry in this state whose run is the oldest, or NULL.
 const struct live_run *live_runs_find_oldest(const struct jobs *jobs, const struct job *job,
                                              enum live_run_state state);
+// Returns the outdated copy that is the next to restart, or NULL. The job must have a table.
+const struct live_run *live_runs_find_next(const struct jobs *jobs, const struct job *job);
 // Finds runs that overlap although the job forbids it, or an edit that has stopped rolling out. Returns the
 // Unix time since which that has been so, or 0.
 int64_t live_runs_find_problem(const struct jobs *jobs, const struct job *job, struct reason *ret);

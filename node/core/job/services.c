@@ -6,6 +6,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/record/secret_record.h"
 
 enum {
     DOUBLING_COUNT_MAX = 8,
@@ -51,6 +52,15 @@ int64_t services_restart_ms(const struct jobs *jobs, const struct job *job, int6
     return MAX_OF(end_ms + MIN_OF(delay_ms, (int64_t)SERVICES_DELAY_MS_MAX), changed_ms(jobs, job) + 1);
 }
 
+// Returns true if the latest finished run got as far as its command, or went down with its node.
+static bool was_executed(const struct jobs *jobs, const struct job *job)
+{
+    enum ledger_status status = LEDGER_OPEN;
+    for (size_t i = job->attempts.count; status == LEDGER_OPEN && i-- > 0;)
+        status = status_of(jobs, job, &job->attempts.items[i]);
+    return status == LEDGER_LOST || status >= LEDGER_TIMEOUT;
+}
+
 // Returns the uptime of the copy that an executor has reported, or 0. The ledger may have it as lost.
 static int64_t reported_uptime_ms(const struct jobs *jobs, const struct job *job)
 {
@@ -62,12 +72,12 @@ bool services_is_crash_looping(const struct jobs *jobs, const struct job *job)
 {
     return job->spec.is_service && !job->spec.is_paused &&
            reported_uptime_ms(jobs, job) < SERVICES_STABLE_MS &&
-           count_short_runs(jobs, job) >= SERVICES_CRASH_LOOP_COUNT;
+           count_short_runs(jobs, job) >= SERVICES_CRASH_LOOP_COUNT && was_executed(jobs, job);
 }
 
 uint64_t services_trial_ms(const struct jobs *jobs, const struct job *job)
 {
-    return count_short_runs(jobs, job) ? SERVICES_STABLE_MS : SERVICES_TRIAL_MS;
+    return count_short_runs(jobs, job) && was_executed(jobs, job) ? SERVICES_STABLE_MS : SERVICES_TRIAL_MS;
 }
 
 int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job)
@@ -80,6 +90,11 @@ int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job)
             return attempts_first_claimed_ms(&job->attempts.items[i]);
     const struct attempts_row *last = &job->attempts.items[job->attempts.count - 1];
     return status_of(jobs, job, last) == LEDGER_OPEN || reported_uptime_ms(jobs, job) ? last->key.due_ms : 0;
+}
+
+bool services_missed_pause(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
+{
+    return key->due_ms && key->due_ms < MIN_OF(jobs_resumed_ms(job), changed_ms(jobs, job));
 }
 
 // --- what a restart applies ---
@@ -107,17 +122,30 @@ struct hash services_digest_command(const struct definition *definition)
     return hash_tagged("katydid-service-command-1", buffer_view(&encoded));
 }
 
-struct hash services_digest_secrets(const struct jobs *jobs, const struct definition *definition,
-                                    int64_t until_ms)
+// Returns the stamp at which the value of the definition's secret `index` was set, or 0 if there is none.
+static uint64_t value_stamp(const struct jobs *jobs, const struct definition *definition, size_t index)
 {
-    CLEANUP(buffer_deinit) struct buffer ids = {0};
+    struct table_job *entry =
+        table_find_secret(&jobs->self->table, definition->namespace_name, definition->secrets[index].name);
+    const struct secret *secret = entry ? table_job_secret(entry) : NULL;
+    return !secret ? 0 : secret->value_stamp ? secret->value_stamp : secret->stamp;
+}
+
+uint64_t services_secrets_stamp(const struct jobs *jobs, const struct definition *definition,
+                                int64_t until_ms)
+{
+    uint64_t newest = 0;
     for (size_t i = 0; i < definition->secret_count; i++) {
-        const struct table_job *secret =
-            table_find_secret(&jobs->self->table, definition->namespace_name, definition->secrets[i].name);
-        if (secret && secret->active && stamp_wall_ms(secret->active->stamp) <= until_ms)
-            buffer_add(&ids, &secret->active->id, sizeof secret->active->id);
+        const uint64_t stamp = value_stamp(jobs, definition, i);
+        newest = MAX_OF(newest, stamp_wall_ms(stamp) <= until_ms ? stamp : 0);
     }
-    return hash_tagged("katydid-service-secrets-1", buffer_view(&ids));
+    return newest;
+}
+
+int64_t services_revised_ms(const struct jobs *jobs, const struct job *job)
+{
+    const struct definition *definition = jobs_definition(jobs, job);
+    return stamp_wall_ms(MAX_OF(definition->stamp, services_secrets_stamp(jobs, definition, INT64_MAX)));
 }
 
 // --- nodes of version 1.0 ---

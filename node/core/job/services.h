@@ -31,13 +31,16 @@ bool services_is_crash_looping(const struct jobs *jobs, const struct job *job);
 int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job);
 // Returns the uptime that shows an update to work on this node. It is longer once a run has ended early.
 uint64_t services_trial_ms(const struct jobs *jobs, const struct job *job);
+// Returns true if the job was paused and resumed after the run became due.
+bool services_missed_pause(const struct jobs *jobs, const struct job *job, const struct attempts_key *key);
 
-// A service restarts when one of these digests changes. The first covers what the runner applies at a start.
+// Returns a digest of what the runner applies at a start. A service restarts when it changes.
 struct hash services_digest_command(const struct definition *definition);
-// Covers the current versions of the definition's secrets, except those signed after the Unix time
-// `until_ms`.
-struct hash services_digest_secrets(const struct jobs *jobs, const struct definition *definition,
-                                    int64_t until_ms);
+// Returns the newest stamp, up to the Unix time `until_ms`, at which one of the secrets got its value, or 0.
+uint64_t services_secrets_stamp(const struct jobs *jobs, const struct definition *definition,
+                                int64_t until_ms);
+// Returns the Unix time of the last change of the job or of one of its secrets.
+int64_t services_revised_ms(const struct jobs *jobs, const struct job *job);
 
 bool services_node_reports(const struct jobs *jobs, const struct node_id *node); // false for version 1.0
 // Returns true while a node of version 1.0 may own or run the job. Such a node keeps the newest copy, so all

@@ -210,6 +210,7 @@ struct answer {
     struct answer_output_sources sources;
     struct history history;
     struct history_end history_end; // the latest that any node has reported
+    bool has_live_copy;             // see api_query_live_copy()
     bool has_later_runs;            // for a WHY request: the runs after `at_ms` were queried too
     int64_t since_ms;               // for a RUNS request: the start of the requested period, or 0
     // For a RUNS request for failures: the last job whose runs were searched for offline nodes

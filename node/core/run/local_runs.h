@@ -43,12 +43,13 @@ struct run {
     bool is_reported; // a node that took the job over was told that the run is in progress here
     bool output_ended;
     bool is_cancelled;
-    bool is_service;              // started under a definition with `restart: always` (job/services.h)
-    const char *stop_reason;      // static; why the service was told to stop, or NULL
-    const char *restart_reason;   // static; why the service is outdated, or NULL
-    struct hash command, secrets; // of a service: the digests of services.h at its start
-    uint64_t table_generation;    // of the job table when they were last compared
-    bool is_frozen;               // the runner was told to freeze the run (scheduler/queue_dispatch.h)
+    bool is_service;            // started under a definition with `restart: always` (job/services.h)
+    const char *stop_reason;    // static; why the service was told to stop, or NULL
+    const char *restart_reason; // static; why the service is outdated, or NULL
+    struct hash command;        // this and the next: the values of services.h at the start of a service
+    uint64_t secrets_stamp;
+    uint64_t table_generation; // of the job table when they were last compared
+    bool is_frozen;            // the runner was told to freeze the run (scheduler/queue_dispatch.h)
     int64_t limit_ms;      // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never
     bool is_overdue;       // limit_ms has passed and the runner was told to stop the run
     struct frame ended;    // the ENDED or DENIED frame

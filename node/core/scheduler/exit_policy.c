@@ -18,8 +18,8 @@ static void set_policy(const struct schedule *schedule, struct run *run, const s
     run->is_service = definition && definition_is_service(definition);
     if (run->is_service) {
         run->command = services_digest_command(definition);
-        run->secrets = services_digest_secrets(schedule->jobs, definition,
-                                               run->started_ms ? run->started_ms : INT64_MAX);
+        run->secrets_stamp =
+            services_secrets_stamp(schedule->jobs, definition, run->started_ms ? run->started_ms : INT64_MAX);
     }
     log_set_pattern(&run->log, LOG_SUCCESS, definition ? definition->success_pattern : NULL);
     log_set_pattern(&run->log, LOG_FAILURE, definition ? definition->failure_pattern : NULL);
@@ -58,11 +58,11 @@ static const char *find_restart_reason(const struct schedule *schedule, const st
                                        const struct run *run)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct hash command = services_digest_command(definition),
-                      secrets = services_digest_secrets(schedule->jobs, definition, INT64_MAX);
+    const struct hash command = services_digest_command(definition);
+    const uint64_t secrets = services_secrets_stamp(schedule->jobs, definition, INT64_MAX);
     if (!hash_equal(&command, &run->command))
         return REASON_CONST(SERVICE_EDITED);
-    return hash_equal(&secrets, &run->secrets) ? NULL : REASON_CONST(SERVICE_SECRET_CHANGED);
+    return secrets <= run->secrets_stamp ? NULL : REASON_CONST(SERVICE_SECRET_CHANGED);
 }
 
 // Returns why the run of a service has to stop, or NULL if it is still wanted.
@@ -71,7 +71,7 @@ static const char *find_stop_reason(const struct schedule *schedule, struct run 
     const struct job *job = jobs_find(schedule->jobs, run->job);
     if (!job || !job->row || job->incarnation != run->incarnation)
         return REASON_CONST(SERVICE_REMOVED);
-    if (job->spec.is_paused)
+    if (job->spec.is_paused || services_missed_pause(schedule->jobs, job, &run->key))
         return REASON_CONST(SERVICE_PAUSED);
     if (!job->spec.is_service || job->spec.is_per_node != run->start.targeted)
         return REASON_CONST(SERVICE_EDITED);

@@ -17,7 +17,8 @@
 
 enum {
     LONG_RUN_MS = 5000, // shorter runs are not worth a report, unless they are services
-    GATHER_MS = 2000,   // time for the other nodes' reports to arrive before a restart is ordered
+    GATHER_MS = 3000,   // time for the other nodes' reports to arrive before a restart is ordered
+    RETURN_MS = 20000,  // the same after a restart, of which those nodes have yet to hear
     LEASE_FACTOR = 3,   // a report is valid for this many intervals
     LEASE_MS_MIN = 30000,
     FINAL_SEND_COUNT = 3, // LIVE_RUN_NONE is not repeated for ever
@@ -111,7 +112,8 @@ void live_reports_forward(struct schedule *schedule, const struct job *job, cons
         return;
     for (size_t i = 0; i < job->live->count; i++) {
         const struct live_run *entry = &job->live->items[i];
-        if (entry->is_trusted && !node_id_equal(&entry->report.node, to))
+        if (entry->is_trusted && entry->report.state != LIVE_RUN_OUTDATED &&
+            !node_id_equal(&entry->report.node, to))
             send_message(schedule, job->live->job, to,
                          (struct live_run_message){
                              .report = entry->report,
@@ -170,11 +172,15 @@ static bool find_update_state(const struct schedule *schedule, const struct job 
         message->report.state = LIVE_RUN_OUTDATED;
         return true;
     }
-    const bool is_settled = !is_wanted_here(schedule, job) || up_ms >= trial_ms;
+    // Draining the node on which an update has failed does not make the update good.
+    const struct live_run_report *sent = &job->live->reporter.sent;
+    const bool has_failed = sent->state == LIVE_RUN_UPDATING &&
+                            sent->revised_ms == message->report.revised_ms && schedule->self->drained;
+    const bool is_settled = (!is_wanted_here(schedule, job) && !has_failed) || up_ms >= trial_ms;
     message->report = (struct live_run_report){.node = schedule->self->id,
-                                               .version = message->report.version,
+                                               .revised_ms = message->report.revised_ms,
                                                .state = is_settled ? LIVE_RUN_NONE : LIVE_RUN_UPDATING};
-    return is_settled || run || trial_ms > SERVICES_TRIAL_MS || job->live->reporter.sent.state;
+    return is_settled || run || trial_ms > SERVICES_TRIAL_MS || sent->state;
 }
 
 // Returns a digest that changes when a receiver may have lost the report: it is new, has restarted, or was
@@ -198,10 +204,8 @@ static void send_report(struct schedule *schedule, struct job *job, const struct
 {
     struct live_reporter *reporter = &job->live->reporter;
     const struct live_run_report *now = &message.report, *sent = &reporter->sent;
-    const struct hash view = digest_view(schedule, receivers);
-    if (!hash_equal(&view, &reporter->view) || now->state != sent->state ||
-        !run_id_equal(&now->run, &sent->run) || now->run_count != sent->run_count ||
-        now->version != sent->version)
+    if (now->state != sent->state || !run_id_equal(&now->run, &sent->run) ||
+        now->run_count != sent->run_count || now->revised_ms != sent->revised_ms)
         reporter->send_count = 0;
     if (reporter->send_count && schedule->self->now_ms < reporter->next_ms)
         return;
@@ -210,7 +214,6 @@ static void send_report(struct schedule *schedule, struct job *job, const struct
     const uint64_t interval_ms =
         backoff_after_ms(is_slow ? &REPORT_SLOW : &REPORT_FAST, reporter->send_count++);
     reporter->sent = *now;
-    reporter->view = view;
     reporter->next_ms = now->state == LIVE_RUN_NONE && reporter->send_count >= FINAL_SEND_COUNT
                             ? UINT64_MAX
                             : schedule->self->now_ms + interval_ms;
@@ -223,14 +226,14 @@ static void report(struct schedule *schedule, struct job *job, const struct owne
 {
     struct live_reporter *reporter = &job->live->reporter;
     struct live_run_message message = {
-        .report = {.node = schedule->self->id, .version = jobs_definition(schedule->jobs, job)->version}};
+        .report = {.node = schedule->self->id, .revised_ms = services_revised_ms(schedule->jobs, job)}};
     const struct run *run = describe_runs(schedule, job, &message);
     if (!job->spec.is_per_node && run && (run->is_service || message.uptime_ms >= LONG_RUN_MS))
         message.report.state = run->stop_reason ? LIVE_RUN_STOPPING : LIVE_RUN_RUNNING;
     else if (!job->spec.is_per_node)
         message.report = (struct live_run_report){.node = schedule->self->id};
     const bool has_report = job->spec.is_per_node ? find_update_state(schedule, job, run, &message)
-                                                  : message.report.state || reporter->send_count;
+                                                  : message.report.state || reporter->next_ms;
     if (has_report) {
         send_report(schedule, job, receivers, message);
         wake(schedule, job, reporter->next_ms);
@@ -293,17 +296,36 @@ static void stop_extra_copies(struct schedule *schedule, struct job *job)
     }
 }
 
+// Returns true if this node may lack the report of a failed update: it has just started, or has lost contact
+// with half of the peers since the edit.
+static bool may_lack_reports(const struct schedule *schedule, const struct job *job)
+{
+    const struct self *self = schedule->self;
+    const int64_t age_ms = self->wall_ms - services_revised_ms(schedule->jobs, job);
+    const uint64_t online_ms = self->now_ms - schedule->fleet->returned_ms;
+    size_t online_count = 0, lost_count = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
+        const bool is_offline = fleet_is_offline(schedule->fleet, &node->id);
+        online_count += !node->is_worker && !is_offline;
+        lost_count +=
+            !node->is_worker && is_offline && (int64_t)fleet_silent_ms(schedule->fleet, &node->id) < age_ms;
+    }
+    return (lost_count && lost_count >= online_count) ||
+           (online_ms < RETURN_MS && (int64_t)online_ms < age_ms);
+}
+
 static void roll_update(struct schedule *schedule, struct job *job)
 {
     struct live_runs *live = job->live;
-    const struct live_run *next = FIND_BY(live->items, live->count, report.node, &live->turn);
-    if (!next || next->report.state != LIVE_RUN_OUTDATED)
-        next = live_runs_find_oldest(schedule->jobs, job, LIVE_RUN_OUTDATED);
-    if (!next || live_runs_find_oldest(schedule->jobs, job, LIVE_RUN_UPDATING))
+    const struct live_run *next = live_runs_find_next(schedule->jobs, job);
+    if (!next || live_runs_find_oldest(schedule->jobs, job, LIVE_RUN_UPDATING) ||
+        may_lack_reports(schedule, job))
         return;
     wake_soon(schedule, job);
-    if (schedule->self->now_ms - next->changed_ms < GATHER_MS)
+    if (schedule->self->now_ms - MAX_OF(next->changed_ms, live->view_ms) < GATHER_MS)
         return;
+    if (!node_id_equal(&live->turn, &next->report.node))
+        live->turn_ms = schedule->self->now_ms;
     live->turn = next->report.node;
     order_stop(schedule, job, next);
 }
@@ -325,14 +347,23 @@ static void reconcile(void *context, struct timeout *timer)
     if (!self->is_ready)
         return;
     const struct owner_rank receivers = find_receivers(schedule, job);
+    const struct hash view = digest_view(schedule, &receivers);
+    const bool is_new_view = !hash_equal(&view, &live->view);
+    live->view = view;
+    if (is_new_view) {
+        live->view_ms = self->now_ms;
+        live->reporter.send_count = 0;
+    }
     if (live->reporter.is_active)
         report(schedule, job, &receivers);
-    if (job->spec.is_per_node && !node_id_is_among(&self->id, receivers.nodes, receivers.count))
-        live->count = 0; // the end of an update would not be reported here
     if (live_runs_prune(schedule->jobs, job))
         schedule_job(schedule, job);
     live->is_arbiter = node_id_equal(&receivers.nodes[0], &self->id);
-    if (live->is_arbiter && live->count > 1)
+    if (is_new_view && !live->is_arbiter && job->spec.is_per_node)
+        live_reports_forward(schedule, job, &receivers.nodes[0]);
+    if (job->spec.is_per_node && !node_id_is_among(&self->id, receivers.nodes, receivers.count))
+        live->count = 0; // the end of an update would not be reported here
+    if (live->is_arbiter && live->count)
         jobs_wake(schedule->jobs, job); // its health may change
     if (live->is_arbiter && job->spec.is_service)
         (job->spec.is_per_node ? roll_update : stop_extra_copies)(schedule, job);

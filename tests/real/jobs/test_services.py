@@ -55,6 +55,7 @@ class Services(fleet_case.FleetCase):
         node.add("uploader", "--restart", "always", "--secret", "TOKEN", "--shell", f"echo $TOKEN >> {log}; exec sleep 999")
         fleet.wait_until(log.read_text, 30, "the service has started")
         node.run("set", "uploader", "--note", "sends the readings", "--prefer", "one", "--keep-for", "3d")
+        node.run("secret", "sync", "TOKEN", "--node", "one")
         node.run("restart")
         node.run("secret", "set", "TOKEN", stdin="new-value")
         fleet.wait_until(lambda: "new-value" in log.read_text(), 30, "the service has the new value")

@@ -273,6 +273,7 @@ static int sync_one(struct syncing *syncing, struct table_job *entry)
     CLEANUP(draft_deinit) struct draft draft = {0};
     draft_init(&draft, present->namespace_name, present->name, entry);
     draft.secret.selection = present->selection;
+    draft.secret.value_stamp = present->value_stamp ? present->value_stamp : present->stamp;
     if (has_options)
         RETURN_IF_ERROR(secret_nodes_parse(command, &draft.arena, &draft.secret.selection));
     RETURN_IF_ERROR(secret_nodes_find(command, &draft.secret, present, &draft.nodes));

@@ -65,12 +65,14 @@ static void count_running(const struct control_reply *reply, void *count)
 {
     *(size_t *)count +=
         reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_OPEN && reply->is.run.started_ms;
+    *(size_t *)count +=
+        reply->kind == CONTROL_REPLY_WHY && reply->is.why.status == LEDGER_OPEN && reply->is.why.has_run;
 }
 
-static size_t listed_as_running(struct sim *sim, const char *job)
+static size_t listed_as_running(struct sim *sim, enum control_request_kind kind, const char *job)
 {
     size_t count = 0;
-    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = job, .run = ""},
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = kind, .job = job, .run = ""},
                      count_running, &count);
     return count;
 }
@@ -159,7 +161,9 @@ static void a_copy_that_was_given_up_outlasts_its_owners_and_its_history(void **
     sim_run(sim, 20000);
     sim_net_heal_all(sim);
     sim_run(sim, 30000);
-    assert_int_equal(listed_as_running(sim, "main/bridge"), 1);
+    assert_int_equal(listed_as_running(sim, CONTROL_RUNS, "main/bridge"), 1);
+    assert_int_equal(listed_as_running(sim, CONTROL_WHY, "main/bridge"), 1);
+    assert_int_equal(listed_as_running(sim, CONTROL_LOGS, "main/bridge"), 1);
     sim_run(sim, MINUTES(20));
     assert_int_equal(status_at(sim->nodes[0]).bad_count, 0);
     for (size_t i = 0; i < 5; i++) {
@@ -224,6 +228,12 @@ static void an_edit_rolls_node_by_node_and_stops_at_a_failure(void **state)
         watch_update(sim, 30);
         sim_node_kill_network(sim->nodes[i]);
     }
+    for (size_t i = 0; i < sim->node_count; i++) { // each node is its own arbiter for a while
+        watch_update(sim, 30);
+        sim_net_isolate(sim, i);
+        watch_update(sim, 30);
+        sim_net_heal_all(sim);
+    }
     watch_update(sim, 60);
     assert_int_equal(status_at(sim->nodes[0]).bad_count, 1);
     job.work[0] = "for=3000000000";
@@ -232,6 +242,11 @@ static void an_edit_rolls_node_by_node_and_stops_at_a_failure(void **state)
     assert_int_equal(copies_of(sim, "vpn").count, 7);
     assert_true(copies_of(sim, "vpn").oldest >= 7);
     assert_int_equal(status_at(sim->nodes[0]).bad_count, 0);
+    const size_t start_count = sim->check->start_count;
+    scenario_pause(sim->nodes[0], "vpn");
+    scenario_resume(sim->nodes[0], "vpn");
+    sim_run(sim, 15000);
+    assert_int_equal(sim->check->start_count, start_count + 7);
     scenario_end(sim);
 }
 
@@ -271,7 +286,7 @@ static void runs_that_overlap_after_a_stall_are_reported_until_one_ends(void **s
     sim_run(sim, 20000);
     assert_int_equal(copies_of(sim, "sync").count, 2);
     assert_true(status_at(sim->nodes[0]).has_overlap);
-    assert_int_equal(listed_as_running(sim, "main/sync"), 2);
+    assert_int_equal(listed_as_running(sim, CONTROL_RUNS, "main/sync"), 2);
     sim_run(sim, MINUTES(2));
     assert_int_equal(copies_of(sim, "sync").count, 1);
     assert_false(status_at(sim->nodes[0]).has_overlap);
