@@ -200,5 +200,6 @@ uint64_t late_claims_maintain(struct ingest *ingest, struct job *job)
     if (edit(job)->needs_outcomes)
         read_outcomes(ingest, job);
     review_deferred(ingest, job);
-    return job->late->has_deferred ? job->late->rank_ms : UINT64_MAX;
+    return job->late->has_deferred || (job->late->is_foreign && has_stale(ingest, job)) ? job->late->rank_ms
+                                                                                        : UINT64_MAX;
 }
