@@ -1,36 +1,36 @@
 // fuzz_masker.c - compares the masker with a naive search, however the output is divided into pieces.
 //
 // Input: three secrets, the sizes of the pieces and the output, separated by form feeds.
-#include <ctype.h>
 #include <string.h>
 
 #include "node/runner/masking/masker.h"
+#include "node/runner/masking/secret_forms.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/scratch.h"
 
+struct search {
+    struct bytes text;
+    bool *is_hidden;
+};
+
 // Marks the bytes of `text` that belong to `pattern`, or to a long beginning of it at the end of the text.
-static void mark(struct bytes pattern, struct bytes text, bool *is_hidden)
+static void mark(void *context, struct bytes pattern)
 {
-    while (pattern.size && isspace(pattern.data[0]))
-        pattern = bytes_of(pattern.data + 1, pattern.size - 1);
-    while (pattern.size && isspace(pattern.data[pattern.size - 1]))
-        pattern.size--;
+    const struct search *search = context;
+    const struct bytes text = search->text;
     for (size_t at = 0; at < text.size; at++) {
         const size_t size = MIN_OF(pattern.size, text.size - at);
         if (size >= (size == pattern.size ? MASKER_SIZE_MIN : MASKER_CUT_SIZE_MIN) &&
             memcmp(text.data + at, pattern.data, size) == 0)
-            memset(is_hidden + at, true, size);
+            memset(search->is_hidden + at, true, size);
     }
 }
 
 static void mask_naively(const struct bytes *values, size_t count, struct bytes text, struct buffer *out)
 {
     AUTO_FREE bool *is_hidden = base_alloc(text.size + 1, sizeof *is_hidden);
-    for (size_t i = 0; i < count; i++) {
-        mark(values[i], text, is_hidden);
-        for (struct reader lines = reader_of(values[i]); lines.rest.size;)
-            mark(scratch_split(&lines, '\n'), text, is_hidden);
-    }
+    for (size_t i = 0; i < count; i++)
+        secret_forms_list(values[i], MASKER_SIZE_MIN, mark, &(struct search){text, is_hidden});
     for (size_t at = 0; at < text.size; at++) {
         if (!is_hidden[at])
             buffer_add_u8(out, text.data[at]);

@@ -1,5 +1,7 @@
 #include "node/runner/masking/masker.h"
 
+#include "node/runner/masking/secret_forms.h"
+
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +21,7 @@ struct masker {
     struct buffer values;    // owned; count u32, then {size u32, bytes} for each
     struct prefix *prefixes; // owned
     uint32_t count;
+    size_t capacity;
     uint32_t first[UINT8_MAX + 1]; // children of the root, where most bytes of a stream are looked up
 };
 
@@ -60,19 +63,23 @@ static uint32_t advance(const struct masker *masker, uint32_t at, uint8_t byte)
     return masker->first[byte];
 }
 
-static bool is_space(uint8_t byte)
+// Makes room for `count` more prefixes. realloc() would leave a copy that nothing erases.
+static void reserve_prefixes(struct masker *masker, size_t count)
 {
-    return byte == ' ' || (byte >= '\t' && byte <= '\r');
+    if (masker->count + count <= masker->capacity)
+        return;
+    struct prefix *old = masker->prefixes;
+    masker->capacity = 2 * (masker->count + count);
+    masker->prefixes = base_alloc(masker->capacity, sizeof *old);
+    memcpy(masker->prefixes, old, masker->count * sizeof *old);
+    sodium_memzero(old, masker->count * sizeof *old);
+    free(old);
 }
 
-static void add_pattern(struct masker *masker, struct bytes text)
+static void add_pattern(void *context, struct bytes text)
 {
-    while (text.size && is_space(text.data[0]))
-        text = bytes_of(text.data + 1, text.size - 1);
-    while (text.size && is_space(text.data[text.size - 1]))
-        text.size--;
-    if (text.size < MASKER_SIZE_MIN)
-        return;
+    struct masker *masker = context;
+    reserve_prefixes(masker, text.size);
     uint32_t at = 0;
     for (size_t i = 0; i < text.size; i++) {
         struct prefix *parent = &masker->prefixes[at];
@@ -88,16 +95,6 @@ static void add_pattern(struct masker *masker, struct bytes text)
         at = child;
     }
     masker->prefixes[at].match_size = (uint32_t)text.size;
-}
-
-static void add_value(struct masker *masker, struct bytes value)
-{
-    add_pattern(masker, value);
-    for (size_t begin = 0, end = 0; begin < value.size; begin = end + 1) {
-        const uint8_t *newline = memchr(value.data + begin, '\n', value.size - begin);
-        end = newline ? (size_t)(newline - value.data) : value.size;
-        add_pattern(masker, bytes_of(value.data + begin, end - begin));
-    }
 }
 
 // Computes the fallbacks breadth first, so that all shorter prefixes are complete when one is visited.
@@ -123,16 +120,15 @@ struct masker *masker_new(const struct bytes *values, size_t count)
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += values[i].size;
-    // Both are allocated at their full size, because growing would leave copies that nothing erases. A byte
-    // is in at most two patterns: its value and its line.
+    // Allocated at its full size, because growing would leave copies that nothing erases.
     GROW(masker->values.data, size + 4 * (count + 1), masker->values.capacity);
-    masker->prefixes = base_alloc(2 * size + 1, sizeof *masker->prefixes);
+    masker->prefixes = base_alloc(1, sizeof *masker->prefixes);
     masker->count = 1;
     buffer_add_u32(&masker->values, (uint32_t)count);
     for (size_t i = 0; i < count; i++) {
         buffer_add_u32(&masker->values, (uint32_t)values[i].size);
         buffer_add(&masker->values, values[i].data, values[i].size);
-        add_value(masker, values[i]);
+        secret_forms_list(values[i], MASKER_SIZE_MIN, add_pattern, masker);
     }
     link_prefixes(masker);
     return masker;
@@ -207,8 +203,8 @@ static void release(struct masker_stream *stream, const struct ranges *hidden, s
     buffer_drop_front(&stream->held, size);
 }
 
-// The held bytes are scanned again with each piece. That costs at most one value's size, and leaves no state
-// of the automaton to be carried through a hot upgrade.
+// The held bytes are scanned again with each piece. That costs at most one pattern's size, and leaves no
+// state of the automaton to be carried through a hot upgrade.
 void masker_feed(const struct masker *masker, struct masker_stream *stream, struct bytes input, bool is_last,
                  struct buffer *out)
 {

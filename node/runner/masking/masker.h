@@ -1,6 +1,6 @@
 // masker.h - replaces the values of secrets in a stream of bytes with MASKER_MARK. Does no I/O.
 //
-// The patterns are each value and each of its lines, without surrounding white space, if at least
+// The patterns are the forms (secret_forms.h) of each value and line that is at least
 // MASKER_SIZE_MIN bytes long. Every byte of every match is hidden, and matches that overlap or touch become
 // one mark. The result does not depend on how the stream is divided into pieces, because the longest ending
 // that may begin a pattern is held back until more bytes decide.

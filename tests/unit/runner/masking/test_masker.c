@@ -1,5 +1,6 @@
 // test_masker.c - tests the masker with examples, and against a naive model on random streams.
 #include "node/runner/masking/masker.h"
+#include "node/runner/masking/secret_forms.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -7,7 +8,13 @@
 
 #include <cmocka.h>
 
-enum { ROUND_COUNT = 20000, VALUE_COUNT_MAX = 4, VALUE_SIZE_MAX = 12, TEXT_SIZE_MAX = 80 };
+enum {
+    ROUND_COUNT = 20000,
+    VALUE_COUNT_MAX = 4,
+    VALUE_SIZE_MAX = 12,
+    TEXT_SIZE_MAX = 80,
+    FORM_COUNT_MAX = 64
+};
 
 static void check(const char *first, const char *second, const char *text, const char *expected)
 {
@@ -58,13 +65,40 @@ static void value_cut_off_by_the_end_is_masked(void **state)
     check("0123456789", "", "<0123456", "<0123456");
 }
 
+// The texts are what Python, bash and base64 print.
+static void encoded_values_are_masked(void **state)
+{
+    (void)state;
+    const char *value = "q7V~~~ +9K/t'B\"\\<$é😀4z";
+    check(value, "", "q7V~~~%20%2B9K%2Ft%27B%22%5C%3C%24%C3%A9%F0%9F%98%804z\n", "***\n");
+    check(value, "", "q7V~~~%20%2B9K/t%27B%22%5C%3C%24%C3%A9%F0%9F%98%804z\n", "***\n");
+    check(value, "", "q7V~~~+%2B9K%2Ft%27B%22%5C%3C%24%C3%A9%F0%9F%98%804z\n", "***\n");
+    check(value, "", "\"q7V~~~ +9K/t'B\\\"\\\\<$\\u00e9\\ud83d\\ude004z\"\n", "\"***\"\n");
+    check(value, "", "\"q7V~~~ +9K/t'B\\\"\\\\<$é😀4z\"\n", "\"***\"\n");
+    check(value, "", "'q7V~~~ +9K/t'\"'\"'B\"\\<$é😀4z'\n", "'***'\n");
+    check(value, "", "+ : 'q7V~~~ +9K/t'\\''B\"\\<$é😀4z'\n", "+ : '***'\n");
+    check("passéword", "", "+ : $'pass\\303\\251word'\n", "+ : $'***'\n");
+    check(value, "", "q7V~~~\\ +9K/t\\'B\\\"\\\\\\<\\$é😀4z\n", "***\n");
+    check(value, "", "declare -x V=\"q7V~~~ +9K/t'B\\\"\\\\<\\$é😀4z\"\n", "declare -x V=\"***\"\n");
+    check(value, "", "7137567e7e7e202b394b2f742742225c3c24c3a9f09f9880347a\n", "***\n");
+    check(value, "", "cTdWfn5+ICs5Sy90J0IiXDwkw6nwn5iANHoK\n", "***oK\n");
+    check(value, "", "cTdWfn5-ICs5Sy90J0IiXDwkw6nwn5iANHoK\n", "***oK\n");
+    check(value, "", "dXE3Vn5+fiArOUsvdCdCIlw8JMOp8J+YgDR6Cg==\n", "dX***Cg==\n");
+    check(value, "", "dXE3Vn5-fiArOUsvdCdCIlw8JMOp8J-YgDR6Cg==\n", "dX***Cg==\n");
+    check(value, "", "dTpxN1Z+fn4gKzlLL3QnQiJcPCTDqfCfmIA0ego=\n", "dTp***go=\n");
+    check(value, "", "dTpxN1Z-fn4gKzlLL3QnQiJcPCTDqfCfmIA0ego=\n", "dTp***go=\n");
+    check("012345678901234567890123456789012345678901234567890123456789", "",
+          "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2\nNzg5\n", "***\n");
+}
+
 // --- the model ---
 
 struct model {
     uint8_t memory[VALUE_COUNT_MAX][VALUE_SIZE_MAX];
     struct bytes values[VALUE_COUNT_MAX];
     size_t value_count;
-    struct bytes patterns[VALUE_COUNT_MAX * (VALUE_SIZE_MAX + 1)];
+    uint8_t forms[VALUE_COUNT_MAX * FORM_COUNT_MAX][6 * VALUE_SIZE_MAX];
+    struct bytes patterns[VALUE_COUNT_MAX * FORM_COUNT_MAX];
     size_t pattern_count;
     uint64_t random;
 };
@@ -81,14 +115,17 @@ static uint8_t draw_byte(struct model *model)
     return (uint8_t) "aaaabbbb\n\0\377"[draw(model, 11)];
 }
 
-static void add_pattern(struct model *model, const uint8_t *begin, const uint8_t *end)
+static void add_pattern(void *context, struct bytes form)
 {
-    while (begin < end && *begin == '\n')
-        begin++;
-    while (begin < end && end[-1] == '\n')
-        end--;
-    if (end - begin >= MASKER_SIZE_MIN)
-        model->patterns[model->pattern_count++] = bytes_of(begin, (size_t)(end - begin));
+    struct model *model = context;
+    // A text can begin no other form than one that starts with a byte from draw_byte().
+    if (!strchr("ab\377", form.data[0]))
+        return;
+    for (size_t i = 0; i < model->pattern_count; i++)
+        if (bytes_equal(model->patterns[i], form))
+            return;
+    uint8_t *copy = memcpy(model->forms[model->pattern_count], form.data, form.size);
+    model->patterns[model->pattern_count++] = bytes_of(copy, form.size);
 }
 
 static void draw_values(struct model *model)
@@ -100,12 +137,7 @@ static void draw_values(struct model *model)
         for (size_t k = 0; k < size; k++)
             value[k] = draw_byte(model);
         model->values[i] = bytes_of(value, size);
-        add_pattern(model, value, value + size);
-        for (size_t begin = 0, end = 0; end <= size; end++)
-            if (end == size || value[end] == '\n') {
-                add_pattern(model, value + begin, value + end);
-                begin = end + 1;
-            }
+        secret_forms_list(model->values[i], MASKER_SIZE_MIN, add_pattern, model);
     }
 }
 
@@ -181,6 +213,7 @@ int main(void)
         cmocka_unit_test(each_line_of_a_value_is_masked),
         cmocka_unit_test(short_values_are_not_masked),
         cmocka_unit_test(value_cut_off_by_the_end_is_masked),
+        cmocka_unit_test(encoded_values_are_masked),
         cmocka_unit_test(any_division_of_a_stream_matches_the_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
