@@ -39,6 +39,8 @@ static const struct command_option LOGS[] = {
      .help = "print only the lines that match, as `grep -E` does; exit with 1 if none does"},
     {"task", "N", .help = "the name is that of a batch: print the arguments and the output of this task"},
     {"raw", NULL, .help = "print the bytes unchanged, including terminal control sequences"},
+    {"stdout", NULL, .help = "print only the run's standard output; into a pipe or file, byte for byte"},
+    {"stderr", NULL, .help = "print only the run's standard error, in the same way"},
 };
 
 static const struct command_option WHY[] = {

@@ -2,8 +2,9 @@
 //
 // Each segment names the hash of the one before it, and the run's result names the hash of the last. Segments
 // are collected a page at a time, in any order. Wherever the chain is broken, the reader gets a note that
-// says which bytes are missing, and no byte is delivered twice. Output that the output limit dropped is a
-// jump in `offset` within an intact chain, and does not count as missing.
+// says which bytes are missing, and no byte is delivered twice. What the output limit has dropped gets a note
+// too, but counts as omitted: it is a jump in `offset` within an intact chain, or a break that the executor's
+// cut covers.
 //
 // An executor that crashed may have signed two segments with the same index. The reader follows the branch
 // that leads to the result, or else the longer one.
@@ -12,8 +13,8 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
+#include "proto/record/ledger_records.h"
 
-struct ledger_segment;
 struct output_chain_link;
 
 enum { OUTPUT_CHAIN_PAGE_COUNT = BOUND(64, 2) }; // segments that are requested from each node at a time
@@ -29,20 +30,22 @@ struct output_chain {                // a zeroed struct is at the start of the o
     uint64_t end_bytes;
     bool has_reached_end;
     bool has_gap;
-    uint64_t missing_bytes;
+    uint64_t missing_bytes, omitted_bytes;
+    struct ledger_cut cut; // the latest that any added segment has named
 };
 
 struct output_chain_piece {
     uint64_t offset; // for a gap, the position after it
     int64_t at_ms;
     uint8_t stream;    // 1 for stdout, 2 for stderr, 0 for a note
-    bool is_gap;       // the note says that output is missing or cannot be verified here
+    bool is_gap;       // the note says that output is omitted, missing or cannot be verified here
     struct bytes data; // for a note, a packed reason; valid only during the call
 };
 
 struct output_chain_gap { // the first segments that a page lacks
     uint32_t index, count;
     bool is_certain; // a later segment or the result shows that they exist
+    bool may_be_cut; // a later segment has arrived, so a cut that is still unknown may cover them
 };
 
 typedef void output_chain_visit(void *context, const struct output_chain_piece *piece);

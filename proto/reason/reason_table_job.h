@@ -231,6 +231,9 @@
     ROW(SUCCESS_PATTERN_FOUND, PATTERN, "the output matches the success pattern") \
     ROW(SUCCESS_PATTERN_MISSING, PATTERN, "the output does not match the success pattern") \
     ROW(OUTPUT_MISSING, OTHER, "{size:number} bytes of output are missing here, from byte {offset:number}") \
+    ROW(OUTPUT_OMITTED, OTHER, "{size:number} bytes of output omitted here: the output limit was exceeded") \
+    ROW(OUTPUT_HELD, OTHER, \
+        "the output limit is reached; newer output appears when the run ends or the replica {node} is upgraded") \
     ROW(OUTPUT_UNVERIFIED, OTHER, \
         "the output may be wrong here: its hash chain is broken at byte {offset:number}") \
     ROW(OUTPUT_LOST_IN_RESTART, OTHER, "that output was not yet on disk when the agent restarted") \

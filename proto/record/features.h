@@ -11,9 +11,10 @@
 
 struct definition;
 
-#define FEATURES_BINARY_STDIN "binary-stdin" // since 1.0.1: definition.binary_input
-#define FEATURES_LIVE_RUNS    "live-runs"    // since 1.1: MESSAGE_LIVE_RUN
-#define FEATURES_BACKLOG      "backlog"      // since 1.1: the runner has no default rate for dependent jobs
+#define FEATURES_BINARY_STDIN  "binary-stdin"  // since 1.0.1: definition.binary_input
+#define FEATURES_LIVE_RUNS     "live-runs"     // since 1.1: MESSAGE_LIVE_RUN
+#define FEATURES_BACKLOG       "backlog"       // since 1.1: the runner has no default rate for dependent jobs
+#define FEATURES_OUTPUT_WINDOW "output-window" // since 1.1: the store applies ledger_segment.cut
 
 enum { FEATURES_COUNT_MAX = 32 };
 

@@ -383,6 +383,8 @@ static void ledger_check_segment(struct codec *codec, void *out)
 {
     const struct ledger_segment *segment = out;
     struct hash hash = ledger_segment_hash(segment);
+    codec_check(codec, segment->cut.until <= segment->index &&
+                           segment->stream_end <= segment->offset + segment->data.size);
     codec_check(codec, hash_equal(&hash, &segment->hash));
 }
 
@@ -398,6 +400,10 @@ static const struct codec_field SEGMENT_FIELDS[] = {
     CODEC_ID_OR_ZERO(435, struct ledger_segment, occurrence),
     CODEC_ANY(436, struct ledger_segment, generation),
     CODEC_ANY(437, struct ledger_segment, attempt),
+    CODEC_COUNTER(700, struct ledger_segment, stream_end),
+    CODEC_ANY(701, struct ledger_segment, cut.from),
+    CODEC_ANY(702, struct ledger_segment, cut.until),
+    CODEC_ANY(703, struct ledger_segment, matches),
 };
 static const struct codec_record SEGMENT = {CODEC_ROWS(SEGMENT_FIELDS, struct ledger_segment),
                                             .read = ledger_check_segment};

@@ -189,6 +189,15 @@ struct ledger_cursor {
     struct ledger_epoch epoch;
 };
 
+// The segments of a run that its output limit has displaced: those with an index in [from, until). A later
+// cut of the run includes the earlier ones.
+struct ledger_cut {
+    uint32_t from, until;
+};
+
+// As the first index of a query for segments, selects the segment with the run's latest cut.
+#define LEDGER_LATEST_CUT UINT32_MAX
+
 struct ledger_segment { // kind 0x45: a hash-chained chunk of a run's output
     struct run_id run;
     uint32_t index;
@@ -199,6 +208,11 @@ struct ledger_segment { // kind 0x45: a hash-chained chunk of a run's output
     uint8_t stream;
     int64_t at_ms;
     struct bytes data;
+    uint64_t
+        stream_end; // position in `stream` after `data`; 0 in the head of the output, in notes and from 1.0
+    struct ledger_cut cut; // zero unless this segment displaces earlier ones
+    uint32_t matches;      // with a cut, which may delete their notes: bit 0 and 1 if the success and failure
+                           // pattern matched
     // Set by workers only: the values from which `run` is derived, as proof that the run is the signer's
     struct hash occurrence;
     uint64_t generation;

@@ -145,6 +145,7 @@ static void read_output(struct api *api, struct answer *answer, const struct his
     answer->has_result |= run->status != LEDGER_OPEN;
     if (run->status != LEDGER_OPEN)
         output_chain_expect(&answer->output, &run->log, run->output_bytes);
+    answer->lacks_output = run->reason && reason_find(run->reason, REASON_OUTPUT_INCOMPLETE);
     output_sources_of_run(api->ingest, answer, due, run);
     if (!is_again && answer->follow)
         answer->result_polls = answer_is_live(answer, &run->run) ? ANSWER_LOGS_RESULT_POLLS : 1;

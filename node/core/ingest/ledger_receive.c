@@ -66,8 +66,10 @@ struct batch {
     const struct node_id *from;
     bool is_catch_up; // the record came by anti-entropy
     bool is_segment;
-    bool is_plausible; // at least one item is not dated in the future
-    bool is_known;     // at least one item's job is known here
+    struct run_id run;     // of a segment
+    uint32_t window_index; // index of a segment that a cut may displace, or 0
+    bool is_plausible;     // at least one item is not dated in the future
+    bool is_known;         // at least one item's job is known here
     struct hash id;
     struct node_id signer;
     int64_t at_ms; // latest wall time at which an item was written
@@ -116,8 +118,11 @@ static void apply_item(void *context, const struct event_row *row)
     batch->is_segment = row->kind == EVENT_ROW_SEGMENT;
     batch->is_known |= batch->is_segment || is_job_known(batch->ingest, row);
     batch->is_plausible |= batch->is_segment || !ledger_apply_is_from_future(batch->ingest, row);
-    if (batch->is_segment)
+    if (batch->is_segment) {
+        batch->run = row->is.segment.run;
+        batch->window_index = row->is.segment.stream_end ? row->is.segment.index : 0;
         return;
+    }
     if (batch->is_catch_up)
         ledger_apply_late(batch->ingest, row, LATE_CLAIMS_CATCH_UP);
     else
@@ -223,6 +228,7 @@ static bool receive(struct ingest *ingest, const struct node_id *from, struct by
     struct message_list list;
     struct replication *sync = &ingest->ledger->replication;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
+    bool seeks_cut = is_catch_up; // once per message, since the peer offers the rest again
     bool can_store = ingest->self->storage != EVENT_STORAGE_FAILED && has_capacity(ingest, from);
     if (!can_store)
         // Send now the acknowledgements that wait for no disk write, such as those for records that were not
@@ -246,6 +252,10 @@ static bool receive(struct ingest *ingest, const struct node_id *from, struct by
             .ticket = batch.is_plausible ? store_record(ingest, &batch, list.items[i])
                                          : ingest->self->settled_ticket};
         *APPEND(sync->receipts, sync->receipt_count, sync->receipt_capacity) = receipt;
+        if (seeks_cut && batch.window_index) {
+            anti_entropy_send_cut(ingest->ledger, from, &batch.run, batch.window_index);
+            seeks_cut = false;
+        }
     }
     // These records came from an inactive clone of this node, which sends them to no other node. Sync with
     // all peers again to pass them on.

@@ -128,7 +128,20 @@ static bool query_range(struct ingest *ingest, struct answer *answer, const stru
                                  .from = range->index,
                                  .limit = range->count};
     answer->sources.asked = *range;
+    answer->sources.has_asked_cut = false;
     return query_next(ingest, answer, &query);
+}
+
+// Asks the source that has just replied for the run's latest cut, once. Returns false if nothing was asked.
+static bool query_cut(struct ingest *ingest, struct answer *answer)
+{
+    struct answer_output_sources *sources = &answer->sources;
+    struct effect_query query = {
+        .kind = EFFECT_QUERY_SEGMENTS, .job = "", .run = answer->run, .from = LEDGER_LATEST_CUT, .limit = 1};
+    if (sources->has_asked_cut || answer->unreachable_count > sources->unreachable_count)
+        return false;
+    sources->has_asked_cut = true;
+    return peer_query_node(ingest, answer, &query, &sources->nodes[sources->next - 1]);
 }
 
 bool output_sources_query_page(struct ingest *ingest, struct answer *answer)
@@ -140,6 +153,8 @@ bool output_sources_query_page(struct ingest *ingest, struct answer *answer)
         return query_range(ingest, answer, &page);
     if (!output_chain_find_gap(&answer->output, &gap))
         return false;
+    if (gap.may_be_cut && query_cut(ingest, answer))
+        return true;
     const size_t next = sources->next;
     keep_useful_source(answer, &gap);
     if (sources->next == next && !gap.is_certain && is_unwritten(ingest, answer, gap.index))

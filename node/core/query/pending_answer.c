@@ -326,12 +326,15 @@ void answer_finish_logs(struct answers *answers, struct answer *answer)
     const struct output_chain *output = &answer->output;
     char text[160];
     output_chain_finish(&answer->output, reply_piece, &(struct log_reader){answers, answer});
-    if (!output->has_gap || answer->unreachable_count) {
+    if (!(output->has_gap || output->omitted_bytes || answer->lacks_output) || answer->unreachable_count) {
         answer_finish(answers, answer, 0);
         return;
     }
     unsigned long long missing_bytes = output->missing_bytes;
-    if (!output->next_index && answer->is_own_only)
+    if (answer->lacks_output)
+        snprintf(text, sizeof text, "%.*s", (int)sizeof text - 1,
+                 reason_text(REASON_CONST(OUTPUT_INCOMPLETE)).text);
+    else if (!output->next_index && answer->is_own_only)
         snprintf(
             text, sizeof text,
             "this node is a worker and does not store the run's output; ask a peer from `katydid members`");
@@ -341,6 +344,10 @@ void answer_finish_logs(struct answers *answers, struct answer *answer)
     else if (missing_bytes)
         snprintf(text, sizeof text, "the output is incomplete: %llu of its %llu bytes are missing",
                  missing_bytes, (unsigned long long)output->offset);
+    else if (!output->has_gap)
+        snprintf(text, sizeof text,
+                 "the output is incomplete: %llu of its %llu bytes were omitted; --output-limit keeps more",
+                 (unsigned long long)output->omitted_bytes, (unsigned long long)output->offset);
     else
         snprintf(text, sizeof text, "the output does not match its signed hash chain");
     answer_reply(
@@ -375,6 +382,7 @@ void answer_run_ended(struct answers *answers, const struct ledger_result *resul
         // Stop following; if some output is still unsent, it is read from disk before the request ends
         answer->follow = false;
         answer->has_result = true;
+        answer->lacks_output = result->reason && reason_find(result->reason, REASON_OUTPUT_INCOMPLETE);
         output_chain_expect(&answer->output, &result->log, result->output_bytes);
         if (answer->stage == ANSWER_FOLLOWING && !answer->is_behind) {
             answer->unreachable_count = 0; // this node has all of the output

@@ -73,6 +73,7 @@ struct answer_output_sources { // the nodes that may have a run's output (query/
     struct node_id nodes[ANSWER_OUTPUT_SOURCE_MAX]; // in the order of asking; the first is the local node
     size_t count, next;
     bool is_second_pass;
+    bool has_asked_cut;            // the source of `asked` has also been asked for the latest cut
     struct output_chain_gap asked; // the range of the latest query
     size_t unreachable_count;      // length of the request's unreachable list before that query
     size_t doubt_count; // the first so many nodes of that list may know a later run than the chosen one
@@ -207,6 +208,7 @@ struct answer {
     struct answer_live_run *live; // owned; runs in progress on other nodes
     size_t live_count;
     struct output_chain output;
+    bool lacks_output; // the result says that some output may not have reached the agent
     struct answer_output_sources sources;
     struct history history;
     struct history_end history_end; // the latest that any node has reported

@@ -440,6 +440,15 @@ static void on_records_read(struct ledger *ledger, const struct anti_entropy_sca
     end_offer(ledger, peer, hash_is_zero(&scan->unsent) ? NULL : &scan->unsent);
 }
 
+void anti_entropy_send_cut(struct ledger *ledger, const struct node_id *from, const struct run_id *run,
+                           uint32_t segment)
+{
+    const struct anti_entropy_scan scan = {.mode = ANTI_ENTROPY_CUTTING, .peer = *from, .segment = segment};
+    struct effect_query query = {
+        .kind = EFFECT_QUERY_SEGMENTS, .job = "", .run = *run, .from = LEDGER_LATEST_CUT, .limit = 1};
+    anti_entropy_begin(ledger, &scan, &query);
+}
+
 // --- disk query results ---
 
 static struct anti_entropy_scan *find_scan(struct ledger *ledger, uint64_t query)
@@ -477,6 +486,10 @@ void anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_
     case ANTI_ENTROPY_COMPARING:
         anti_entropy_reply_row(ledger, scan, row);
         break;
+    case ANTI_ENTROPY_CUTTING:
+        if (row->kind == EVENT_ROW_SEGMENT && scan->segment < row->is.segment.cut.until)
+            (void)replication_send(ledger, &scan->peer, &row->envelope, 1);
+        break;
     }
 }
 
@@ -513,6 +526,8 @@ static void on_scan_done(struct ledger *ledger, struct anti_entropy_scan *scan, 
         return;
     case ANTI_ENTROPY_COMPARING:
         anti_entropy_reply_done(ledger, scan);
+        return;
+    case ANTI_ENTROPY_CUTTING:
         return;
     }
 }

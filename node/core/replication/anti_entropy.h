@@ -110,14 +110,16 @@ enum anti_entropy_scan_mode {
     ANTI_ENTROPY_OFFERING,  // reading a job's record ids to offer them to a peer
     ANTI_ENTROPY_SENDING,   // reading records that a peer is missing
     ANTI_ENTROPY_COMPARING, // reading a job's digests to answer a peer's COMPARE message
+    ANTI_ENTROPY_CUTTING,   // reading the latest cut of a run whose output a peer has sent
 };
 
 struct anti_entropy_scan { // a local disk query in progress
     enum anti_entropy_scan_mode mode;
     uint64_t query;
     struct node_id peer;
-    uint64_t number; // number of the peer's message, or of this node's batch of jobs
-    uint16_t index;  // position of the job in the batch being compared
+    uint64_t number;  // number of the peer's message, or of this node's batch of jobs
+    uint16_t index;   // position of the job in the batch being compared
+    uint32_t segment; // index of the segment that the peer has sent
     uint8_t digest[MESSAGE_DIGEST_SIZE];
     struct bytes *held; // the batch of records to send; array and contents are owned
     size_t held_count, held_capacity, held_size;
@@ -165,6 +167,10 @@ void anti_entropy_written(struct ledger *ledger, const char *name, const struct 
 // is scheduled. `at_ms` is the earlier of the record's last due time and the time when it was written.
 void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer,
                            int64_t at_ms);
+// Sends `from` the cut that displaces a segment which it has sent, if there is one. A former replica gets no
+// new output, and would otherwise offer its old window for ever.
+void anti_entropy_send_cut(struct ledger *ledger, const struct node_id *from, const struct run_id *run,
+                           uint32_t segment);
 
 // Returns true if peers have copies of all our records, so this node can leave. Otherwise speeds up the sync.
 bool anti_entropy_is_synced(struct ledger *ledger);

@@ -3,6 +3,7 @@
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/replication.h"
@@ -12,8 +13,10 @@
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/base/sorted_array.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
+#include "proto/record/features.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/signed_envelope.h"
 
@@ -26,8 +29,13 @@ struct log_chunk {
     uint64_t offset;
     int64_t at_ms;
     uint8_t stream;
-    size_t size;
-    uint8_t data[LIMIT_LOG_SEGMENT_SIZE_MAX];
+    uint64_t stream_end;
+    struct buffer data; // owned
+};
+
+struct log_block {  // consecutive segments that leave the window together
+    uint32_t index; // of the first
+    uint64_t size_bytes;
 };
 
 struct log_record {
@@ -49,26 +57,27 @@ void log_init(struct log *log, const struct run_id *run, const char *job, uint64
     snprintf(log->job, sizeof log->job, "%s", job);
 }
 
-static uint64_t drop_first(struct log *log)
+static void drop_chunk(struct log *log, struct log_chunk **link)
 {
-    struct log_chunk *chunk = log->first;
-    uint64_t size = chunk->size;
-    assert(log->waiting_bytes >= size);
-    log->first = chunk->next;
+    struct log_chunk *chunk = *link;
+    assert(log->waiting_bytes >= chunk->data.size);
+    *link = chunk->next;
     if (!log->first)
         log->final = NULL;
-    log->waiting_bytes -= size;
+    log->waiting_bytes -= chunk->data.size;
+    log->waiting_count--;
+    buffer_deinit(&chunk->data);
     free(chunk);
-    return size;
 }
 
 void log_deinit(struct log *log)
 {
     while (log->first)
-        drop_first(log);
+        drop_chunk(log, &log->first);
     for (size_t i = 0; i < log->unsent_count; i++)
         buffer_deinit(&log->unsent[i].envelope);
     free(log->unsent);
+    free(log->blocks);
     for (enum log_marker marker = 0; marker < LOG_MARKER_COUNT; marker++)
         log_set_pattern(log, marker, NULL);
 }
@@ -83,6 +92,72 @@ bool log_has_match(const struct log *log, enum log_marker marker)
 {
     return log->patterns[marker] && log->patterns[marker]->is_seen;
 }
+
+// --- the window ---
+
+static uint64_t head_bytes(const struct log *log)
+{
+    return MIN_OF((uint64_t)LIMIT_OUTPUT_HEAD_SIZE, log->limit_bytes / 2);
+}
+
+// Counts a segment of output towards the head or the window.
+static void keep_segment(struct log *log, const struct ledger_segment *segment)
+{
+    log->kept_bytes += segment->data.size;
+    if (!log->cut.until && segment->offset < head_bytes(log)) {
+        log->cut.from = segment->index + 1;
+        return;
+    }
+    if (!log->block_count ||
+        log->blocks[log->block_count - 1].size_bytes >= log->limit_bytes / LOG_BLOCK_COUNT)
+        *APPEND(log->blocks, log->block_count, log->block_capacity) =
+            (struct log_block){.index = segment->index};
+    log->blocks[log->block_count - 1].size_bytes += segment->data.size;
+}
+
+// Cuts the oldest blocks that exceed the limit, and says so in the newest segment.
+static void slide_window(struct log *log, struct ledger_segment *newest)
+{
+    while (log->kept_bytes > log->limit_bytes && log->block_count > 1) {
+        log->kept_bytes -= log->blocks[0].size_bytes;
+        SORTED_REMOVE(log->blocks, log->block_count, 0);
+        log->cut.until = log->blocks[0].index;
+        newest->cut = log->cut;
+        for (size_t marker = 0; marker < LOG_MARKER_COUNT; marker++)
+            newest->matches |= (uint32_t)log->is_noted[marker] << marker;
+    }
+}
+
+// Returns the name of a replica that ignores cuts, or NULL. It would keep all output and offer it to the
+// others again and again, so the window stands still until it is upgraded.
+static const char *find_old_replica(const struct runs *runs, const struct log *log)
+{
+    struct owner_rank rank = {0};
+    (void)replication_find_replicas(runs->ledger, log->job, &rank);
+    for (size_t i = 0; i < rank.count; i++) {
+        const struct features *features = fleet_features(runs->jobs->fleet, &rank.nodes[i]);
+        if (features && !features_has(features, FEATURES_OUTPUT_WINDOW))
+            return fleet_node_name(runs->jobs->fleet, &rank.nodes[i]);
+    }
+    return NULL;
+}
+
+// Returns true if output is buffered, and begins with a chunk that exceeds the limit.
+static bool is_paced(const struct log *log)
+{
+    return log->first && !log->query && log->first->offset + log->first->data.size > log->limit_bytes;
+}
+
+// Returns what it costs to write all buffered output.
+static struct rate rate_of(const struct log *log)
+{
+    const uint64_t burst_us = LOG_TURNOVER_S * UINT64_C(1000000);
+    const uint64_t size = log->waiting_bytes + log->waiting_count * LOG_SEGMENT_COST_BYTES;
+    return (struct rate){size * burst_us / MAX_OF(log->limit_bytes, (uint64_t)LIMIT_OUTPUT_SIZE_DEFAULT),
+                         burst_us};
+}
+
+// --- resuming ---
 
 static void query_page(struct runs *runs, struct log *log)
 {
@@ -103,27 +178,31 @@ void log_resume(struct runs *runs, struct log *log, const uint64_t consumed[2])
     query_page(runs, log);
 }
 
-static void resume_note(struct log *log, struct bytes text)
+static void resume_matches(struct log *log, const struct ledger_segment *segment)
 {
-    for (size_t marker = 0; marker < LOG_MARKER_COUNT; marker++)
-        if (log->patterns[marker] && bytes_equal(text, bytes_of_text(NOTES[marker])))
+    for (size_t marker = 0; marker < LOG_MARKER_COUNT; marker++) {
+        const bool is_note = !segment->stream && bytes_equal(segment->data, bytes_of_text(NOTES[marker]));
+        if (log->patterns[marker] && (is_note || segment->matches >> marker & 1))
             log->patterns[marker]->is_seen = log->is_noted[marker] = true;
+    }
 }
 
 void log_resume_row(struct log *log, const struct ledger_segment *segment)
 {
     log->index = segment->index + 1;
     log->last = segment->hash;
-    if (segment->stream != 1 && segment->stream != 2) {
-        resume_note(log, segment->data);
+    resume_matches(log, segment);
+    if (!segment->stream)
         return;
-    }
-    // A gap between the offsets of two segments means that output was dropped there. Count it against this
-    // segment's stream (stdout or stderr), which is the most likely source.
-    uint64_t jump = segment->offset > log->resumed_bytes ? segment->offset - log->resumed_bytes : 0;
-    log->resumed[segment->stream - 1] += jump + segment->data.size;
-    log->written_bytes += segment->data.size;
+    if (segment->cut.until)
+        log->cut = segment->cut;
+    keep_segment(log, segment);
+    // Without `stream_end`, output that was dropped before the segment counts against the segment's stream,
+    // which is its most likely source.
+    uint64_t *own = &log->resumed[segment->stream - 1], *other = &log->resumed[2 - segment->stream];
     log->resumed_bytes = MAX_OF(log->resumed_bytes, segment->offset + segment->data.size);
+    *own = segment->stream_end ? segment->stream_end : log->resumed_bytes - *other;
+    *other = log->resumed_bytes - *own;
 }
 
 // Removes the first skip[i] buffered bytes of stream i (stdout or stderr). These bytes were read again from
@@ -135,19 +214,17 @@ static void drop_resumed(struct log *log, uint64_t skip[2])
     log->final = NULL;
     while (*link) {
         struct log_chunk *chunk = *link;
-        size_t cut = (size_t)MIN_OF(skip[chunk->stream - 1], (uint64_t)chunk->size);
+        size_t cut = (size_t)MIN_OF(skip[chunk->stream - 1], (uint64_t)chunk->data.size);
         skip[chunk->stream - 1] -= cut;
         log->waiting_bytes -= cut;
-        chunk->size -= cut;
-        memmove(chunk->data, chunk->data + cut, chunk->size);
+        buffer_drop_front(&chunk->data, cut);
         chunk->offset = offset;
-        offset += chunk->size;
-        if (chunk->size) {
+        offset += chunk->data.size;
+        if (chunk->data.size) {
             log->final = chunk;
             link = &chunk->next;
         } else {
-            *link = chunk->next;
-            free(chunk);
+            drop_chunk(log, link);
         }
     }
     log->offset = offset;
@@ -170,25 +247,15 @@ void log_resume_done(struct runs *runs, struct log *log, bool more)
     }
     // Output that was read from the pipes but is not on disk was lost when the previous network process
     // ended.
-    log->lost_until = before > log->resumed_bytes ? before : 0;
+    const bool has_lost = before > log->resumed_bytes;
     log->resumed_bytes = MAX_OF(log->resumed_bytes, before);
     drop_resumed(log, skip);
+    if (has_lost)
+        write_note(runs, log, REASON_CONST(OUTPUT_LOST_IN_RESTART));
     write_notes(runs, log);
 }
 
-static uint64_t head_bytes(const struct log *log)
-{
-    return MIN_OF((uint64_t)LIMIT_OUTPUT_HEAD_SIZE, log->limit_bytes / 2);
-}
-
-// Returns true if new output can still go straight to disk. That is so if nothing has been dropped, and the
-// output so far leaves enough of the size limit for the tail (the end of the output), which gets as much
-// space as the head.
-static bool fits(const struct log *log)
-{
-    return log->offset == log->written_bytes + log->waiting_bytes &&
-           log->offset + head_bytes(log) <= log->limit_bytes;
-}
+// --- writing ---
 
 // Sends the replicas the records whose disk writes have a ticket up to `ticket`.
 static void send_records(struct runs *runs, struct log *log, uint64_t ticket)
@@ -255,10 +322,7 @@ void log_flush(struct runs *runs, struct log *log)
 {
     assert(!log->query); // the segments stored before a restart must have been read from disk by now
     log->flushed_ms = runs->self->now_ms;
-    // If the output limit has since dropped later output, it would have dropped the lost output too.
-    if (log->lost_until && (!log->first || log->first->offset <= log->lost_until))
-        write_note(runs, log, REASON_CONST(OUTPUT_LOST_IN_RESTART));
-    log->lost_until = 0;
+    const bool may_slide = log->offset > log->limit_bytes && !find_old_replica(runs, log);
     while (log->first) {
         struct ledger_segment segments[LOG_RECORD_SEGMENT_COUNT];
         size_t count = 0;
@@ -271,13 +335,17 @@ void log_flush(struct runs *runs, struct log *log)
                                                .offset = chunk->offset,
                                                .stream = chunk->stream,
                                                .at_ms = chunk->at_ms,
-                                               .data = bytes_of(chunk->data, chunk->size)};
+                                               .data = buffer_view(&chunk->data)};
+            keep_segment(log, segment);
+            segment->stream_end = segment->index < log->cut.from ? 0 : chunk->stream_end;
+            if (may_slide)
+                slide_window(log, segment);
             segment->hash = log->last = ledger_segment_hash(segment);
         }
         write_record(runs, log, segments, count);
         answer_log_grew(runs->answers, segments, count);
         for (size_t i = 0; i < count; i++)
-            log->written_bytes += drop_first(log);
+            drop_chunk(log, &log->first);
     }
     memcpy(log->flushed, log->received, sizeof log->flushed);
 }
@@ -310,13 +378,21 @@ static void write_notes(struct runs *runs, struct log *log)
     }
 }
 
+// A small limit gets small chunks, because it is kept by dropping whole ones.
+static size_t chunk_size_max(const struct log *log)
+{
+    return (size_t)MIN_OF(MAX_OF(log->limit_bytes / 8, (uint64_t)LOG_SEGMENT_COST_BYTES),
+                          (uint64_t)LIMIT_LOG_SEGMENT_SIZE_MAX);
+}
+
 static struct log_chunk *chunk_for(struct runs *runs, struct log *log, uint8_t stream)
 {
     struct log_chunk *chunk = log->final;
-    if (chunk && chunk->stream == stream && chunk->size < sizeof chunk->data &&
-        runs->self->wall_ms - chunk->at_ms < LOG_FLUSH_MS && chunk->offset + chunk->size == log->offset)
+    if (chunk && chunk->stream == stream && chunk->data.size < chunk_size_max(log) &&
+        runs->self->wall_ms - chunk->at_ms < LOG_FLUSH_MS && chunk->offset + chunk->data.size == log->offset)
         return chunk;
     chunk = base_alloc(1, sizeof *chunk);
+    log->waiting_count++;
     *chunk = (struct log_chunk){.offset = log->offset, .at_ms = runs->self->wall_ms, .stream = stream};
     if (log->final)
         log->final->next = chunk;
@@ -346,18 +422,21 @@ static struct bytes skip_duplicate(struct log *log, const struct event_output *o
 void log_add(struct runs *runs, struct log *log, const struct event_output *output)
 {
     struct bytes data = output->data.size ? skip_duplicate(log, output) : (struct bytes){0};
+    const uint64_t waiting_max = MIN_OF(log->limit_bytes - head_bytes(log), (uint64_t)LOG_WAITING_BYTES_MAX);
     while (data.size) {
         struct log_chunk *chunk = chunk_for(runs, log, output->stream);
-        size_t size = MIN_OF(data.size, sizeof chunk->data - chunk->size);
-        memcpy(chunk->data + chunk->size, data.data, size);
-        chunk->size += size;
+        size_t size = MIN_OF(data.size, chunk_size_max(log) - chunk->data.size);
+        buffer_add(&chunk->data, data.data, size);
         log->offset += size;
         log->waiting_bytes += size;
         data = bytes_of(data.data + size, data.size - size);
-        if (chunk->size == sizeof chunk->data && log_is_waiting(log))
+        chunk->stream_end = log->received[output->stream - 1] - data.size;
+        if (chunk->data.size == chunk_size_max(log) && !log_save_ms(runs, log)) {
             log_flush(runs, log); // flush early: the data occupies the pipe until it is durable
-        while (log->first != log->final && log->written_bytes + log->waiting_bytes > log->limit_bytes)
-            drop_first(log);
+            log->flushed[output->stream - 1] -= data.size;
+        }
+        while (is_paced(log) && log->first != log->final && log->waiting_bytes > waiting_max)
+            drop_chunk(log, &log->first);
     }
     for (size_t marker = 0; output->data.size && marker < LOG_MARKER_COUNT; marker++)
         if (log->patterns[marker])
@@ -365,22 +444,37 @@ void log_add(struct runs *runs, struct log *log, const struct event_output *outp
     write_notes(runs, log);
 }
 
-bool log_is_waiting(const struct log *log)
+uint64_t log_save_ms(const struct runs *runs, const struct log *log)
 {
-    return log->first && !log->query && (fits(log) || log->written_bytes < head_bytes(log));
+    if (!is_paced(log))
+        return log->first && !log->query ? 0 : UINT64_MAX;
+    return log->flushed_ms +
+           (rate_limiter_allows(&log->pace, runs->self->now_ms, rate_of(log)) ? LOG_PACE_MS : LOG_FLOOD_MS);
 }
 
-bool log_is_unsaved(const struct log *log)
+static void flush_paced(struct runs *runs, struct log *log)
 {
-    return log_is_waiting(log) || log->unsent_count;
+    const char *old_replica = find_old_replica(runs, log);
+    if (old_replica && !log->is_held)
+        write_note(runs, log, reason_make(REASON_OUTPUT_HELD, old_replica).packed);
+    log->is_held = old_replica != NULL;
+    log->flushed_ms = runs->self->now_ms;
+    if (log->is_held)
+        return;
+    while (log->first != log->final && !rate_limiter_allows(&log->pace, runs->self->now_ms, rate_of(log)))
+        drop_chunk(log, &log->first);
+    rate_limiter_charge(&log->pace, runs->self->now_ms, rate_of(log).cost_us);
+    log_flush(runs, log);
 }
 
 void log_save(struct runs *runs, struct log *log)
 {
-    if (log_is_waiting(log))
-        log_flush(runs, log);
+    if (log_save_ms(runs, log) <= runs->self->now_ms)
+        (is_paced(log) ? flush_paced : log_flush)(runs, log);
     log_settled(runs, log); // the disk may have failed meanwhile
 }
+
+// --- releasing ---
 
 // Returns the position in the stream up to which the search for the success and failure patterns is finished.
 // Later bytes must stay in the pipe, so that a restarted process can search them again.
@@ -397,7 +491,8 @@ static uint64_t matched_until(const struct runs *runs, const struct log *log, ui
 
 static uint64_t count_releasable(const struct runs *runs, const struct log *log, uint64_t kept[2])
 {
-    bool waits_in_memory = !fits(log) && log->written_bytes >= head_bytes(log);
+    const uint64_t unwritten_bytes = log->received[0] + log->received[1] - log->flushed[0] - log->flushed[1];
+    bool waits_in_memory = is_paced(log) && unwritten_bytes >= LOG_PIPE_BYTES;
     bool is_loaded = !log->query; // the output stored before a restart has been read back
     const uint64_t *until = log->released;
     uint64_t count = 0;

@@ -1,13 +1,14 @@
 // output_log.h - a run's output log: split into segments, hash-chained, signed and limited in size.
 //
-// The head and the tail of the output are kept; the middle is counted and dropped. The head is written as it
-// arrives. The rest is written once per second while it fits the limit. After that the tail is buffered in
-// memory until the run ends, so a flood wears no flash and uses bounded memory. Readers see a gap as a jump
-// in `offset`.
+// A run keeps the head of its output and a sliding window of the newest, together at most its limit. A
+// segment that displaces older ones names them in its cut, and every store that receives it deletes them.
+//
+// Output up to the limit is written as it arrives. The rest is paced, which bounds flash wear and traffic: it
+// waits in memory, and if the rate does not allow all of it, only the newest part is written.
 //
 // Output stays in the run's pipes until it is durable (FRAME_SAVED), so a restarted network process neither
-// loses nor duplicates any. Output buffered for the tail leaves the pipes at once so that the job does not
-// block; if this process dies, that part counts as dropped.
+// loses nor duplicates any. Paced output beyond LOG_PIPE_BYTES leaves the pipes at once so that the job does
+// not block; if this process dies, that part is noted as lost.
 //
 // A segment goes to the replicas only once it is durable here. A restarted process continues from its own
 // disk, and would otherwise sign a different segment with the same index. At the end of the run the rest is
@@ -22,9 +23,11 @@
 
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
+#include "proto/base/rate_limiter.h"
+#include "proto/record/ledger_records.h"
 
 struct event_output;
-struct ledger_segment;
+struct log_block;
 struct log_chunk;
 struct log_record;
 struct pattern;
@@ -32,7 +35,16 @@ struct runs;
 
 enum {
     LOG_FLUSH_MS = 1000,
-    // Number of segments per disk query when a run's stored output is read back after a restart.
+    LOG_PACE_MS = 2000,   // least time between two writes of paced output
+    LOG_FLOOD_MS = 10000, // the same while the rate is exceeded, so that the pieces are long enough to read
+    // The rate: the limit, or the default limit if that is more, in this time. As much may come in one burst.
+    LOG_TURNOVER_S = 128,
+    LOG_SEGMENT_COST_BYTES = 128, // what a segment counts towards the rate besides its data
+    LOG_WAITING_BYTES_MAX = 2 * 1024 * 1024,
+    LOG_PIPE_BYTES = 4096, // every pipe holds this much
+    LOG_BLOCK_COUNT =
+        64, // the window slides in steps of at least this fraction of the limit
+            // Number of segments per disk query when a run's stored output is read back after a restart.
     LOG_PAGE_COUNT = BOUND(64, 2),
     LOG_RECORD_SEGMENT_COUNT = 3, // segments per signed record; must fit LIMIT_RECORD_SIZE_MAX
 };
@@ -44,18 +56,23 @@ struct log {
     char job[NAME_JOB_SIZE];
     uint64_t limit_bytes;
     uint64_t offset;                 // total bytes of output so far
-    uint64_t written_bytes;          // bytes written to disk
+    uint64_t kept_bytes;             // bytes written to disk and not cut since
     uint64_t waiting_bytes;          // bytes buffered in memory
+    size_t waiting_count;            // chunks that hold them
     struct hash last;                // hash of the last segment written, or zero if none
     uint32_t index;                  // index of the next segment
     struct log_chunk *first, *final; // owned; list of buffered chunks
     struct log_record *unsent;       // owned; signed records that wait for the disk, oldest first
     size_t unsent_count, unsent_capacity;
+    struct ledger_cut cut;    // `from` is the index after the head; `until` is 0 until the window has moved
+    struct log_block *blocks; // owned; the window, oldest first
+    size_t block_count, block_capacity;
+    struct rate_limiter pace;
+    bool is_held;        // the window cannot move because of an old replica, and the log says so
     uint64_t flushed_ms; // monotonic time of the last flush
     // Id of the disk query that reads the output stored before this process restarted, or 0 if none
     uint64_t query;
     uint64_t resumed_bytes; // offset at which the output stored before this process restarted ends
-    uint64_t lost_until;    // end of the output that the restart lost, until that is noted in the log; or 0
     uint64_t received[2];   // positions in stdout and stderr up to which log_add() has received data
     // Positions in stdout and stderr up to which output will be on disk when the pending write, whose
     // sequence number is `ticket`, completes.
@@ -87,8 +104,9 @@ void log_resume_row(struct log *log, const struct ledger_segment *segment);
 void log_resume_done(struct runs *runs, struct log *log, bool more);
 
 void log_add(struct runs *runs, struct log *log, const struct event_output *output);
-void log_save(struct runs *runs, struct log *log);  // writes the buffered output that the size limit admits
-bool log_is_waiting(const struct log *log);         // true if log_save() would write something
+// Returns the monotonic time from which log_save() has work: 0 for at once, or UINT64_MAX if nothing waits.
+uint64_t log_save_ms(const struct runs *runs, const struct log *log);
+void log_save(struct runs *runs, struct log *log);  // writes the buffered output that the pace admits
 void log_flush(struct runs *runs, struct log *log); // writes all buffered output
 // Sends the replicas the segments that have become durable. Call when disk writes complete.
 void log_settled(struct runs *runs, struct log *log);
@@ -96,8 +114,6 @@ void log_settled(struct runs *runs, struct log *log);
 void log_finish(struct runs *runs, struct log *log);
 // Lets the runner discard stored output from the pipes, if at least `min_bytes` more can be released.
 void log_release(struct runs *runs, struct log *log, uint64_t min_bytes);
-// True if output waits to be written, or for the disk to confirm that
-bool log_is_unsaved(const struct log *log);
 // True if the pipes hold output that the runner may now discard
 bool log_can_release(const struct runs *runs, const struct log *log);
 

@@ -211,9 +211,12 @@ static void plan_check(struct schedule *schedule, struct run *run)
     struct self *self = schedule->self;
     const uint64_t next_ms = (self->now_ms / RUNS_CHECK_MS + 1) * RUNS_CHECK_MS;
     const enum attempt_state state = run->progress.state;
-    if (state == ATTEMPT_REFUSED || state == ATTEMPT_ENDED || log_is_unsaved(&run->log) ||
+    if (state == ATTEMPT_REFUSED || state == ATTEMPT_ENDED || run->log.unsent_count ||
         (!run->output_ended && log_can_release(schedule->runs, &run->log)))
         timer_start(&self->timers, &run->timer, next_ms, check_run, schedule);
+    const uint64_t save_ms = log_save_ms(schedule->runs, &run->log);
+    if (save_ms != UINT64_MAX)
+        timer_start(&self->timers, &run->timer, MAX_OF(save_ms, next_ms), check_run, schedule);
     if (run->is_service || run->limit_ms) // any event may make a service unwanted, or move the clock
         timer_start_lazy(&self->timers, &run->timer, next_ms, check_run, schedule);
     if (state == ATTEMPT_RUNNING && run->limit_ms && !run->is_overdue)

@@ -469,9 +469,12 @@ static int answer_segments(struct result_set *set, const struct effect_query *qu
     static const char sql[] =
         "SELECT ledger, position" SCHEMA_OF_RUN("segment", "?1") "AND number >= ?2 ORDER BY "
                                                                  "number, ledger LIMIT ?3";
+    static const char cut[] = "SELECT ledger, position FROM segment INDEXED BY segment_cut WHERE run = ?1 "
+                              "AND cut_until > 0 ORDER BY cut_until DESC LIMIT 1";
     set->is_ordered = true;
-    int outcome = gather(
-        set, sql, SQL_VALUES(SQL_ID(query->run), SQL_NUMBER(query->from), SQL_NUMBER(query->limit + 1)));
+    int outcome =
+        gather(set, query->from == LEDGER_LATEST_CUT ? cut : sql,
+               SQL_VALUES(SQL_ID(query->run), SQL_NUMBER(query->from), SQL_NUMBER(query->limit + 1)));
     *ret_more = set->count > query->limit;
     set->count = MIN_OF(set->count, query->limit);
     return outcome;

@@ -133,16 +133,43 @@ static int add_cursor(struct database *database, const struct decoded_record *re
     return outcome ? outcome : database_run(database, add, values);
 }
 
+// The signer of a row of `ledger` (signed_envelope.h).
+#define SIGNER "substr(envelope, 3, 16)"
+// Any peer can sign a segment with any run id, so a cut applies only to the segments of its own signer.
+#define HAS_SIGNER   "(SELECT " SIGNER " FROM ledger WHERE row = segment.ledger) = ?2"
+#define CUT_SEGMENTS SCHEMA_OF_RUN("segment", "?1") "AND number >= ?4 AND number < ?5 AND " HAS_SIGNER
+
+// Indexes a segment, and deletes those that it displaces. One that is displaced already is left out, so the
+// result does not depend on the order of arrival.
 static int add_segment(struct database *database, const struct decoded_record *record, size_t index,
                        int64_t ledger)
 {
+    static const char displaced[] = "SELECT 1 FROM segment INDEXED BY segment_cut WHERE run = ?1 AND "
+                                    "cut_until > ?3 AND cut_from <= ?3 AND " HAS_SIGNER " LIMIT 1";
+    static const char add[] = "INSERT INTO segment (run, number, cut_from, cut_until, ledger, position) "
+                              "VALUES (?1, ?3, ?4, NULLIF(?5, 0), ?6, ?7)";
+    static const char drop[] =
+        "DELETE FROM segment WHERE (ledger, position) IN (SELECT ledger, position" CUT_SEGMENTS
+        ") RETURNING ledger";
     const struct ledger_segment *segment = &record->items.segments[index];
+    const struct sql_value *values = SQL_VALUES(
+        SQL_ID(segment->run), SQL_ID(record->envelope.signer), SQL_NUMBER(segment->index),
+        SQL_NUMBER(segment->cut.from), SQL_NUMBER(segment->cut.until), SQL_NUMBER(ledger), SQL_NUMBER(index));
+    int64_t is_displaced = 0;
+    int outcome = database_number(database, displaced, values, &is_displaced);
+    if (outcome || is_displaced)
+        return outcome || index + 1 < record->items.count ? outcome : writer_drop_empty(database, ledger);
     // Invalidate the cached digests of all jobs, because an output segment does not say which job it belongs
     // to
     digests_forget_all(&database->digests);
-    return database_run(
-        database, "INSERT INTO segment (ledger, position, run, number) VALUES (?1, ?2, ?3, ?4)",
-        SQL_VALUES(SQL_NUMBER(ledger), SQL_NUMBER(index), SQL_ID(segment->run), SQL_NUMBER(segment->index)));
+    outcome = database_run(database, add, values);
+    if (outcome || !segment->cut.until)
+        return outcome;
+    sqlite3_stmt *dropped = database_prepare(database, drop, values);
+    while (!outcome && database_next(database, dropped, &outcome))
+        outcome = writer_drop_empty(database, sqlite3_column_int64(dropped, 0));
+    sqlite3_reset(dropped);
+    return outcome;
 }
 
 static int add_entry(struct database *database, const struct decoded_record *record, size_t index,
@@ -343,18 +370,7 @@ static int undo(struct database *database, const struct effect_write *write)
                    SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
 }
 
-// SQL function signer_of(envelope): returns the record's signer, or NULL if the record is unreadable.
-static void signer_of(sqlite3_context *context, int count, sqlite3_value **values)
-{
-    struct envelope envelope;
-    const void *data = sqlite3_value_blob(values[0]);
-    struct bytes record = bytes_of(data, (size_t)sqlite3_value_bytes(values[0]));
-    (void)count;
-    if (envelope_parse(record, &envelope) == 0)
-        sqlite3_result_blob(context, &envelope.signer, sizeof envelope.signer, SQLITE_TRANSIENT);
-}
-
-#define SIGNED_BY " (SELECT row FROM ledger WHERE signer_of(envelope) = ?1) "
+#define SIGNED_BY " (SELECT row FROM ledger WHERE " SIGNER " = ?1) "
 
 static int purge(struct database *database, const struct node_id *signer)
 {
@@ -362,12 +378,7 @@ static int purge(struct database *database, const struct node_id *signer)
         "DELETE FROM item WHERE ledger IN" SIGNED_BY, "DELETE FROM cursor WHERE signer = ?1",
         "DELETE FROM tombstone WHERE signer = ?1", "DELETE FROM segment WHERE ledger IN" SIGNED_BY,
         "DELETE FROM ledger WHERE row IN" SIGNED_BY};
-    int result = sqlite3_create_function(database->connection, "signer_of", 1, SQLITE_UTF8, NULL, signer_of,
-                                         NULL, NULL);
-    // SQLITE_BUSY means that the SQL function is already registered, which is not an error.
-    int outcome = result == SQLITE_BUSY ? 0 : database_outcome(database, result);
-    return outcome ? outcome
-                   : run_all(database, statements, COUNT_OF(statements), SQL_VALUES(SQL_NODE(*signer)));
+    return run_all(database, statements, COUNT_OF(statements), SQL_VALUES(SQL_NODE(*signer)));
 }
 
 static int add_omitted(struct database *database, const struct effect_write *write)

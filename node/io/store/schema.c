@@ -102,6 +102,9 @@ static const char *const STEPS[] = {
      // The ids of the job's records that unfinished downstream runs need
      "ALTER TABLE hold ADD records BLOB;"
      "ALTER TABLE hold ADD holds_all INTEGER NOT NULL DEFAULT 0;"),
+    // The segment's struct ledger_cut; `cut_until` is NULL if it has none.
+    ("ALTER TABLE segment ADD cut_from INTEGER; ALTER TABLE segment ADD cut_until INTEGER;"
+     "CREATE INDEX segment_cut ON segment (run, cut_until) WHERE cut_until IS NOT NULL;"),
 };
 
 size_t schema_version(void)

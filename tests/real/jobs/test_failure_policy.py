@@ -74,7 +74,7 @@ class Failing(fleet_case.FleetCase):
             os.remove(path)
         fleet.wait_until(lambda: self.node.ended("loud"), 60, "the run has ended")
         self.assertEqual(self.node.ended("loud")[0]["reason"], "the output matches the failure pattern")
-        self.assertNotIn("ERROR", self.node.run("logs", "loud").stdout)
+        self.assertNotIn("ERROR", self.node.run("logs", "loud", status=5).stdout)
 
     def test_a_tail_that_a_restart_lost_is_named(self):
         gate = self.fleet.path("gate")
@@ -86,12 +86,9 @@ class Failing(fleet_case.FleetCase):
         self.node.wait_ready()
         os.remove(gate)
         fleet.wait_until(lambda: self.node.ended("loud"), 60, "the run has ended")
-        answer = self.node.run("logs", "loud", status=None)
+        answer = self.node.run("logs", "loud", status=5)
         # The end of the output survives if it was still in the pipe.
-        if answer.stdout.endswith("".join(f"{number}\n" for number in range(96000, 100000)) + "done\n"):
-            self.assertEqual(answer.returncode, 0)
-        else:
-            self.assertEqual(answer.returncode, 5)
+        if not answer.stdout.endswith("".join(f"{number}\n" for number in range(96000, 100000)) + "done\n"):
             self.assertIn("bytes of output are missing", answer.stderr)
 
 

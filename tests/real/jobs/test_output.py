@@ -27,13 +27,33 @@ class Output(fleet_case.FleetCase):
         grown = processes.resident_bytes_of(pid) - before
         self.assertEqual(self.row("flood")["outcome"], "ok")
         self.assertEqual(self.row("flood")["output_bytes"], size + len("first\nlast\n"))
-        kept = self.node.run("logs", "flood")
+        kept = self.node.run("logs", "flood", status=5)
         self.assertTrue(kept.stdout.startswith("first\nxxx") and kept.stdout.endswith("xlast\n"))
         self.assertLessEqual(len(kept.stdout), 2 * MIB)
         self.assertIn("omitted", kept.stderr)
         self.assertLess(grown, 64 * MIB, "output was held in memory")
         self.assertEqual(self.node.find_network_process(), pid)
         self.report("memory taken by a flood of output", grown // KIB, "KiB", f"output of {size // MIB} MiB")
+
+    def test_log_of_a_service_stays_current(self):
+        self.node.add("web", "--restart", "always", "--output-limit", "16K", "--shell",
+                      "seq 30000; i=0; while sleep 0.1; do i=$((i + 1)); echo out$i; echo err$i >&2; done")
+
+        def lines(option):
+            return [line for line in self.node.run("logs", "web", option, status=None).stdout.split() if not line.isdigit()]
+
+        fleet.wait_until(lambda: lines("--stdout"), 60, "new output appears")
+        self.node.kill_network_process()
+        self.node.wait_ready()
+        count = len(lines("--stdout"))
+        fleet.wait_until(lambda: len(lines("--stdout")) > count, 60, "it goes on after a restart")
+        for stream in ("out", "err"):
+            found = lines(f"--std{stream}")
+            self.assertEqual(found, [f"{stream}{i + 1}" for i in range(len(found))])
+        both = self.node.run("logs", "web", "--raw", status=5)
+        self.assertTrue(both.stdout.startswith("1\n2\n") and len(both.stdout) <= 16 * KIB)
+        self.assertIn("--stdout", both.stderr)
+        self.node.run("rm", "web")
 
     def test_escape_sequences_are_sanitized(self):
         self.run_job("paint", "--", "printf", "\\033[31mred\\033[0m\\033]0;title\\007\\r\\010end\\n")
@@ -49,7 +69,7 @@ class Output(fleet_case.FleetCase):
 
     def test_unterminated_line_is_truncated(self):
         self.run_job("endless", "--output-limit", "256K", "--shell", f"head -c {8 * MIB} /dev/zero | tr '\\0' x")
-        kept = self.node.run("logs", "endless").stdout
+        kept = self.node.run("logs", "endless", status=5).stdout
         self.assertLessEqual(set(kept), set("x\n"))
         self.assertTrue(64 * KIB <= len(kept) <= 512 * KIB, len(kept))
 

@@ -124,6 +124,7 @@ class Isolation(Case):
         self.wait_reaped(forwarder)
         gate.touch()
         self.assertEqual(self.wait_ended("job"), ("ok", "output_incomplete"))
+        self.node.run("logs", "job", status=5)
 
 
 class Completeness(Case):

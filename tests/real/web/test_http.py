@@ -159,7 +159,7 @@ class Api(fleet_case.FleetCase):
     def test_stalled_clients_do_not_block_others(self):
         self.node.add("much", "--every", "30d", "--shell", "seq 900000")
         self.node.run("run", "much", "--wait")
-        original = self.node.run("logs", "much").stdout.encode()
+        original = self.node.run("logs", "much", status=5).stdout.encode()
         http, (_, most) = self.http, resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
         silent, deaf = [http.connect() for _ in range(1010)], []
@@ -169,7 +169,9 @@ class Api(fleet_case.FleetCase):
             deaf[-1].connect((http.host, http.port))
             deaf[-1].sendall(f"GET /v1/logs?job=much HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {http.token}\r\n\r\n".encode())
         self.assertEqual(read_all(silent[0]), b"")
-        self.assertEqual(http.fetch("/v1/logs/text", job="much").body, original)
+        pieces = re.split(rb"\n\[katydid: \d+ bytes .*\]\n", http.fetch("/v1/logs/text", job="much").body)
+        self.assertGreater(len(pieces), 1)
+        self.assertEqual(b"".join(pieces), original)
         self.node.run("run", "much", "--wait")
         self.node.stop()
         for connection in silent + deaf:

@@ -22,10 +22,13 @@ static struct ledger_segment after(const struct ledger_segment *before, const ch
     return segment;
 }
 
-// Writes output as it is, and a gap as the position after it in brackets.
+// Writes output as it is, and a gap as the position after it in brackets, or in parentheses if the limit
+// caused it.
 static void collect(void *out, const struct output_chain_piece *piece)
 {
-    if (piece->is_gap)
+    if (piece->is_gap && reason_code((const char *)piece->data.data) == REASON_OUTPUT_OMITTED)
+        buffer_add_format(out, "(%u)", (unsigned)piece->offset);
+    else if (piece->is_gap)
         buffer_add_format(out, "[%u]", (unsigned)piece->offset);
     else if (piece->stream)
         buffer_add(out, piece->data.data, piece->data.size);
@@ -94,10 +97,22 @@ static void output_limit_is_no_gap_but_a_restart_is(void **state)
     struct ledger_segment tail = after(&head, "tail"),
                           note = after(&head, REASON_CONST(OUTPUT_LOST_IN_RESTART));
     tail.offset = note.offset = 100;
-    assert_output(&tail, PAGES(&head, &tail), "headtail");
+    assert_output(&tail, PAGES(&head, &tail), "head(100)tail");
     note.stream = 0;
     tail = after(&note, "tail");
     assert_output(&tail, PAGES(&head, &note, &tail), "head[100]tail");
+}
+
+static void cut_excuses_only_the_segments_that_it_names(void **state)
+{
+    (void)state;
+    const struct ledger_segment a = after(&START, "a"), b = after(&a, "b"), c = after(&b, "c");
+    struct ledger_segment d = after(&c, "d");
+    d.cut = (struct ledger_cut){1, 2};
+    assert_output(&d, PAGES(&a, &c, &d), "a(2)cd");
+    assert_output(&d, PAGES(&a, &b, &c, &d), "abcd");
+    assert_output(&d, PAGES(&a, &d), "a[3]d");
+    assert_output(&d, PAGES(&c, &d), "[2]cd");
 }
 
 int main(void)
@@ -105,6 +120,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(missing_segments_are_named),
         cmocka_unit_test(branch_that_leads_to_the_result_wins),
+        cmocka_unit_test(cut_excuses_only_the_segments_that_it_names),
         cmocka_unit_test(no_byte_is_delivered_twice),
         cmocka_unit_test(other_output_of_the_same_size_is_not_verified),
         cmocka_unit_test(output_limit_is_no_gap_but_a_restart_is),

@@ -28,9 +28,10 @@ struct tail {
 
 struct printer {
     bool is_json, is_raw;
-    struct line_filter *filter; // borrowed; open only with --grep
-    struct tail tails[3];       // incomplete character of each output stream
-    uint64_t next_offset;       // expected offset of the next chunk; a gap means that output was dropped
+    bool is_hidden[3], is_printed[3]; // for each stream
+    struct line_filter *filter;       // borrowed; open only with --grep
+    struct tail tails[3];             // incomplete character of each output stream
+    uint64_t next_offset; // expected offset of the next chunk; a gap means that output was dropped
     // One more than the log offset at which the last notice (such as "12 MiB omitted") was printed, or 0 if
     // none was
     uint64_t note_offset;
@@ -109,7 +110,7 @@ static void flush_filter(struct printer *printer)
 
 static void print_output(struct printer *printer, const struct control_log *log)
 {
-    if (log->offset > printer->next_offset) {
+    if (log->offset > printer->next_offset) { // an agent of 1.0, reached by --url, sends no note for this
         flush_filter(printer);
         struct print_text gap = print_format("%s of output omitted here: the output limit was exceeded",
                                              print_size(log->offset - printer->next_offset).text);
@@ -121,8 +122,9 @@ static void print_output(struct printer *printer, const struct control_log *log)
     print_data(printer, printer->filter->is_open ? buffer_view(&lines) : log->data, log->stream);
 }
 
-static void print_chunk(struct printer *printer, const struct control_log *log)
+static void print_piece(struct printer *printer, const struct control_log *log)
 {
+    printer->is_printed[log->stream] = true;
     if (printer->is_json)
         document_print_line(
             reply_json(&(struct control_reply){.kind = CONTROL_REPLY_LOG, .is.log = *log}, NULL));
@@ -130,6 +132,14 @@ static void print_chunk(struct printer *printer, const struct control_log *log)
         print_note(printer, log->data);
     else
         print_output(printer, log);
+}
+
+static void print_chunk(struct printer *printer, const struct control_log *log)
+{
+    if (log->is_gap)
+        flush_filter(printer);
+    if (!printer->is_hidden[log->stream])
+        print_piece(printer, log);
     if (log->is_gap)
         printer->next_offset = MAX_OF(printer->next_offset, log->offset);
     if (log->stream)
@@ -144,7 +154,7 @@ static bool skip_printed(const struct printer *printer, struct control_log *log)
     if (!printer->is_reconnected)
         return true;
     if (!log->stream)
-        return log->offset >= printer->note_offset;
+        return log->offset >= MAX_OF(printer->note_offset, log->is_gap ? printer->next_offset : 0);
     size_t size = (size_t)MIN_OF(printer->next_offset - MIN_OF(log->offset, printer->next_offset),
                                  (uint64_t)log->data.size);
     log->offset += size;
@@ -174,8 +184,13 @@ static int follow(const struct command_line *line, struct client *client, const 
                   struct line_filter *filter, struct task_rows *tasks)
 {
     struct control_reply reply;
+    const bool wants_stdout = command_line_has(line, "stdout"),
+               wants_stderr = command_line_has(line, "stderr");
     struct printer printer = {
-        .filter = filter, .is_json = command_line_has(line, "json"), .is_raw = command_line_has(line, "raw")};
+        .filter = filter,
+        .is_json = command_line_has(line, "json"),
+        .is_raw = command_line_has(line, "raw") || ((wants_stdout || wants_stderr) && !isatty(STDOUT_FILENO)),
+        .is_hidden = {[1] = wants_stderr && !wants_stdout, [2] = wants_stdout && !wants_stderr}};
     struct control_request request = {
         .kind = CONTROL_LOGS, .job = ref->job, .run = ref->run, .follow = command_line_has(line, "follow")};
     if (tasks) {
@@ -193,6 +208,9 @@ static int follow(const struct command_line *line, struct client *client, const 
             task_rows_add(tasks, &reply.is.run);
     }
     flush_filter(&printer);
+    if (printer.is_raw && !wants_stdout && printer.is_printed[1] && printer.is_printed[2] &&
+        !isatty(STDOUT_FILENO))
+        print_notice("the run's standard error is mixed into these bytes; --stdout leaves it out");
     if (!has_output && client->end.exit_status == COMMAND_DONE && !client->end.text[0])
         print_notice("no output");
     else if (!has_output && client->end.exit_status == COMMAND_PARTIAL && !client->end.text[0])

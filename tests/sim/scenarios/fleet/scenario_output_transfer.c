@@ -4,6 +4,7 @@
 #include "node/core/core_state.h"
 #include "node/core/membership/worker_refusals.h"
 #include "node/core/transport/links.h"
+#include "proto/reason/reason.h"
 #include "tests/sim/world/sim_clone.h"
 
 #include <sqlite3.h>
@@ -85,7 +86,8 @@ static struct roles begin_run(size_t node_count, struct sim_job job)
     struct owner_rank rank;
     job.name = "loud";
     job.at_ms = sim_wall_ms(sim) + 20000;
-    job.output_limit_bytes = 2 * OUTPUT_SIZE;
+    if (!job.output_limit_bytes)
+        job.output_limit_bytes = 2 * OUTPUT_SIZE;
     scenario_define(sim->nodes[0], &job);
     reset_cost();
     sim_run(sim, SECONDS(21));
@@ -109,7 +111,8 @@ static struct roles after_run(void)
 struct reading {
     uint32_t exit_status;
     uint64_t size;
-    size_t gap_count;
+    uint64_t end;
+    size_t gap_count, omission_count;
     char run[2 * RUN_ID_SIZE + 1];
 };
 
@@ -128,12 +131,16 @@ static struct reading finish_reading(struct sim *sim, struct sim_answer *answer)
         const struct control_log *log = &reply.is.log;
         hex_encode(log->run.b, RUN_ID_SIZE, reading.run);
         reading.gap_count += log->is_gap;
-        if (!log->is_gap) {
+        reading.omission_count += bytes_equal(
+            log->data,
+            bytes_of_text(reason_text(reason_make(REASON_OUTPUT_OMITTED, log->offset - at).packed).text));
+        if (log->stream) {
             assert_int_equal(log->offset, at);
             assert_int_equal(log->data.data[0], at % 64 == 63 ? '\n' : 'a' + at % 26);
             reading.size += log->data.size;
         }
-        at = log->offset + (log->is_gap ? 0 : log->data.size);
+        if (log->stream || log->is_gap)
+            reading.end = at = log->offset + (log->is_gap ? 0 : log->data.size);
     }
     sim_client_hang_up(sim, answer);
     return reading;
@@ -321,6 +328,101 @@ static void output_of_a_worker_counts_uncompressed(void **state)
     scenario_end(sim);
 }
 
+// --- the sliding window ---
+
+enum { LIMIT = 300000 };
+
+// Checks that the node reads the head, one omission and the newest output of the run on `executor`.
+static void assert_current(struct sim_node *node, const struct sim_node *executor)
+{
+    const uint64_t printed = executor->core->runs.items[0]->log.offset;
+    const struct reading reading = finish_reading(node->sim, start_reading(node, "", false));
+    assert_int_equal(reading.exit_status, 5);
+    assert_int_equal(reading.gap_count, 1);
+    assert_int_equal(reading.omission_count, 1);
+    assert_in_range(reading.size, LIMIT - 20000, LIMIT + 40000); // a record travels as a whole
+    assert_true(reading.end + 40000 > printed);
+}
+
+static void window_follows_a_long_run_through_faults(void **state)
+{
+    (void)state;
+    const struct roles roles = begin_run(5, (struct sim_job){.output_limit_bytes = LIMIT,
+                                                             .keep_ms = HOURS(1),
+                                                             .work = {"for=1500000", "say=6000000"}});
+    struct sim *sim = roles.sim;
+    struct sim_answer *follower = start_reading(roles.replicas[2], "", true);
+    sim_run(sim, MINUTES(3));
+    const uint64_t size = output_on_disk(roles.replicas[0]);
+    reset_cost();
+    assert_current(roles.replicas[1], roles.replicas[0]);
+    assert_in_range(cost.output_bytes, 0, size / 4);
+    assert_current(roles.outsider, roles.replicas[0]);
+    assert_true(!follower->is_done && follower->count > 2 * LIMIT / LIMIT_LOG_SEGMENT_SIZE_MAX);
+    sim_client_hang_up(sim, follower);
+    sim_node_kill_network(roles.replicas[0]);
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(roles.replicas[1]); // its stand-in is left with an old window
+    sim_run(sim, MINUTES(3));
+    sim_node_switch_on(roles.replicas[1]);
+    sim_run(sim, MINUTES(3));
+    for (size_t i = 0; i < OWNER_REPLICA_COUNT; i++)
+        assert_current(roles.replicas[i], roles.replicas[0]);
+    sim_run(sim, MINUTES(16));
+    sim_node_kill_network(roles.replicas[2]); // all nodes offer it their records
+    sim_run(sim, MINUTES(5));
+    for (size_t i = 0; i < sim->node_count; i++) {
+        assert_false(sim->nodes[i]->core->ledger.anti_entropy.is_wanted);
+        assert_in_range(output_on_disk(sim->nodes[i]), 0, size + size / 4);
+        const struct reading reading = finish_reading(sim, start_reading(sim->nodes[i], "", false));
+        assert_int_equal(reading.end, 6000000);
+        assert_int_equal(reading.gap_count, reading.omission_count);
+    }
+    scenario_end(sim);
+}
+
+static void window_outlives_the_history_of_its_job(void **state)
+{
+    (void)state;
+    const struct roles roles = begin_run(4, (struct sim_job){.output_limit_bytes = LIMIT,
+                                                             .keep_ms = MINUTES(1),
+                                                             .work = {"for=1500000", "say=3000000"}});
+    sim_run(roles.sim, MINUTES(20));
+    for (size_t i = 0; i < roles.sim->node_count; i++)
+        assert_current(roles.sim->nodes[i], roles.replicas[0]);
+    scenario_end(roles.sim);
+}
+
+static void flood_is_paced(void **state)
+{
+    (void)state;
+    const struct roles roles =
+        begin_run(3, (struct sim_job){.output_limit_bytes = LIMIT, .work = {"for=128000", "say=20000000"}});
+    struct sim_answer *follower = start_reading(roles.replicas[0], "", true); // gets all that is written
+    sim_run(roles.sim, SECONDS(130));
+    const struct reading reading = finish_reading(roles.sim, follower);
+    assert_in_range(reading.size, LIMIT, 2 * LIMIT + 2 * LIMIT_OUTPUT_SIZE_DEFAULT);
+    assert_in_range(reading.omission_count, 10, 18); // one every 10 s, and more during the first burst
+    assert_int_equal(reading.gap_count, reading.omission_count);
+    assert_int_equal(reading.end, 20000000);
+    scenario_end(roles.sim);
+}
+
+static void window_waits_for_an_old_replica(void **state)
+{
+    (void)state;
+    const struct roles roles =
+        begin_run(3, (struct sim_job){.output_limit_bytes = LIMIT, .work = {"for=400000", "say=1600000"}});
+    roles.replicas[1]->core->self.features = (struct features){0};
+    fleet_renew(&roles.replicas[1]->core->fleet);
+    sim_run(roles.sim, MINUTES(3));
+    assert_in_range(finish_reading(roles.sim, start_reading(roles.replicas[0], "", false)).end, 1, LIMIT);
+    sim_node_kill_network(roles.replicas[1]); // the new process has all features
+    sim_run(roles.sim, MINUTES(1));
+    assert_current(roles.replicas[1], roles.replicas[0]);
+    scenario_end(roles.sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -333,6 +435,10 @@ int main(void)
         cmocka_unit_test(tasks_of_all_nodes_come_from_one_replica),
         cmocka_unit_test(executor_of_a_task_in_progress_is_asked_through_the_window),
         cmocka_unit_test(output_of_a_worker_counts_uncompressed),
+        cmocka_unit_test(window_follows_a_long_run_through_faults),
+        cmocka_unit_test(window_outlives_the_history_of_its_job),
+        cmocka_unit_test(flood_is_paced),
+        cmocka_unit_test(window_waits_for_an_old_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

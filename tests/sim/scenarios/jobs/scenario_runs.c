@@ -177,7 +177,6 @@ static struct log_summary logs(struct sim_node *node, const char *job)
     struct sim_answer *answer = sim_client_request(node->sim, node, &request);
     struct log_summary log_summary = {.is_in_order = true};
     assert_true(answer->is_done);
-    assert_int_equal(answer->exit_status, 0);
     for (size_t i = 0; i < answer->count; i++) {
         struct arena arena = {0};
         struct control_reply reply;
@@ -196,6 +195,7 @@ static struct log_summary logs(struct sim_node *node, const char *job)
         }
         arena_deinit(&arena);
     }
+    assert_int_equal(answer->exit_status, log_summary.dropped ? 5 : 0);
     sim_answer_free(answer);
     return log_summary;
 }

@@ -170,6 +170,7 @@ static void missing_and_forged_output_is_named(void **state)
                                                 .data = bytes_of_text("bad")};
     support_client_row(core, &forged, &other);
     support_client_rows_done(core);
+    support_client_rows_done(core); // no cut explains the break
     const struct support_replies *got = support_client_read(core);
     assert_int_equal(got->count, 4);
     assert_true(got->replies[1].is.log.is_gap && got->replies[3].is.log.is_gap);

@@ -22,6 +22,9 @@ struct disk { // the run's output as written to disk, in order
     struct hash last;
     uint32_t count;
     uint64_t end, dropped;
+    struct ledger_cut cut;        // the latest
+    size_t starts[1024];          // of each segment in `text`
+    struct ledger_segment newest; // its data is not valid
 };
 
 static void read_record(struct disk *disk, struct bytes bytes)
@@ -37,6 +40,10 @@ static void read_record(struct disk *disk, struct bytes bytes)
         assert_int_equal(segments[i].index, disk->count++);
         assert_memory_equal(&segments[i].previous, &disk->last, sizeof disk->last);
         disk->last = segments[i].hash;
+        disk->newest = segments[i];
+        disk->starts[segments[i].index] = disk->text.size;
+        if (segments[i].cut.until)
+            disk->cut = segments[i].cut;
         disk->dropped += segments[i].offset - disk->end;
         disk->end = segments[i].offset + segments[i].data.size;
         buffer_add(&disk->text, segments[i].data.data, segments[i].data.size);
@@ -105,7 +112,9 @@ static void oversized_output_keeps_head_and_tail(void **state)
     assert_in_range(log.waiting_bytes, 1, LIMIT);
     log_flush(&core->runs, &log);
     read_disk(&disk);
-    assert_in_range(disk.text.size, LIMIT - 2 * LIMIT_LOG_SEGMENT_SIZE_MAX, LIMIT);
+    assert_int_equal(disk.starts[disk.cut.from], LIMIT_OUTPUT_HEAD_SIZE);
+    assert_in_range(disk.text.size - disk.starts[disk.cut.until] + LIMIT_OUTPUT_HEAD_SIZE,
+                    LIMIT - 2 * LIMIT_LOG_SEGMENT_SIZE_MAX, LIMIT);
     assert_int_equal(disk.dropped, FLOOD - disk.text.size);
     assert_int_equal(disk.end, FLOOD);
     for (size_t at = 0; at < LIMIT_OUTPUT_HEAD_SIZE; at += 64)
@@ -191,7 +200,7 @@ static void log_resumes_from_disk_after_process_restart(void **state)
     const struct effect *query = support_core_next(core, EFFECT_QUERY);
     assert_int_equal(query->is.query.query, log.query);
     feed(&log, 1, "llo you"); // the bytes still in the pipe are read again
-    assert_false(log_is_waiting(&log));
+    assert_int_equal(log_save_ms(&core->runs, &log), UINT64_MAX);
     log_resume_row(&log, &written);
     log_resume_done(&core->runs, &log, false);
     log_save(&core->runs, &log);
@@ -221,6 +230,34 @@ static void matched_output_stays_in_pipe_until_match_is_durable(void **state)
     log_deinit(&log);
 }
 
+static void cut_keeps_the_matches_and_the_positions_of_both_streams(void **state)
+{
+    (void)state;
+    static const uint8_t data[LIMIT_LOG_SEGMENT_SIZE_MAX];
+    struct log log;
+    struct disk disk = {0};
+    log_init(&log, &run, "main/backup", LIMIT);
+    log_set_pattern(&log, LOG_FAILURE, "ERROR");
+    flood(&log, LIMIT / 2);
+    feed(&log, 2, "ERROR");
+    flood(&log, FLOOD);
+    log_flush(&core->runs, &log);
+    read_disk(&disk);
+    log_deinit(&log);
+    log_init(&log, &run, "main/backup", LIMIT);
+    log_set_pattern(&log, LOG_FAILURE, "ERROR");
+    log_resume(&core->runs, &log, (const uint64_t[]){FLOOD, 0});
+    disk.newest.data.data = data;
+    log_resume_row(&log, &disk.newest);
+    log_resume_done(&core->runs, &log, false);
+    assert_true(log_has_match(&log, LOG_FAILURE));
+    assert_int_equal(log.received[0], LIMIT / 2 + FLOOD);
+    assert_int_equal(log.received[1], strlen("ERROR"));
+    assert_int_equal(log.cut.from, disk.cut.from);
+    buffer_deinit(&disk.text);
+    log_deinit(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -228,6 +265,7 @@ int main(void)
         SUPPORT_CORE_TEST(oversized_output_keeps_head_and_tail),
         SUPPORT_CORE_TEST(output_stays_in_the_pipes_until_it_is_durable),
         SUPPORT_CORE_TEST(tail_buffered_in_memory_is_released_from_the_pipes),
+        SUPPORT_CORE_TEST(cut_keeps_the_matches_and_the_positions_of_both_streams),
         SUPPORT_CORE_TEST(broken_disk_does_not_block_the_job),
         SUPPORT_CORE_TEST(output_read_twice_is_stored_once),
         SUPPORT_CORE_TEST(log_resumes_from_disk_after_process_restart),

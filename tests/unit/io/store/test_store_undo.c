@@ -1,4 +1,4 @@
-// test_store_undo.c - tests of undoing records after a clock jump, and of purging a malicious node's records.
+// test_store_undo.c - tests of deleting records: after a clock jump, of a malicious node, and of cut output.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -211,14 +211,47 @@ static void empty_undo_does_not_scan_history(void **state)
     assert_in_range(step_count, 1, 500);
 }
 
+static void put_cut(uint8_t signer, uint32_t index, struct ledger_cut cut)
+{
+    struct ledger_segment segment = {.run = {{1}}, .index = index, .stream = 1, .cut = cut};
+    struct buffer body = {0};
+    segment.hash = ledger_segment_hash(&segment);
+    ledger_segments_encode(&segment, 1, &body);
+    support_store_sign(fixture, signer, ENVELOPE_SEGMENT, &body);
+}
+
+static void cut_deletes_its_signers_segments_in_any_order(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    const struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_SEGMENTS, .run = {{1}}, .limit = 9};
+    const uint32_t kept[] = {0, 3, 4, 9};
+    put_cut(1, 0, (struct ledger_cut){0});
+    put_cut(1, 1, (struct ledger_cut){0});
+    put_cut(2, 9, (struct ledger_cut){0, 9});
+    put_cut(1, 4, (struct ledger_cut){1, 3});
+    put_cut(1, 2, (struct ledger_cut){0});
+    put_cut(1, 3, (struct ledger_cut){0});
+    support_store_query(fixture, &query, &rows);
+    assert_int_equal(rows.count, COUNT_OF(kept));
+    for (size_t i = 0; i < rows.count; i++)
+        assert_int_equal(rows.rows[i].is.segment.index, kept[i]);
+    support_rows_deinit(&rows);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(early_skip_by_correct_clock_is_not_undone),  TEST(purge_removes_only_the_signers_records),
-        TEST(overlapping_items_hit_the_query_work_limit), TEST(purge_finds_signer_of_compressed_output),
-        TEST(resent_record_restores_undone_items),        TEST(undo_removes_cursor_that_covers_undone_items),
-        TEST(disputable_undo_marks_record_as_missing),    TEST(empty_undo_does_not_scan_history),
+        TEST(early_skip_by_correct_clock_is_not_undone),
+        TEST(purge_removes_only_the_signers_records),
+        TEST(overlapping_items_hit_the_query_work_limit),
+        TEST(purge_finds_signer_of_compressed_output),
+        TEST(resent_record_restores_undone_items),
+        TEST(undo_removes_cursor_that_covers_undone_items),
+        TEST(disputable_undo_marks_record_as_missing),
+        TEST(empty_undo_does_not_scan_history),
+        TEST(cut_deletes_its_signers_segments_in_any_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
