@@ -97,6 +97,12 @@ static const struct command_option RUN[] = {
 };
 
 static const struct command_option EXEC[] = {
+    {"node", "PATTERN", .help = "run on the nodes, even workers, whose name matches; * and ? are wildcards",
+     .is_repeatable = true},
+    {"not-node", "PATTERN", .help = "leave out the nodes whose name matches", .is_repeatable = true},
+    {"where", "K=V", .help = "run only on nodes that have this label; K!=V leaves those out",
+     .is_repeatable = true},
+    {"dry-run", NULL, .help = "check the command and list its nodes, but run nothing"},
     {"no-stdin", NULL, .help = "do not read standard input", .letter = 'n'},
     {"stdin", "TEXT|-",
      .help = "pass this text instead; - reads standard input however long it takes, even from a terminal"},
@@ -113,7 +119,7 @@ static const struct command_option EXEC[] = {
 static const struct command_option *exec_option(size_t index)
 {
     static const char NAMES[] =
-        "shell,script,user,directory,env,env-file,secret,secret-file,where,not-node,node,workers,when,"
+        "shell,script,user,directory,env,env-file,secret,secret-file,workers,when,"
         "rolling,canary,rolling-wait,max-failures,grace,background,privileges,memory-limit,cpu-limit,"
         "process-limit,nice,ionice,cpus,priority,demand,retry,retry-delay,success-codes,output-limit";
     static struct job_keys_subset subset = {.names = NAMES};
@@ -217,7 +223,9 @@ static const struct command COMMANDS[] = {
             "Piped or redirected standard input, up to 31 KiB, is signed with the command and passed to it. "
             "Prints the output as it arrives, once for all nodes on which it is the same. Ctrl-C cancels the "
             "command. Exits with 0 if it succeeded on every node, with 5 if it succeeded on the online nodes "
-            "but others are offline or output is missing, with 4 if no node matches, and otherwise with 1."),
+            "but others are offline or output is missing, with 4 if no node matches, and otherwise with 1. "
+            "If only one node matches, exits with the command's own code, and writes its plain output to a "
+            "pipe or file."),
     COMMAND("emit", commands_emit, "NAME [-]", 1, 2,
             "emit an event, which starts the jobs that listen for it", .example = "emit deploy --data v42",
             COMMAND_OPTIONS(EMIT),

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "proto/base/typo_suggestion.h"
 
@@ -16,7 +17,7 @@ static int check_name(const char *option, const char *name, const struct demand_
 {
     struct typo typo = {.typed = name};
     for (size_t i = 0; i < nodes->count; i++) {
-        if (strcmp(nodes->members[i].name, name) == 0)
+        if (name_glob(name, nodes->members[i].name))
             return COMMAND_DONE;
         typo_offer(&typo, nodes->members[i].name);
     }
@@ -82,4 +83,90 @@ int node_selection_check(struct session *session, const struct definition *defin
     for (size_t i = 0; i < definition->where.count; i++)
         RETURN_IF_ERROR(check_label(&(struct labels){&definition->where.items[i], 1}, nodes));
     return check_features(&session->signer, definition, nodes);
+}
+
+// --- selectors that a definition cannot hold ---
+
+static bool is_option(const struct command_value *value, const char *name)
+{
+    return strcmp(value->option->name, name) == 0;
+}
+
+static bool is_narrowing(const struct command_line *line, const struct command_value *value)
+{
+    if (is_option(value, "where"))
+        return strncmp(value->text + strcspn(value->text, "!="), "!=", 2) == 0;
+    if (is_option(value, "node"))
+        return strpbrk(value->text, "*?") || command_line_find_nth(line, "node", 1);
+    return is_option(value, "not-node") && strpbrk(value->text, "*?");
+}
+
+struct command_line node_selection_strip(const struct command_line *line, struct arena *arena)
+{
+    struct command_line rest = *line;
+    rest.values = arena_alloc(arena, line->value_count + 1, sizeof *rest.values);
+    rest.value_count = 0;
+    for (size_t i = 0; i < line->value_count; i++)
+        if (!is_narrowing(line, &line->values[i]))
+            rest.values[rest.value_count++] = line->values[i];
+    return rest;
+}
+
+// Returns true if the node has the name or the label that a narrowing selector mentions.
+static bool matches(const struct command_value *selector, const struct control_member *member)
+{
+    if (!is_option(selector, "where"))
+        return name_glob(selector->text, member->name);
+    const size_t key_size = strcspn(selector->text, "!");
+    const char *value =
+        labels_find(&member->labels, print_format("%.*s", (int)key_size, selector->text).text);
+    return value && name_matches(selector->text + key_size + 2, value);
+}
+
+static int check_selector(const struct command_value *selector, const struct demand_nodes *nodes)
+{
+    if (!is_option(selector, "where"))
+        return check_name(selector->option->name, selector->text, nodes);
+    for (size_t i = 0; i < nodes->count; i++)
+        if (matches(selector, &nodes->members[i]))
+            return COMMAND_DONE;
+    return print_status(
+        COMMAND_NOT_FOUND,
+        "--where %s: no node has that label, so nothing was run; `katydid members` lists the labels",
+        selector->text);
+}
+
+static bool is_selected(const struct command_line *line, const struct control_member *member)
+{
+    bool is_named = !command_line_has(line, "node");
+    for (size_t i = 0; i < line->value_count; i++) {
+        const struct command_value *value = &line->values[i];
+        if (is_option(value, "node"))
+            is_named |= matches(value, member);
+        else if (is_narrowing(line, value) && matches(value, member))
+            return false;
+    }
+    return is_named;
+}
+
+int node_selection_narrow(struct session *session, const struct command_line *line, struct arena *arena,
+                          struct definition *definition)
+{
+    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
+    RETURN_IF_ERROR(demand_nodes_load(&session->client, &nodes));
+    for (size_t i = 0; i < line->value_count; i++)
+        if (is_narrowing(line, &line->values[i]))
+            RETURN_IF_ERROR(check_selector(&line->values[i], &nodes));
+    const char **names = arena_alloc(arena, definition->not_node_count + nodes.count, sizeof *names);
+    for (size_t i = 0; i < definition->not_node_count; i++)
+        names[i] = definition->not_nodes[i];
+    definition->not_nodes = names;
+    for (size_t i = 0; i < nodes.count; i++) {
+        const struct control_member *member = &nodes.members[i];
+        if (!is_selected(line, member))
+            names[definition->not_node_count++] = arena_text(arena, bytes_of_text(member->name));
+        else if (member->is_worker && command_line_has(line, "node"))
+            definition->workers = DEFINITION_WORKERS_YES;
+    }
+    return COMMAND_DONE;
 }

@@ -5,11 +5,23 @@
 #ifndef NODE_CLI_VALIDATE_NODE_SELECTION_H
 #define NODE_CLI_VALIDATE_NODE_SELECTION_H
 
+#include "node/cli/command_line_parser.h"
 #include "node/cli/validate/resource_demand.h"
 
 // Returns a command_status: COMMAND_NOT_FOUND for a name or label that no node has, and COMMAND_FAILED if
 // selected nodes are known to lack a feature that the definition needs. Fills `nodes` if necessary.
 int node_selection_check(struct session *session, const struct definition *definition,
                          struct demand_nodes *nodes) WARN_UNUSED;
+
+// `exec` also takes selectors that a definition cannot hold: several --node, patterns of names, and --where
+// K!=V.
+
+// Returns `line` without those selectors. The result borrows from `line` and `arena`.
+struct command_line node_selection_strip(const struct command_line *line, struct arena *arena);
+// Adds the nodes that those selectors leave out to the end of the definition's `not_nodes`, which may then be
+// too long to sign, and allows workers if --node matches one. Returns a command_status: COMMAND_NOT_FOUND if
+// a selector matches no node.
+int node_selection_narrow(struct session *session, const struct command_line *line, struct arena *arena,
+                          struct definition *definition) WARN_UNUSED;
 
 #endif

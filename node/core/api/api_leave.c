@@ -46,6 +46,20 @@ static bool may_move(struct api *api)
     return false;
 }
 
+// Returns true if a run is in progress, other than those that wait for the drain themselves.
+static bool has_other_runs(const struct api *api)
+{
+    for (size_t i = 0; i < api->runs->count; i++) {
+        bool is_draining = false;
+        for (size_t k = 0; k < api->answers->count; k++)
+            is_draining |= api->answers->items[k]->stage == ANSWER_DRAINING &&
+                           run_id_equal(&api->answers->items[k]->run, &api->runs->items[i]->id);
+        if (!is_draining)
+            return true;
+    }
+    return false;
+}
+
 void api_drain(struct api *api, uint64_t client, const struct control_request *request)
 {
     set_drained(api, !request->undo);
@@ -57,6 +71,7 @@ void api_drain(struct api *api, uint64_t client, const struct control_request *r
     }
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_DRAINING;
+    answer->has_run = hex_decode(request->run, answer->run.b, sizeof answer->run.b); // the run that asks
     answer_continue_at(api->answers, answer, api->self->now_ms);
 }
 
@@ -68,7 +83,7 @@ void api_drain_more(struct api *api, struct answer *answer)
         return;
     }
     coalesce_write_all(api->runs);
-    if (api->runs->count || api->runs->finished_count || may_move(api)) {
+    if (has_other_runs(api) || api->runs->finished_count || may_move(api)) {
         answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_DRAIN_POLL_MS);
         return;
     }

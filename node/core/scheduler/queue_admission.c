@@ -11,6 +11,15 @@
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
+
+bool admission_is_exempt(const struct schedule *schedule, const struct job *job)
+{
+    if (!job->row || !transient_is_job(job->name) || job->spec.fanout_kind == SPREAD_TASKS)
+        return false;
+    const struct scope *scope = permission_find_scope(&schedule->self->authority, &job->spec.signer);
+    return scope && !scope_limits_jobs(scope);
+}
 
 // Adds a run queue entry for the job. If the run was started before the network process restarted, its job
 // may have been deleted since.
@@ -32,9 +41,10 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
     // around a key's slot limit.
     static const struct resources_item no_slot = {.name = RESOURCES_SLOTS};
     const bool is_channel = definition_channel_name(job->name) && !definition->demand.count && !quota.slots;
-    // Nor does a service, which would never give its slot back.
-    const bool is_free =
-        is_channel || (definition_is_service(definition) && !definition->demand.count && !quota.is_limited);
+    // Nor does a service, which would never give its slot back, or an operator's command.
+    const bool is_exempt =
+        (definition_is_service(definition) && !quota.is_limited) || admission_is_exempt(schedule, job);
+    const bool is_free = is_channel || (is_exempt && !definition->demand.count);
     const struct resources demand = is_free ? (struct resources){&no_slot, 1} : definition->demand;
     bool is_guess = !length_ms && !outcomes_of(job)->estimate.ended_ms;
     uint64_t estimate_ms = is_guess ? ADMISSION_UNKNOWN_MS : outcomes_of(job)->estimate.mean_ms;

@@ -12,6 +12,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/misfire_catch_up.h"
+#include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/self_pause.h"
 #include "node/core/state/self.h"
@@ -104,7 +105,7 @@ static void find_cause(const struct schedule *schedule, const struct job *job, s
         ret->status = LEDGER_SKIPPED;
         ret->reason = reason_make(REASON_SELF_PAUSED, failed_ms,
                                   jobs_definition(schedule->jobs, job)->pause_after, job->name);
-    } else if (job->spec.is_per_node && schedule->self->drained) {
+    } else if (job->spec.is_per_node && schedule->self->drained && !admission_is_exempt(schedule, job)) {
         ret->status = LEDGER_SKIPPED;
         ret->reason = reason_make(REASON_DRAINED);
     } else if (job->spec.is_per_node && schedule->self->is_ready &&

@@ -34,7 +34,7 @@ class Exec(fleet_case.FleetCase):
 
     def start(self, *options):
         process = subprocess.Popen(self.a.command("exec", *fleet.USER, *options), env=self.fleet.environment,
-                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.addCleanup(process.kill)
         return process
 
@@ -64,8 +64,8 @@ class Exec(fleet_case.FleetCase):
                          [("b", 3, "", "none\n"), ("c", 0, "1.4", "")])
         self.assertEqual(self.lines(self.exec("--shell", "seq 9000; sleep 1; echo $KATYDID_NODE").stdout),
                          {name: [*map(str, range(1, 9001)), name, "ok"] for name in "abc"})
-        self.assertIn("omitted", self.exec("--node", "b", "--output-limit", "128K", "--", "seq", "99999", status=5).stdout)
-        self.assertIn("timeout", self.exec("--node", "c", "--timeout", "1s", "--", "sleep", "600", status=1).stdout)
+        self.assertIn("omitted", self.exec("--node", "b", "--output-limit", "128K", "--", "seq", "999999", status=5).stderr)
+        self.assertIn("timeout", self.exec("--node", "c", "--timeout", "1s", "--", "sleep", "600", status=1).stderr)
         self.assertIn("/no/program", self.exec("--", "/no/program", status=1).stdout)
         self.assertNotIn("\x1b", self.exec("--", "printf", r"\033[2J").stdout)
         self.exec("--retries", "1", "--retry-delay", "1s", "--shell", "[ $KATYDID_ATTEMPT = 2 ]")
@@ -97,7 +97,7 @@ class Exec(fleet_case.FleetCase):
         self.assertIn("up", crashed.stdout.readline())
         self.c.kill()
         unnoticed = [self.start(*options, "--shell", self.mark("unnoticed")) for options in ((), ("--rolling", "1"))]
-        self.assertIn("outcome is unknown", crashed.communicate()[0])
+        self.assertIn("outcome is unknown", crashed.communicate()[1])
         for process in unnoticed:
             self.assertRegex(process.communicate()[0], "2 ok, 1 (offline|failed|not run)")
         self.wait_alive(2)
@@ -143,8 +143,50 @@ class Exec(fleet_case.FleetCase):
         self.a.run("secret", "set", "PIN", "--node", "a", stdin="open-sesame")
         self.assertIn("11 ***", self.exec("--node", "a", "--secret", "PIN", "--shell", "echo ${#PIN} $PIN").stdout)
         self.assertIn("cannot run on b", self.exec("--secret", "PIN", "--", "true", status=1).stderr)
-        self.b.run("drain")
-        self.assertEqual(self.states("--shell", "true", status=1)[1], {"a": "ok", "b": "not_run"})
+        self.assertEqual(self.states("--node", "a", "--node", "c", "--", "true")[1], {"a": "ok", "c": "ok"})
+        self.exec("--node", "a*", "--secret", "PIN", "--", "true")
+        limited = self.a.operator("limited", "--namespace", "main")
+        self.exec("--node", "b", "--", *self.b.command("drain"))
+        self.assertEqual(self.states("--operator", limited, "--", "true", status=1)[1], {"a": "ok", "b": "not_run"})
+        self.exec("--node", "b", "--", *self.b.command("drain", "--undo"))
+        self.assertFalse(self.b.status()["drained"])
+
+    def test_one_node_is_like_ssh(self):
+        answer = self.exec("--shell", r"printf 'a\033\0'; echo b >&2; exit 7", status=7)
+        self.assertEqual((answer.stdout, answer.stderr), ("a\x1b\0", "b\n"))
+        retried = self.exec("--retries", "1", "--retry-delay", "1s", "--shell", "echo $KATYDID_ATTEMPT; [ $KATYDID_ATTEMPT = 2 ]")
+        self.assertEqual(retried.stdout, "2\n")
+        self.assertIn("--background keep", self.exec("--shell", "sleep 600 >/dev/null 2>&1 & sleep 0.3").stderr)
+        process = self.start("--shell", "while echo more; do sleep 0.1; done")
+        process.stdout.close()
+        self.assertNotEqual(process.wait(), 0)
+        fleet.wait_until(lambda: any(row["outcome"] == "cancelled" for row in self.a.runs()), 60, "it ends with its reader")
+
+    def test_full_node(self):
+        limited = self.a.operator("limited", "--namespace", "main")
+        self.a.stop()
+        self.a.start("--slots", "1")
+        holder = self.start("--demand", "slots=1", "--shell", "echo up; exec sleep 600")
+        holder.stdout.readline()
+        self.exec("--", "true")
+        self.assertEqual(self.states("--operator", limited, "--wait-limit", "1s", "--", "true", status=1)[1], {"a": "not_run"})
+        holder.terminate()
+        holder.wait()
+
+    def test_lists_and_patterns(self):
+        self.grow()
+        for number, (names, *options) in enumerate((("ac", "--node", "a", "--node", "c"), ("a", "--where", "role!=device"),
+                                                    ("ab", "--node", "?", "--not-node", "c*", "--within", "1h"),
+                                                    ("bc", "--node", "b", "--node", "c", "--rolling", "1"))):
+            options += ["--shell", self.mark(f"list{number}")]
+            self.assertEqual(self.exec("--dry-run", *options).stdout.split(), list(names))
+            name, states = self.states(*options)
+            self.assertEqual(states, dict.fromkeys(names, "ok"))
+            self.assertIn("--on", self.a.run("run", name, status=1).stderr)
+            self.assertEqual(self.marks(f"list{number}"), names)
+        self.b.await_one_off({})
+        for options in (("--node", "a", "--node", "x"), ("--where", "role!=devise"), ("--not-node", "*")):
+            self.exec(*options, "--", "true", status=4)
 
     def test_hidden_from_metrics_backups_and_pruning(self):
         self.a.add("plain", "--", "true")
@@ -166,7 +208,7 @@ class Exec(fleet_case.FleetCase):
                                            (4, "katydid members", "--not-node", "database", "--not-node", "unheard-of"),
                                            (4, "mean role=store?", "--where", "role=stor"), (2, "--node", "--node", ""),
                                            (2, "--not-node", "--not-node", ""), (2, "--not-node", "--not-node", "a,database"),
-                                           (2, "--not-node", "--not-node", "data*")):
+                                           (4 if command == "exec" else 2, "--not-node", "--not-node", "date*")):
                 self.assertIn(text, self.a.run(command, *fleet.USER, *options, "--", "true", status=status).stderr)
         self.assertEqual((self.a.runs(), self.a.ask("batches")["items"]), ([], []))
         self.exec("--not-node", "database", "--", "true")

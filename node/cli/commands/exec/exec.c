@@ -1,5 +1,6 @@
 // the `exec` command. Signs a transient job that runs on every matching node, and a request to run it.
 #include <signal.h>
+#include <unistd.h>
 
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec_report.h"
@@ -8,6 +9,7 @@
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/node_selection.h"
 #include "node/cli/validate/secret_warnings.h"
 #include "node/os/clock.h"
 
@@ -30,11 +32,13 @@ static void on_signal(int number)
     is_interrupted = true;
 }
 
-static void handle_signals(void (*handler)(int))
+static void handle_signals(const struct exec_nodes *nodes, void (*handler)(int))
 {
     const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
+    if (nodes->style == EXEC_PLAIN) // as under ssh, the command ends when its reader does
+        sigaction(SIGPIPE, &action, NULL);
 }
 
 static int read_definition(const struct command_line *line, struct arena *arena,
@@ -78,20 +82,20 @@ static int read_span(const struct command_line *line, const struct definition *d
 static int request_run(struct session *session, const struct exec_report *report, uint64_t within_ms)
 {
     struct exec_nodes *nodes = report->nodes;
-    AUTO_FREE struct node_id *online = base_alloc(nodes->count, sizeof *online);
-    struct run_request request = {.action = RUN_REQUEST_RUN, .targets = online};
+    AUTO_FREE struct node_id *targets = base_alloc(nodes->count, sizeof *targets);
+    struct run_request request = {.action = RUN_REQUEST_RUN, .targets = targets};
     size_t count = 0;
     for (size_t i = 0; i < nodes->count; i++)
-        if (!nodes->items[i].is_offline)
-            online[count++] = nodes->items[i].id;
-    if (!count && !report->awaits_offline)
+        if (!nodes->items[i].is_offline || report->awaits_offline)
+            targets[count++] = nodes->items[i].id;
+    if (!count)
         return print_failure("%s%s offline, so nothing was run; --within 7d runs the command on return",
                              nodes->items[0].name,
                              nodes->count > 1 ? " and all other matching nodes are" : " is");
-    if (!report->awaits_offline && count < nodes->count && count <= LIMIT_TARGET_COUNT_MAX)
+    if ((nodes->is_listed || count < nodes->count) && count <= LIMIT_TARGET_COUNT_MAX)
         request.target_count = count;
     for (size_t i = 0; request.target_count && i < nodes->count; i++)
-        nodes->items[i].is_left_out = nodes->items[i].is_offline;
+        nodes->items[i].is_left_out = nodes->items[i].is_offline && !report->awaits_offline;
     nodes->request = transient_run_request(session, nodes->job, request, within_ms);
     return session_put(session);
 }
@@ -134,10 +138,11 @@ static int cancel_all(struct session *session, struct exec_report *report)
 {
     transient_run_cancel(session, report->nodes->job);
     RETURN_IF_ERROR(session_put(session));
-    handle_signals(SIG_DFL);
+    handle_signals(report->nodes, SIG_DFL);
     is_interrupted = false;
     report->awaits_offline = false;
-    print_notice("cancelling; press Ctrl-C again to stop waiting");
+    if (!ferror(stdout))
+        print_notice("cancelling; press Ctrl-C again to stop waiting");
     return COMMAND_DONE;
 }
 
@@ -158,40 +163,69 @@ static int follow(struct session *session, struct exec_report *report)
     for (bool is_noticed = false; !nodes->has_ended;) {
         const uint64_t waited_ms = clock_now_ms() - began_ms;
         const uint64_t wait_ms = MIN_OF(PROGRESS_MS_MIN + waited_ms / 16, (uint64_t)PROGRESS_MS_MAX);
-        if (waited_ms >= SLOW_MS && !is_noticed)
+        if (waited_ms >= SLOW_MS && !is_noticed && !(nodes->style == EXEC_PLAIN && nodes->items->offset))
             notice_slow(nodes);
         is_noticed = waited_ms >= SLOW_MS;
         RETURN_IF_ERROR(exec_nodes_update(nodes, (uint32_t)(wait_ms + PROGRESS_NODE_MS * nodes->count)));
         if (is_interrupted)
             RETURN_IF_ERROR(cancel_all(session, report));
-        if (!nodes->is_collecting)
-            exec_report_progress(report);
+        exec_report_progress(report);
     }
+    return COMMAND_DONE;
+}
+
+// Checks the definition against the fleet, and lists its nodes.
+static int select_nodes(const struct command_line *line, struct session *session, struct arena *arena,
+                        struct definition *definition, struct exec_nodes *nodes)
+{
+    CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
+    const size_t not_node_count = definition->not_node_count;
+    if (nodes->is_listed)
+        RETURN_IF_ERROR(node_selection_narrow(session, line, arena, definition));
+    RETURN_IF_ERROR(transient_run_fit(session, definition, arena));
+    RETURN_IF_ERROR(exec_nodes_select(nodes, definition));
+    if (secret_warnings_check(session, &secrets, definition))
+        return print_failure("nothing was run");
+    if (nodes->is_listed && nodes->count > LIMIT_TARGET_COUNT_MAX)
+        return print_failure(
+            "%zu nodes match, but patterns and != can select at most %d, so nothing was run; use --where K=V",
+            nodes->count, LIMIT_TARGET_COUNT_MAX);
+    definition->not_node_count = not_node_count; // the run request leaves out the others
+    nodes->style = command_line_has(line, "json")                ? EXEC_JSON
+                   : nodes->count == 1 && !isatty(STDOUT_FILENO) ? EXEC_PLAIN
+                                                                 : EXEC_FOLDED;
+    // A pipe must not get the output of a failed attempt in front of that of the successful one.
+    nodes->is_collecting =
+        nodes->style == EXEC_JSON || (nodes->style == EXEC_PLAIN && definition->retry_times);
     return COMMAND_DONE;
 }
 
 int commands_exec(const struct command_line *line)
 {
-    CLEANUP(arena_deinit) struct arena arena = {0};
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     CLEANUP(session_close) struct session session = {0};
-    CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
+    const struct command_line options = node_selection_strip(line, &arena);
+    const bool is_dry = command_line_has(line, "dry-run");
     CLEANUP(exec_nodes_deinit)
-    struct exec_nodes nodes = {.client = &session.client, .is_collecting = command_line_has(line, "json")};
+    struct exec_nodes nodes = {.client = &session.client,
+                               .is_listed = options.value_count < line->value_count};
     struct exec_report report = {.nodes = &nodes, .awaits_offline = command_line_has(line, "within")};
     struct definition definition;
     struct transient_span span;
-    RETURN_IF_ERROR(read_definition(line, &arena, &definition));
+    RETURN_IF_ERROR(read_definition(&options, &arena, &definition));
     RETURN_IF_ERROR(read_span(line, &definition, &span));
-    if (standard_input_is_requested(line) || standard_input_is_available(line))
+    if (!is_dry && (standard_input_is_requested(line) || standard_input_is_available(line)))
         RETURN_IF_ERROR(transient_run_read_input(line, &definition, &arena));
     RETURN_IF_ERROR(session_open_signing(line, &session));
-    RETURN_IF_ERROR(transient_run_fit(&session, &definition, &arena));
-    RETURN_IF_ERROR(exec_nodes_select(&nodes, &definition));
-    if (secret_warnings_check(&session, &secrets, &definition))
-        return print_failure("nothing was run");
-    transient_run_define(&session, &definition, TRANSIENT_EXEC, span);
+    RETURN_IF_ERROR(select_nodes(line, &session, &arena, &definition, &nodes));
+    if (is_dry) {
+        exec_report_selection(&report);
+        return COMMAND_DONE;
+    }
+    transient_run_define(&session, &definition, nodes.is_listed ? TRANSIENT_EXEC_LISTED : TRANSIENT_EXEC,
+                         span);
     name_join_job(definition.namespace_name, definition.name, nodes.job);
-    handle_signals(on_signal);
+    handle_signals(&nodes, on_signal);
     RETURN_IF_ERROR(request_run(&session, &report, span.within_ms));
     if (follow(&session, &report) != COMMAND_DONE)
         return print_failure("the command may still be running; see `katydid logs %s`",

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/cli/output/print.h"
+#include "node/cli/output/terminal_escaping.h"
 #include "node/ledger/run_outcome.h"
 
 enum { FOLLOWER_COUNT_MAX = 24 }; // of the agent's 64 control connections
@@ -102,20 +104,38 @@ int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definit
 
 // --- output ---
 
+static void pass_on(struct bytes data, FILE *file)
+{
+    CLEANUP(buffer_deinit) struct buffer escaped = {0};
+    if (isatty(fileno(file))) {
+        terminal_escape(data, TERMINAL_MANY_LINES, &escaped);
+        data = buffer_view(&escaped);
+    }
+    fwrite(data.data, 1, data.size, file);
+    fflush(file);
+}
+
 // Adds the part of a chunk that is new, since every request starts at the beginning of the output.
 static void add_chunk(const struct exec_nodes *nodes, struct exec_node *node, const struct control_log *log)
 {
-    struct buffer *out = &node->output[nodes->is_collecting && log->stream == 2];
+    struct buffer *out = &node->output[nodes->style == EXEC_JSON && log->stream == 2];
     if (!log->stream || log->offset + log->data.size <= node->offset)
         return;
     if (log->offset > node->offset) {
-        if (!nodes->is_collecting)
-            buffer_add_format(out, "\n[%s of output omitted]\n", print_size(log->offset - node->offset).text);
+        const struct print_text size = print_size(log->offset - node->offset);
+        if (nodes->style == EXEC_FOLDED)
+            buffer_add_format(out, "\n[%s of output omitted]\n", size.text);
+        else if (nodes->style == EXEC_PLAIN)
+            print_notice("%s of output omitted here; --output-limit keeps more", size.text);
         node->is_incomplete = true;
         node->offset = log->offset;
     }
     const size_t known = (size_t)(node->offset - log->offset);
-    buffer_add(out, log->data.data + known, log->data.size - known);
+    const struct bytes data = bytes_of(log->data.data + known, log->data.size - known);
+    if (nodes->style == EXEC_PLAIN)
+        pass_on(data, log->stream == 2 ? stderr : stdout);
+    else
+        buffer_add(out, data.data, data.size);
     node->offset = log->offset + log->data.size;
 }
 
@@ -162,6 +182,7 @@ static void finish_output(struct exec_nodes *nodes, struct exec_node *node)
     struct control_reply reply;
     const bool has_size = node->task.ended_ms && run_status_of_reply(&node->task) != LEDGER_LOST;
     close_follower(nodes, node);
+    node->is_incomplete |= reason_find(node->reason.packed, REASON_OUTPUT_INCOMPLETE) != NULL;
     if (!node->task.has_run || (has_size && node->offset >= node->task.output_bytes))
         return;
     request_output(nodes, node, nodes->client);

@@ -18,6 +18,12 @@ enum exec_state {
     EXEC_STATE_COUNT,
 };
 
+enum exec_style {
+    EXEC_FOLDED, // lines for people, with names and states
+    EXEC_PLAIN,  // the two streams of the only node, passed on unchanged
+    EXEC_JSON,
+};
+
 struct exec_node {
     struct node_id id;
     char name[NAME_SIZE];
@@ -29,7 +35,7 @@ struct exec_node {
     struct reason reason;
     struct client follower; // owned; open while it streams the output of `task`
     uint64_t offset;        // how much of that output has arrived
-    // Owned. Output that is not printed yet: both streams in the first buffer, unless they are kept apart
+    // Owned. Output that is not printed yet: both streams in the first buffer, except for EXEC_JSON
     struct buffer output[2];
     uint64_t pending_ms; // monotonic time since which something has waited to be printed, or 0
     bool is_incomplete;  // some output was dropped or could not be fetched
@@ -41,7 +47,9 @@ struct exec_nodes {
     struct client *client; // borrowed
     char job[NAME_JOB_SIZE];
     struct record_id request;
-    bool is_collecting;      // output is read only at the end, and its two streams are kept apart
+    enum exec_style style;
+    bool is_collecting; // output is read only at the end
+    bool is_listed;     // the definition selects more nodes than these, so the run request must name them
     struct exec_node *items; // owned, sorted by name
     size_t count, capacity;
     size_t follower_count;

@@ -52,6 +52,16 @@ static struct print_text state_text(const struct exec_node *node)
                                                          : STATES[node->state].text);
 }
 
+// Returns true if the reason of a finished node says more than its state.
+static bool has_remark(const struct exec_node *node)
+{
+    const char *reason = node->reason.packed;
+    if (node->state == EXEC_OK || node->state == EXEC_CANCELLED)
+        return reason_find(reason, REASON_LEFTOVER_KILLED) || reason_find(reason, REASON_OUTPUT_INCOMPLETE);
+    return reason[0] && !(has_exit_code(node) &&
+                          strcmp(reason, reason_make(REASON_EXIT, node->task.exit_code, "").packed) == 0);
+}
+
 // Ends the output of a finished node with a line that explains its state, if that needs one.
 static void add_explanation(const struct exec_report *report, struct exec_node *node)
 {
@@ -65,10 +75,7 @@ static void add_explanation(const struct exec_report *report, struct exec_node *
                           node->task.has_run       ? "it had accepted the command; the outcome is unknown"
                           : report->awaits_offline ? "runs it on return"
                                                    : "--within 7d runs it on return");
-    } else if (has_exit_code(node) &&
-               strcmp(node->reason.packed, reason_make(REASON_EXIT, node->task.exit_code, "").packed) == 0) {
-        return; // the state says it all
-    } else if (node->state != EXEC_OK && node->state != EXEC_CANCELLED && node->reason.packed[0]) {
+    } else if (has_remark(node)) {
         buffer_add_format(out, "[%s]\n", reason_text(node->reason.packed).text);
     }
 }
@@ -168,6 +175,8 @@ void exec_report_progress(struct exec_report *report)
     struct exec_node *const end = nodes->items + nodes->count;
     struct blocks blocks = {0};
     const uint64_t now_ms = clock_now_ms();
+    if (nodes->style != EXEC_FOLDED)
+        return;
     for (struct exec_node *node = nodes->items; node < end; node++) {
         if (node->state != EXEC_OPEN && !node->is_explained)
             add_explanation(report, node);
@@ -230,6 +239,37 @@ static void print_totals(const struct exec_nodes *nodes)
     putchar('\n');
 }
 
+// Explains the outcome of the only node on stderr, unless the exit status says it all.
+static void print_remark(const struct exec_report *report)
+{
+    struct exec_node *node = report->nodes->items;
+    add_explanation(report, node);
+    if (node->output->size)
+        print_notice("%s: %s %.*s", node->name, state_text(node).text, (int)node->output->size - 1,
+                     (const char *)node->output->data);
+    else if (node->state != EXEC_OK && !has_exit_code(node))
+        print_notice("%s: %s", node->name, state_text(node).text);
+}
+
+void exec_report_selection(const struct exec_report *report)
+{
+    const struct exec_nodes *nodes = report->nodes;
+    json_auto_t *list = json_array();
+    for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++) {
+        const char *offline =
+            report->awaits_offline ? "  offline; would run it on return" : "  offline; would be left out";
+        if (nodes->style == EXEC_JSON)
+            json_array_append_new(list, json_pack("{s:o, s:b}", "node", document_text(node->name), "offline",
+                                                  node->is_offline));
+        else
+            print_line("%s%s", node->name, node->is_offline ? offline : "");
+    }
+    if (nodes->style == EXEC_JSON)
+        document_print(json_pack("{s:b, s:O}", "dry_run", true, "nodes", list));
+    fflush(stdout);
+    print_notice("dry run: %s selected; nothing was run", print_count(nodes->count, "node").text);
+}
+
 int exec_report_finish(const struct exec_report *report)
 {
     const struct exec_nodes *nodes = report->nodes;
@@ -242,7 +282,10 @@ int exec_report_finish(const struct exec_report *report)
         is_unknown |=
             nodes->items[i].state == EXEC_OFFLINE && (report->awaits_offline || nodes->items[i].task.has_run);
     }
-    (nodes->is_collecting ? print_document : print_totals)(nodes);
+    if (nodes->style == EXEC_PLAIN)
+        print_remark(report);
+    else
+        (nodes->style == EXEC_JSON ? print_document : print_totals)(nodes);
     fflush(stdout);
     if (reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED))
         print_notice("%s", reason_text(nodes->reason.packed).text);
@@ -252,6 +295,8 @@ int exec_report_finish(const struct exec_report *report)
     if (is_unknown)
         print_notice("see the rest later with `katydid logs %s`, or stop it with `katydid cancel %s`", job,
                      job);
+    if (nodes->count == 1 && nodes->style != EXEC_JSON && has_exit_code(nodes->items))
+        return MIN_OF(nodes->items->task.exit_code, UINT8_MAX);
     if (exec_nodes_count(nodes, EXEC_OK) + offline_count < nodes->count)
         return COMMAND_FAILED;
     return offline_count || incomplete_count ? COMMAND_PARTIAL : COMMAND_DONE;

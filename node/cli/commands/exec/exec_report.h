@@ -13,9 +13,12 @@ struct exec_report {
     size_t name_width;        // of the first column, which only grows
 };
 
-// Prints the output and outcomes that have waited long enough, or all of them once the run has ended.
+// Prints the nodes on which the command would run.
+void exec_report_selection(const struct exec_report *report);
+// For EXEC_FOLDED, prints the output and outcomes that have waited long enough, or all of them once the run
+// has ended.
 void exec_report_progress(struct exec_report *report);
-// Prints the totals, or with `is_collecting` the whole result as JSON. Returns the command's exit status.
+// Prints the totals, or for EXEC_JSON the whole result. Returns the command's exit status.
 int exec_report_finish(const struct exec_report *report);
 
 #endif

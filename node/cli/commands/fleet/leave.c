@@ -84,8 +84,10 @@ int commands_drain(const struct command_line *line)
     RETURN_IF_ERROR(client_open(line, &client));
     char own_name[NAME_SIZE];
     RETURN_IF_ERROR(find_own_name(&client, own_name));
-    struct control_request request = {
-        .kind = CONTROL_DRAIN, .undo = command_line_has(line, "undo"), .now = command_line_has(line, "now")};
+    struct control_request request = {.kind = CONTROL_DRAIN,
+                                      .run = getenv("KATYDID_RUN"),
+                                      .undo = command_line_has(line, "undo"),
+                                      .now = command_line_has(line, "now")};
     json_auto_t *before = fetch_owners(&client);
     // Disable the timeout, because the agent replies only after its running jobs have finished.
     client.no_timeout = true;

@@ -33,6 +33,7 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/change_records.h"
+#include "proto/record/transient_job.h"
 
 #define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
 #define WITHIN_MS_MAX     (7LL * 24 * 3600 * 1000)
@@ -347,6 +348,9 @@ static int wait_for_chain(const struct command_line *line, struct session *sessi
 
 int run_request_submit(const struct command_line *line, struct session *session, struct run_request *request)
 {
+    if (transient_has_prefix(request->name, TRANSIENT_EXEC_LISTED) && !request->target_count)
+        return print_failure("%s was meant for a list of nodes; name one with --on, or repeat the `exec`",
+                             request->name);
     const char *job = name_short_job(session->view.job);
     bool is_json = command_line_has(line, "json");
     struct record_id id;
