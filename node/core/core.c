@@ -77,6 +77,8 @@ static void boot(struct core *core, const struct event_boot *boot)
     self->profile = boot->profile;
     self->confined = boot->confined;
     self->features = features_of_build();
+    if (boot->only_user)
+        features_limit_user(&self->features, boot->only_user);
     snprintf(self->confined_text, sizeof self->confined_text, "%s", boot->confined_text);
     snprintf(self->version, sizeof self->version, "%s", boot->version);
     random_init(&core->self.random, boot->seed);

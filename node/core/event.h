@@ -131,6 +131,7 @@ struct event_boot {
     enum member_confined confined;
     const char *confined_text; // sandboxing features that the kernel lacks, or ""
     const char *version;
+    const char *only_user;       // the agent's user if it cannot run commands as others, otherwise NULL
     int64_t built_ms;            // wall time at which this program was built, or 0 if unknown
     const struct address *seeds; // last known addresses of peers
     size_t seed_count;

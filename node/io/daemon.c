@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <pwd.h>
 #include <signal.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -76,6 +77,7 @@ struct daemon {
     struct interfaces interfaces;
     struct listen_result listen;
     struct confine_report confined;
+    char only_user[NAME_SIZE]; // see struct event_boot; or ""
     unsigned drain_polls;
     bool is_loaded;
     bool is_stopping;
@@ -423,6 +425,7 @@ static void boot(struct daemon *daemon, uint64_t generation)
     boot->confined = daemon->confined.confined;
     boot->confined_text = daemon->confined.missing;
     boot->version = KATYDID_VERSION;
+    boot->only_user = daemon->only_user[0] ? daemon->only_user : NULL;
     boot->built_ms = KATYDID_BUILT_S * INT64_C(1000);
     boot->capacity = (struct resources){options->resources, options->resource_count};
     boot->discipline = options->discipline;
@@ -573,6 +576,8 @@ int daemon_main(int argc, char **argv)
         process_log(EFFECT_ERROR, "%s", daemon.options.why);
         return CHILD_STATUS_REFUSED;
     }
+    const struct passwd *user = owner_of_control() ? getpwuid(owner_of_control()) : NULL; // the runner's
+    snprintf(daemon.only_user, sizeof daemon.only_user, "%s", user ? user->pw_name : "");
     confine(&daemon.confined);
     if (daemon.confined.confined != MEMBER_CONFINED_FULL)
         process_log(EFFECT_WARNING, "the network process is not fully sandboxed; missing: %s",

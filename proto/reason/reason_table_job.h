@@ -129,6 +129,8 @@
     ROW(NODE_LACKS_LABEL, OTHER, "{node} does not have {key}={value}") \
     ROW(NODE_LACKS_RESOURCE, OTHER, "{node} has less than {resource}={amount}") \
     ROW(NODE_RULED_OUT, OTHER, "{node} is excluded by not_node") \
+    ROW(NODE_AVOIDED, OTHER, "{node} is avoided because runs failed there ({count:number} in a row)") \
+    ROW(NODE_OTHER_USER, OTHER, "{node} is avoided because its agent cannot run commands as {user}") \
     ROW(NODE_OUT_OF_SCOPE, OTHER, "{node} is outside the signer's scope") \
     ROW(NODE_OFFLINE, OTHER, "{node} is offline") \
     ROW(NODE_DRAINED, OTHER, "{node} is drained") \

@@ -245,6 +245,10 @@
     ROW(FINDING_CHANNEL_FAILED, OTHER, \
         "channel {channel} cannot send: {outcome}; try `katydid notify test {channel}`") \
     ROW(FINDING_JOB_PROBLEM, OTHER, "job {job:job}: {problem:reason}") \
+    ROW(FINDING_NODE_AVOIDED, OTHER, \
+        "job {job:job} works on other nodes, but {nodes:reason}; see `katydid runs {job:job}`") \
+    ROW(FINDING_NODE_AVOIDED_BY_BATCH, OTHER, \
+        "batch {batch:job} works on other nodes, but {nodes:reason}; see `katydid batches {batch:job}`") \
     ROW(FINDING_REPORTED, OTHER, "another node reports: {problem:reason}") \
     ROW(FINDING_EDIT_JOB, OTHER, "`katydid edit {job:job}`") \
     ROW(FINDING_MORE, OTHER, "and {count:number} more")

@@ -2,13 +2,16 @@
 
 #include "proto/record/definition.h"
 
+enum { ONE_USER_TAG = 4 };
+
 static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN, FEATURES_BACKLOG, FEATURES_LIVE_RUNS,
 #ifdef KATYDID_TESTING
                                         "test-feature",
 #endif
                                         NULL};
 
-_Static_assert(COUNT_OF(SUPPORTED) - 1 <= FEATURES_COUNT_MAX, "an alive record must hold all features");
+_Static_assert(COUNT_OF(SUPPORTED) + 1 <= FEATURES_COUNT_MAX,
+               "an alive record must hold all features and a user");
 
 // Hashes a name with FNV-1a, which is fast enough for owner ranking. Never returns 0.
 static uint32_t tag_of(const char *name)
@@ -27,13 +30,33 @@ struct features features_of_build(void)
     return features;
 }
 
-bool features_has(const struct features *features, const char *name)
+bool features_has_tag(const struct features *features, uint32_t tag)
 {
-    const uint32_t tag = tag_of(name);
     for (size_t i = 0; i < COUNT_OF(features->tags); i++)
         if (features->tags[i] == tag)
             return true;
     return false;
+}
+
+bool features_has(const struct features *features, const char *name)
+{
+    return features_has_tag(features, tag_of(name));
+}
+
+uint32_t features_user_tag(const char *user)
+{
+    return tag_of(user) << 2 | 2;
+}
+
+void features_limit_user(struct features *features, const char *user)
+{
+    features->tags[COUNT_OF(SUPPORTED) - 1] = ONE_USER_TAG;
+    features->tags[COUNT_OF(SUPPORTED)] = features_user_tag(user);
+}
+
+bool features_allow_user(const struct features *features, uint32_t user_tag)
+{
+    return !features_has_tag(features, ONE_USER_TAG) || features_has_tag(features, user_tag);
 }
 
 const char *features_find_missing(const struct features *features, const struct definition *definition)

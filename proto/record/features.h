@@ -28,4 +28,11 @@ bool features_has(const struct features *features, const char *name);
 // the definition.
 const char *features_find_missing(const struct features *features, const struct definition *definition);
 
+// An agent without root announces its one user like two features, which nodes of any version pass on. Their
+// tags are even, unlike those of quarantined jobs (node/core/job/jobs.h).
+uint32_t features_user_tag(const char *user);
+void features_limit_user(struct features *features, const char *user); // call on features_of_build()
+bool features_allow_user(const struct features *features, uint32_t user_tag);
+bool features_has_tag(const struct features *features, uint32_t tag);
+
 #endif

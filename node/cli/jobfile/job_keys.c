@@ -453,7 +453,8 @@ const struct job_key job_keys[] = {
      OPTION("retry-jitter", "DUR", "add up to this much jitter to each wait")},
     {"retry_on", NULL, PLAIN(retry_on),
      OPTION("retry-on", "any|other",
-            "where to retry; `other` prefers a node on which the run has not failed yet",
+            "where to retry: `any` takes another node if one has room; `other` also waits for one, and "
+            "leaves a preferred node",
             .default_text = "any")},
     {"on_lost", NULL, PLAIN(on_lost),
      OPTION("on-lost", "rerun|report", "if a node dies during a run: run it again, or only record it as lost",

@@ -42,7 +42,8 @@ static bool has_had_trouble(const struct jobs *jobs, const struct job *job)
     const int64_t bad_ms = MAX_OF(outcomes->failure.due_ms, outcomes->outage.due_ms);
     return bad_ms > MIN_OF(outcomes->good_ms, jobs->self->wall_ms - ALERT_REMINDER_MS) ||
            outcomes->skips.first_ms || outcomes->unsummarized_ms || outcomes->node_count ||
-           health_is_bad(outcomes_reported(job)->summary.state);
+           health_is_bad(outcomes_reported(job)->summary.state) || outcomes_reported(job)->problem ||
+           outliers_finding(jobs, job).packed[0];
 }
 
 // Returns the trigger's first due time that may become overdue, INT64_MAX if none, or 0 if it is not known.

@@ -158,7 +158,7 @@ void api_latest(struct api *api, uint64_t query, const struct message_health *la
     struct job *job = answer ? jobs_find(api->jobs, latest->job) : NULL;
     if (!job || job->incarnation != latest->incarnation)
         return;
-    if (health_is_bad(latest->summary.state) || latest->summary.retry_ms)
+    if (health_is_bad(latest->summary.state) || latest->summary.retry_ms || latest->problem[0])
         jobs_wake(api->jobs, job);
     outcomes_add_report(job, latest, query, !is_in_use(api, outcomes_reported(job)->query));
 }

@@ -175,9 +175,18 @@ static void find_missing_secrets(const struct api *api, struct problem_list *fou
     }
 }
 
-void job_problems_find_quarantined(const struct api *api, struct problem_list *found)
+// Returns true if one of the tags may stand for a quarantined job.
+static bool may_have_quarantined(const struct features *features)
 {
     const struct features plain = features_of_build();
+    for (size_t i = 0; features && i < COUNT_OF(features->tags); i++)
+        if (features->tags[i] & 1 && !features_has_tag(&plain, features->tags[i]))
+            return true;
+    return false;
+}
+
+void job_problems_find_quarantined(const struct api *api, struct problem_list *found)
+{
     for (size_t i = 0; i < api->self->quarantine.count; i++) {
         const struct quarantine_item *item = &api->self->quarantine.items[i];
         char id[2 * 6 + 1];
@@ -188,7 +197,7 @@ void job_problems_find_quarantined(const struct api *api, struct problem_list *f
     }
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         const struct features *features = node->is_revoked ? NULL : fleet_features(api->fleet, &node->id);
-        const size_t count = features && memcmp(features, &plain, sizeof plain) != 0 ? api->jobs->count : 0;
+        const size_t count = may_have_quarantined(features) ? api->jobs->count : 0;
         for (size_t i = 0; i < count; i++) {
             const struct job *job = api->jobs->items[i];
             if (job->row && jobs_is_quarantined_by(job, features))
@@ -199,9 +208,24 @@ void job_problems_find_quarantined(const struct api *api, struct problem_list *f
     }
 }
 
+// Reports the nodes that the owners of jobs and batches avoid (job/outliers.h).
+static void find_avoided_nodes(const struct api *api, uint64_t query, struct problem_list *found)
+{
+    JOBS_FOR_EACH_ACTIVE (i, api->jobs) {
+        const struct job *job = api->jobs->items[i];
+        const struct job_reported *reported = outcomes_reported(job);
+        struct reason finding = outliers_finding(api->jobs, job);
+        if (!finding.packed[0] && reported->query >= query && outliers_is_finding(reported->problem))
+            reason_append(&finding, reported->problem);
+        if (finding.packed[0])
+            problem_add(found, about_job(job), finding);
+    }
+}
+
 void job_problems_find(const struct api *api, uint64_t query, struct problem_list *found)
 {
     find_unhealthy(api, query, found);
+    find_avoided_nodes(api, query, found);
     find_missing_features(api, found);
     find_missing_secrets(api, found);
 }

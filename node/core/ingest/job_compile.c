@@ -398,6 +398,7 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     OWN(job, spec).expect_within_ms = definition->expect_within_ms;
     OWN(job, spec).has_circuit_breaker = definition->pause_after != 0;
     OWN(job, spec).is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
+    OWN(job, spec).user_tag = features_user_tag(definition->user);
     OWN(job, spec).fanout_kind = (uint8_t)definition->fanout.kind;
     OWN(job, spec).runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count &&
                                    !definition->need_count && !definition->secret_count;

@@ -2,6 +2,7 @@
 
 #include "crdt/job_table.h"
 #include "gossip/rendezvous.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
 #include "node/core/job/zone_agreement.h"
@@ -70,12 +71,98 @@ bool placement_is_needed(const struct jobs *jobs, const struct job *job, const s
             (attempt > 1 && jobs_definition(jobs, job)->retry_on == DEFINITION_RETRY_ON_OTHER));
 }
 
-struct candidate { // ranking criteria in order of precedence; lower is better
+// --- nodes to avoid ---
+
+struct handicap { // what speaks against a node; lower is better
+    bool is_other_user;
+    int64_t excluded_ms;     // see outliers_excluded_ms()
+    uint32_t failed_attempt; // the last attempt of this run whose command failed on the node, or 0
+};
+
+// Returns the number of the last attempt whose command failed on `node`, or on any node if that is NULL; or
+// 0.
+static uint32_t last_failure(const struct attempts_row *due, const struct node_id *node)
+{
+    for (size_t i = due ? due->attempt_count : 0; i-- > 0;)
+        if (ledger_status_is(due->attempts[i].status, LEDGER_IS_COMMAND_FAILURE) &&
+            (!node || node_id_equal(&due->attempts[i].executor, node)))
+            return due->attempts[i].number;
+    return 0;
+}
+
+// A retry is never a probe, because it may be the run's last chance.
+static struct handicap handicap_of(const struct jobs *jobs, const struct job *job,
+                                   const struct attempts_row *due, const struct node_id *node)
+{
+    const struct features *features = fleet_features(jobs->fleet, node);
+    return (struct handicap){.is_other_user = features && !features_allow_user(features, job->spec.user_tag),
+                             .excluded_ms = outliers_excluded_ms(jobs, job, node, !last_failure(due, NULL)),
+                             .failed_attempt = last_failure(due, node)};
+}
+
+// Returns true if `other` lacks the worst part of the handicap `own`. The runs of a job that fails everywhere
+// go round, so that they find a node that has recovered. Such a batch uses all nodes at once.
+static bool is_relief(const struct jobs *jobs, const struct job *job, const struct attempts_row *due,
+                      const struct handicap *own, const struct node_id *other)
+{
+    const struct handicap theirs = handicap_of(jobs, job, due, other);
+    if (own->is_other_user || theirs.is_other_user)
+        return !theirs.is_other_user;
+    if (!own->excluded_ms)
+        return !theirs.excluded_ms && theirs.failed_attempt < own->failed_attempt;
+    return job->spec.fanout_kind == SPREAD_TASKS ? !outliers_excluded_ms(jobs, job, other, false)
+                                                 : theirs.excluded_ms < own->excluded_ms;
+}
+
+bool placement_avoids(struct jobs *jobs, const struct job *job, const struct attempts_key *key,
+                      const struct node_id *node)
+{
+    const struct attempts_row *due = key ? attempts_find(&job->attempts, key) : NULL;
+    const struct handicap own = handicap_of(jobs, job, due, node);
+    if (job->spec.is_per_node || !(own.is_other_user || own.excluded_ms || own.failed_attempt))
+        return false;
+    // The owner cannot tell whether a condition will ever hold on another node.
+    if (!own.is_other_user && !job->spec.fanout_kind && jobs_definition(jobs, job)->when.count)
+        return false;
+    const struct owner_view *view = owner_view_get(jobs);
+    const struct jobs_reach reach = jobs_reach_of(jobs, job);
+    const enum profile profile = fleet_profile(jobs->fleet, node);
+    for (size_t i = 0; i < view->count; i++) {
+        const struct owner_view_node *other = &view->nodes[i];
+        if (!other->stall && (own.is_other_user || other->profile <= profile) &&
+            is_relief(jobs, job, due, &own, &other->rank.id) && owner_may_run(job, &reach, other))
+            return true;
+    }
+    return false;
+}
+
+void placement_commit(struct jobs *jobs, const struct job *job, const struct attempts_key *key,
+                      const struct node_id *node)
+{
+    const struct node_id *self = &jobs->self->id;
+    outliers_on_placed(jobs, job, node);
+    // The first task speaks for a fan-out run.
+    if (is_pinned(key) || spread_task_of(&key->target).number > 1 || placement_find_request(jobs, key))
+        return;
+    const struct attempts_key run = attempts_parent_of(key);
+    const struct reason avoided = outliers_explain(jobs, job, node);
+    if (avoided.packed[0])
+        event_log_write(jobs->self, job, &run, avoided.packed);
+    if (!node_id_equal(node, self) && !features_allow_user(&jobs->self->features, job->spec.user_tag))
+        event_log_add(jobs->self, job, &run, REASON_NODE_OTHER_USER, fleet_node_name(jobs->fleet, self),
+                      jobs_definition(jobs, job)->user);
+}
+
+// --- choosing ---
+
+struct candidate { // ranking criteria; lower is better
+    struct handicap handicap;
     bool is_stalled;
     bool is_suspect;
-    uint32_t failed_attempt; // number of the last attempt that failed on this node, or 0
+    uint32_t failed_attempt; // with `retry_on: other`: the last attempt that ended on this node, or 0
     bool must_wait;          // the local time has yet to come by its zone rules (job/local_due_times.h)
     enum profile profile;    // PROFILE_LAN for the job's preferred node
+    bool delays_retry;       // it is full of other work, which may take any time
     bool is_full;
     uint32_t task_count;
     bool is_second_choice; // not the job's preferred node
@@ -89,11 +176,15 @@ struct candidate { // ranking criteria in order of precedence; lower is better
 
 static bool is_better(const struct candidate *a, const struct candidate *b)
 {
+    ORDER(handicap.is_other_user);
     ORDER(is_stalled);
     ORDER(is_suspect);
     ORDER(failed_attempt);
     ORDER(must_wait);
     ORDER(profile);
+    ORDER(handicap.excluded_ms);
+    ORDER(delays_retry);
+    ORDER(handicap.failed_attempt);
     ORDER(is_full);
     ORDER(task_count);
     ORDER(is_second_choice);
@@ -106,9 +197,8 @@ struct choice { // inputs shared by all candidates
     const struct job *job;
     const struct jobs_reach *reach;
     const struct placement_request *request;
-    // The occurrence's earlier attempts, used to steer a retry away from the nodes where they failed. NULL if
-    // the job does not ask for that.
-    const struct attempts_row *due;
+    const struct attempts_row *due; // the occurrence's attempts, or NULL
+    bool retries_on_other;
     bool can_dispatch;
     struct hash key;
     struct node_id *executors; // owned; the nodes that execute the other tasks of the same fan-out run
@@ -139,6 +229,7 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
     bool is_slow = MAX_OF(node->profile, choice->jobs->self->profile) != PROFILE_LAN && !is_self;
     bool is_worth_waiting = (is_preferred || is_slow) && !choice->request->is_offload;
     struct candidate candidate = {
+        .handicap = handicap_of(choice->jobs, choice->job, choice->due, id),
         .is_stalled = node->stall != MEMBER_STALL_NONE,
         .is_suspect =
             !is_self && (fleet_state_of(fleet, id) != FLEET_ALIVE ||
@@ -153,7 +244,11 @@ static struct candidate rate_node(const struct choice *choice, const struct owne
     candidate.task_count = is_done(choice->jobs, choice->request->key, id);
     for (size_t i = 0; i < choice->executor_count; i++)
         candidate.task_count += node_id_equal(&choice->executors[i], id);
-    for (size_t i = 0; choice->due && i < choice->due->attempt_count; i++) {
+    candidate.delays_retry = candidate.is_full && !candidate.task_count &&
+                             !candidate.handicap.failed_attempt && last_failure(choice->due, NULL);
+    if (is_preferred)
+        candidate.handicap.failed_attempt = 0;
+    for (size_t i = 0; choice->retries_on_other && choice->due && i < choice->due->attempt_count; i++) {
         const struct attempt *attempt = &choice->due->attempts[i];
         if (attempt->status != LEDGER_OPEN && node_id_equal(&attempt->executor, id))
             candidate.failed_attempt = attempt->number;
@@ -186,9 +281,9 @@ static bool qualifies(const struct choice *choice, const struct candidate *candi
     if (choice->job->spec.fanout_kind == SPREAD_NODES && candidate->task_count)
         return false;
     return !choice->request->is_offload ||
-           !(candidate->is_stalled || candidate->is_suspect || candidate->is_full ||
-             candidate->failed_attempt || candidate->must_wait ||
-             candidate->profile > choice->jobs->self->profile);
+           !(candidate->handicap.is_other_user || candidate->handicap.excluded_ms || candidate->is_stalled ||
+             candidate->is_suspect || candidate->is_full || candidate->failed_attempt ||
+             candidate->must_wait || candidate->profile > choice->jobs->self->profile);
 }
 
 static struct hash key_of(const struct job *job, const struct attempts_key *key)
@@ -215,7 +310,8 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
                             .reach = &reach,
                             .request = request,
                             .key = key_of(job, request->key),
-                            .due = definition->retry_on ? attempts_find(&job->attempts, request->key) : NULL,
+                            .due = attempts_find(&job->attempts, request->key),
+                            .retries_on_other = definition->retry_on == DEFINITION_RETRY_ON_OTHER,
                             .can_dispatch = can_dispatch(jobs, job, request->key)};
     struct candidate best = {0};
     if (request->is_offload && view->own && jobs_prefers(&reach, view->own->entry) &&

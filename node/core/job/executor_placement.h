@@ -3,8 +3,12 @@
 // The candidates are the nodes that may run the job and that the owner can reach. If a run request or a task
 // of a rollout names specific nodes, only those are candidates. The owner prefers, in this order, a node
 // that:
+// - can run commands as the job's user;
 // - is not suspected of having failed;
 // - has not already failed this run (with `retry_on: other`);
+// - has the fastest profile;
+// - does not keep failing the job (outliers.h), or else failed it longest ago;
+// - for a retry: has not failed this run, and is not full of other work;
 // - has a free slot;
 // - has the fewest other tasks of this run;
 // - is the job's preferred node;
@@ -13,6 +17,8 @@
 // Ties are broken by rendezvous hash. With `spread: N` a node gets at most one task. The job's preferred node
 // is treated as having a free slot even when it is busy, and only tasks are moved from its queue to other
 // nodes.
+//
+// Users and failures play no part in ranking owners, on which nodes of all versions must agree.
 #ifndef NODE_CORE_JOB_EXECUTOR_PLACEMENT_H
 #define NODE_CORE_JOB_EXECUTOR_PLACEMENT_H
 
@@ -37,6 +43,13 @@ struct placement_request {
 // owner.
 bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                          uint32_t attempt);
+// Returns true if the node should not get the attempt, because of its user or its failures, and another node
+// may be better. `key` is NULL for a first attempt.
+bool placement_avoids(struct jobs *jobs, const struct job *job, const struct attempts_key *key,
+                      const struct node_id *node);
+// Notes that `node` was chosen for an attempt, and writes to the event log which nodes were avoided.
+void placement_commit(struct jobs *jobs, const struct job *job, const struct attempts_key *key,
+                      const struct node_id *node);
 // Chooses the best node for the attempt. Returns false if no node qualifies.
 bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *request,
                       struct node_id *ret_node);

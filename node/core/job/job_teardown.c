@@ -38,6 +38,7 @@ static void job_free(struct job *job)
 void jobs_deinit(struct jobs *jobs)
 {
     free(jobs->deferred);
+    outliers_deinit(&jobs->outliers);
     for (size_t i = 0; i < jobs->count; i++)
         job_free(jobs->items[i]);
     free(jobs->items);
@@ -65,5 +66,6 @@ void jobs_free_if_deleted(struct jobs *jobs, struct job *job)
     if (job->live)
         timer_stop(&jobs->self->timers, &job->live->timer);
     jobs->excess_attempts -= job->excess_attempts;
+    outliers_forget(jobs, job);
     job_free(job);
 }

@@ -15,6 +15,7 @@
 #include "node/core/job/attempt_state.h"
 #include "node/core/job/evidence.h"
 #include "node/core/job/job_outcomes.h"
+#include "node/core/job/outliers.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/owner_state.h"
 #include "node/core/job/schedule_cursor.h"
@@ -133,6 +134,7 @@ struct job_spec {
     // Monotonic time at which the job began waiting for its time zone to load, or 0
     uint64_t zone_requested_ms;
     uint32_t zone_tag;   // tag of the time zone that an owner must know (proto/record/member_records.h), or 0
+    uint32_t user_tag;   // see features_user_tag()
     uint8_t fanout_kind; // enum spread_kind
     bool is_paused;      // paused by an operator
     bool is_per_node;    // `spread: all`: every matching node schedules its own occurrences
@@ -296,6 +298,7 @@ struct jobs {
     size_t low_water_reads; // disk queries for marks in progress; takeovers wait for them
     int64_t unpinned_ms;    // see low_water_load_unpinned()
     struct owners owners;
+    struct outliers outliers;
     // Queue of attempts that wait to start. An entry is owned by its job while it waits, and by its struct
     // run afterwards.
     struct queue queue;

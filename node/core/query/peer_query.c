@@ -310,8 +310,10 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
             !worker_may_speak(ingest->jobs, &ingest->self->id, MESSAGE_REPLY, job->name))
             continue;
         health_check_job(ingest->schedule, job, HEALTH_FOR_PEER, &check);
+        if (!health_is_bad(check.summary.state))
+            check.problem = outliers_finding(ingest->jobs, job);
         if ((job->spec.is_paused && !backlog_is_responsible(job)) ||
-            !is_worth_reporting(ingest, message, &check.summary))
+            !(check.problem.packed[0] || is_worth_reporting(ingest, message, &check.summary)))
             continue;
         latest[reply.latest_count] = health_check_message(job, &check.summary);
         latest[reply.latest_count++].problem = check.problem.packed[0] ? check.problem.packed : "";

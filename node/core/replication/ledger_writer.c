@@ -57,13 +57,14 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
     attempts_claim(&job->attempts, claim);
 }
 
-void ledger_writer_apply_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result,
+void ledger_writer_apply_result(struct jobs *jobs, struct job *job, const struct ledger_result *result,
                                 const struct node_id *signer)
 {
     attempts_result(&job->attempts, result, signer);
     if (job->breaker && !jobs_is_task(job, &result->occurrence.target))
         breaker_result(job->breaker, result);
     outcomes_add_result(jobs, job, result);
+    outliers_add_result(jobs, job, result, signer);
 }
 
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result)

@@ -31,7 +31,7 @@ void ledger_writer_clear(struct ledger_writer *writer); // call after all items 
 void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct ledger_claim *claim);
 // The ledger_writer_apply_*() functions update a job's in-memory state from a ledger item that this node or a
 // peer wrote. The functions that write an item queue a deep copy of it for signing and replication.
-void ledger_writer_apply_result(const struct jobs *jobs, struct job *job, const struct ledger_result *result,
+void ledger_writer_apply_result(struct jobs *jobs, struct job *job, const struct ledger_result *result,
                                 const struct node_id *signer);
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result);
 void ledger_writer_apply_skip(const struct jobs *jobs, struct job *job, const struct ledger_skip *skip);

@@ -121,6 +121,7 @@ void remote_dispatch_to(struct schedule *schedule, struct job *job, const struct
     const struct ledger_claim claim = remote_dispatch_new_claim(schedule, job, pending, executor);
     struct remote_dispatch_item *item =
         remote_dispatch_add_item(schedule, REMOTE_DISPATCH_CLAIMED, &claim, pending->start_ms);
+    placement_commit(schedule->jobs, job, &pending->key, executor);
     item->first_ticket = schedule->self->outbox.ticket + 1;
     item->is_unsent = true;
     item->claimed_ms = schedule->self->now_ms;
@@ -173,17 +174,23 @@ static void close_unplaced(struct schedule *schedule, struct job *job, const str
 
 bool remote_dispatch_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    struct node_id node;
-    if ((pending->is_placed && jobs_runs_on(schedule->jobs, job, &schedule->self->id)) ||
-        !placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt))
+    struct node_id node = schedule->self->id;
+    if (pending->is_placed && jobs_runs_on(schedule->jobs, job, &node))
         return false;
-    if (!remote_dispatch_choose_executor(schedule, job, (struct placement_request){.key = &pending->key},
-                                         &node))
-        close_unplaced(schedule, job, pending);
-    else if (node_id_equal(&node, &schedule->self->id))
+    const struct placement_request request = {.key = &pending->key};
+    if (placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt)) {
+        if (!remote_dispatch_choose_executor(schedule, job, request, &node)) {
+            close_unplaced(schedule, job, pending);
+            return true;
+        }
+    } else if (placement_avoids(schedule->jobs, job, &pending->key, &node)) {
+        (void)remote_dispatch_choose_executor(schedule, job, request, &node); // or else it stays here
+    }
+    if (node_id_equal(&node, &schedule->self->id)) {
+        placement_commit(schedule->jobs, job, &pending->key, &node);
         return false;
-    else
-        remote_dispatch_to(schedule, job, pending, &node);
+    }
+    remote_dispatch_to(schedule, job, pending, &node);
     return true;
 }
 

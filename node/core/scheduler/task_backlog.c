@@ -35,8 +35,9 @@ struct task_backlog_chunk {
     uint64_t submission;
     int64_t submitted_ms;
     uint64_t gather_until_ms; // monotonic
-    bool may_start, runs_here;
-    bool may_move;                                     // a task in the run queue may go to any other node
+    bool may_start, is_eligible_here;
+    bool runs_here; // this node is eligible and not avoided; set by list_tasks()
+    bool may_move;  // a task in the run queue may go to any other node
     struct resources_item demand[RESOURCES_COUNT_MAX]; // without the default of one slot
     size_t demand_count;
     struct hash lane;           // equal for chunks whose tasks wait for the same things in the run queue
@@ -178,7 +179,7 @@ void task_backlog_update(struct schedule *schedule, struct job *job, const struc
     chunk->job = job;
     chunk->epoch = job->ownership.epoch;
     chunk->may_start = may_start;
-    chunk->runs_here = jobs_runs_on(schedule->jobs, job, &schedule->self->id);
+    chunk->is_eligible_here = jobs_runs_on(schedule->jobs, job, &schedule->self->id);
     chunk->open_count = chunk->turn_count = 0;
     rank_tasks(schedule, chunk, &definition->batch);
     for (const struct attempts_row *row = NULL; (row = attempts_next_task(&job->attempts, run, row));) {
@@ -317,6 +318,8 @@ static void list_tasks(struct choice *choice, struct task_backlog_chunk *chunk)
     const struct job *job = chunk->job;
     if (!chunk->may_start || job->suspension || choice->schedule->self->now_ms < chunk->gather_until_ms)
         return;
+    chunk->runs_here = chunk->is_eligible_here &&
+                       !placement_avoids(choice->schedule->jobs, job, NULL, &choice->schedule->self->id);
     if (chunk->next && chunk->group_turn_count < chunk->group_limit)
         *APPEND(choice->tasks, choice->task_count, choice->task_capacity) =
             (struct candidate){chunk, chunk->next, NULL};
@@ -365,6 +368,7 @@ static void list_nodes(struct choice *choice)
 
 static void enter_queue(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
+    placement_commit(schedule->jobs, job, &pending->key, &schedule->self->id);
     schedule_attempt(schedule, job, pending);
     for (size_t i = 0; i < job->pending.count; i++)
         if (attempts_key_compare(&job->pending.items[i].key, &pending->key) == 0)
@@ -469,7 +473,9 @@ static const struct candidate *find_for_node(const struct choice *choice, struct
         // Without a task in some run queue, other jobs could keep the chunk waiting for ever.
         const bool may_wait = is_slow || (!chunk->runs_here && !chunk->open_count && !executor->task_count);
         if ((!free_slots && !may_wait) || (chunk->runs_here && node->profile > schedule->self->profile) ||
-            (candidate->pending && !should_move(choice, candidate)))
+            (candidate->pending && !should_move(choice, candidate)) ||
+            placement_avoids(schedule->jobs, chunk->job, candidate->pending ? &candidate->pending->key : NULL,
+                             &node->rank.id))
             continue;
         const struct jobs_reach reach = jobs_reach_of(schedule->jobs, chunk->job);
         if (owner_may_run(chunk->job, &reach, node) && fit_or_reserve(executor, chunk) &&
