@@ -394,6 +394,20 @@ static void handle_opened(struct core *core, const struct event *event)
         peer_input_opened(core, event->is.stream.stream, &event->is.stream.peer, event->is.stream.accepted);
 }
 
+static void handle_stream(struct core *core, const struct event *event)
+{
+    if (event->kind == EVENT_STREAM_OPENED) {
+        handle_opened(core, event);
+    } else if (event->kind == EVENT_STREAM_BYTES) {
+        peer_input_bytes(core, event->is.stream.stream, event->is.stream.data);
+    } else if (event->kind == EVENT_STREAM_DRAINED) {
+        links_drained(&core->net, event->is.stream.stream);
+        replication_drained(&core->ledger);
+    } else {
+        links_closed(core, event->is.stream.stream);
+    }
+}
+
 static void handle_event(struct core *core, const struct event *event)
 {
     switch (event->kind) {
@@ -443,21 +457,17 @@ static void handle_event(struct core *core, const struct event *event)
     case EVENT_ADDRESSES:
         discovery_moved(core, event->is.addresses.items, event->is.addresses.count);
         return;
+    case EVENT_LISTENERS:
+        reason_copy(core->self.listeners.packed, sizeof core->self.listeners.packed, event->is.listeners);
+        return;
     case EVENT_UNSENT:
         fleet_send_failed(&core->fleet, &event->is.unsent);
         return;
     case EVENT_STREAM_OPENED:
-        handle_opened(core, event);
-        return;
     case EVENT_STREAM_BYTES:
-        peer_input_bytes(core, event->is.stream.stream, event->is.stream.data);
-        return;
     case EVENT_STREAM_DRAINED:
-        links_drained(&core->net, event->is.stream.stream);
-        replication_drained(&core->ledger);
-        return;
     case EVENT_STREAM_CLOSED:
-        links_closed(core, event->is.stream.stream);
+        handle_stream(core, event);
         return;
     case EVENT_STOPPING:
         contact_history_on_stop(&core->fleet);

@@ -30,6 +30,7 @@ enum event_kind {
     EVENT_WEBHOOK,       // a report from the webhook listener
     EVENT_DATAGRAM,      // an encrypted datagram from another node
     EVENT_ADDRESSES,     // this node's own addresses have changed
+    EVENT_LISTENERS,     // an address that this node should listen on has become unusable, or usable
     EVENT_UNSENT,        // a datagram to this address could not be sent
     EVENT_STREAM_OPENED, // a connection was accepted, or EFFECT_STREAM_OPEN succeeded
     EVENT_STREAM_BYTES,
@@ -183,6 +184,7 @@ struct event {
             const struct address *items;
             size_t count;
         } addresses;
+        const char *listeners; // packed reason with a clause for each unusable address, or ""
         struct address unsent;
         struct {
             uint64_t stream;

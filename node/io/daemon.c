@@ -44,6 +44,7 @@ enum {
     CPU_SAMPLE_MS = 5,  // minimum interval between CPU time samples, which cost a system call
     DRAIN_POLL_MS = 20, // poll interval while waiting for the last replies at shutdown
     WEBHOOK_RETRY_MS = 60 * 1000,
+    LISTEN_RETRY_MS = 2000,
     DRAIN_POLL_COUNT = 50,
     CLOCK_CHECK_MS = 16 * 1000, // time between checks of the kernel's clock synchronisation status
 };
@@ -60,7 +61,7 @@ struct daemon {
     struct runner_peer runner;
     struct output output;
     struct control_server control;
-    struct http_thread *http_thread;       // HTTP thread, or NULL if HTTP is disabled
+    struct http_thread *http_thread;       // HTTP thread, or NULL while HTTP is not served
     struct webhook_thread *webhook_thread; // NULL until this node is a gateway
     uint64_t webhook_retry_ms;             // earliest time for another attempt to start that thread
     struct udp udp;
@@ -76,6 +77,8 @@ struct daemon {
     uint64_t cpu_ns, cpu_sampled_ms; // CPU time of this thread, and when it was sampled
     struct interfaces interfaces;
     struct listen_result listen;
+    struct reason listen_problems; // as last reported
+    uv_timer_t listen_timer;
     struct confine_report confined;
     char only_user[NAME_SIZE]; // see struct event_boot; or ""
     unsigned drain_polls;
@@ -202,14 +205,50 @@ static void on_terminate(uv_signal_t *signal, int number)
     stop(daemon, CHILD_STATUS_ENDED);
 }
 
+// Starts the HTTP server, or appends to `problems` why it cannot. Jobs run either way.
+static void start_http(struct daemon *daemon, struct reason *problems)
+{
+    struct daemon_options *options = &daemon->options;
+    int error = auth_ensure_token(CHILD_NET_FD, options->auth.token);
+    if (error) {
+        reason_append(problems,
+                      reason_make(REASON_FINDING_NO_HTTP_TOKEN, AUTH_TOKEN_FILE, strerror(-error)).packed);
+        return;
+    }
+    error = http_thread_open(&daemon->control, &options->http, &options->auth, &daemon->http_thread);
+    if (error)
+        listen_add_problem(problems, "http", &options->http, error);
+    http_thread_set_operators(daemon->http_thread, core_authority(daemon->core));
+    http_thread_start(daemon->http_thread);
+}
+
+// Reports the addresses that cannot be used, and repeats until all can. DHCP or a VPN may supply one long
+// after the boot.
+static void check_listeners(uv_timer_t *timer)
+{
+    struct daemon *daemon = timer->data;
+    struct reason problems = listen_find_missing(&daemon->listen);
+    if (daemon->options.http.ip_size && !daemon->http_thread)
+        start_http(daemon, &problems);
+    if (problems.packed[0])
+        uv_timer_start(timer, check_listeners, LISTEN_RETRY_MS, 0);
+    if (strcmp(problems.packed, daemon->listen_problems.packed) == 0)
+        return;
+    daemon->listen_problems = problems;
+    if (problems.packed[0])
+        process_log(EFFECT_ERROR, "%s", reason_text(problems.packed).text);
+    else
+        listen_log(&daemon->listen);
+    feed_event(&daemon->feed, &(struct event){.kind = EVENT_LISTENERS, .is.listeners = problems.packed});
+}
+
 // Starts serving peers, clients and the runner. Called once the core has loaded the stored records.
 static void start_serving(struct daemon *daemon)
 {
     daemon->is_loaded = true;
     runner_peer_start(&daemon->runner);
     control_server_start(&daemon->control);
-    http_thread_set_operators(daemon->http_thread, core_authority(daemon->core));
-    http_thread_start(daemon->http_thread);
+    check_listeners(&daemon->listen_timer);
     tcp_start(&daemon->tcp);
     if (udp_start(&daemon->udp)) {
         process_log(EFFECT_ERROR, "cannot receive UDP datagrams");
@@ -278,6 +317,8 @@ static void on_addresses_changed(struct interfaces *interfaces)
 {
     struct daemon *daemon = CONTAINER_OF(interfaces, struct daemon, interfaces);
     struct event event = {.kind = EVENT_ADDRESSES};
+    if (daemon->is_loaded)
+        check_listeners(&daemon->listen_timer);
     if (!listen_refresh(&daemon->options.listen, &daemon->listen))
         return;
     event.is.addresses.items = daemon->listen.advertised;
@@ -351,6 +392,7 @@ static void close_all(struct daemon *daemon)
     interfaces_close(&daemon->interfaces);
     uv_close((uv_handle_t *)&daemon->store_poll, NULL);
     uv_close((uv_handle_t *)&daemon->beat, NULL);
+    uv_close((uv_handle_t *)&daemon->listen_timer, NULL);
     uv_close((uv_handle_t *)&daemon->drain_timer, NULL);
     uv_close((uv_handle_t *)&daemon->before_sleep, NULL);
     uv_close((uv_handle_t *)&daemon->terminate, NULL);
@@ -367,12 +409,13 @@ static void open_loop(struct daemon *daemon)
 {
     uv_loop_init(&daemon->loop);
     uv_timer_init(&daemon->loop, &daemon->beat);
+    uv_timer_init(&daemon->loop, &daemon->listen_timer);
     uv_timer_init(&daemon->loop, &daemon->drain_timer);
     uv_prepare_init(&daemon->loop, &daemon->before_sleep);
     uv_signal_init(&daemon->loop, &daemon->terminate);
     uv_poll_init(&daemon->loop, &daemon->store_poll, store_descriptor(daemon->store));
     daemon->beat.data = daemon->drain_timer.data = daemon->before_sleep.data = daemon;
-    daemon->terminate.data = daemon->store_poll.data = daemon;
+    daemon->terminate.data = daemon->listen_timer.data = daemon->store_poll.data = daemon;
     daemon->feed.deliver = handle_event;
     daemon->runner.lost = runner_lost;
     daemon->interfaces.changed = on_addresses_changed;
@@ -512,10 +555,6 @@ static void run(struct daemon *daemon, uint64_t generation)
 {
     listen_log(&daemon->listen);
     listen_save_ports(CHILD_NET_FD, &daemon->options.listen, &daemon->listen);
-    // A failure to start the HTTP server is not fatal, so that jobs still run
-    if (daemon->options.http.ip_size)
-        daemon->http_thread =
-            http_thread_open(&daemon->control, &daemon->options.http, &daemon->options.auth, CHILD_NET_FD);
     uv_signal_start(&daemon->terminate, on_terminate, SIGTERM);
     uv_prepare_start(&daemon->before_sleep, before_sleep);
     daemon->clock_checked_ms = clock_now_ms();

@@ -159,6 +159,23 @@ bool listen_refresh(const struct listen_config *config, struct listen_result *re
     return true;
 }
 
+void listen_add_problem(struct reason *problems, const char *option, const struct address *address, int error)
+{
+    char text[ADDRESS_TEXT_SIZE];
+    address_print(address, text);
+    const char *cause = error == UV_EADDRNOTAVAIL ? reason_of(error) : uv_strerror(error);
+    reason_append(problems, reason_make(REASON_FINDING_NOT_LISTENING, text, cause, option).packed);
+}
+
+struct reason listen_find_missing(const struct listen_result *result)
+{
+    struct reason problems = {0};
+    for (size_t i = 0; i < result->bound_count; i++)
+        if (socket_is_missing(&result->bound[i]))
+            listen_add_problem(&problems, "listen", &result->bound[i], UV_EADDRNOTAVAIL);
+    return problems;
+}
+
 void listen_log(const struct listen_result *result)
 {
     char text[LIMIT_ADDRESS_COUNT_MAX * (ADDRESS_TEXT_SIZE + 2)] = "";

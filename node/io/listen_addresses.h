@@ -9,6 +9,7 @@
 
 #include "node/io/tcp.h"
 #include "node/io/udp.h"
+#include "proto/reason/reason.h"
 
 struct listen_config {
     struct address listen[LIMIT_ADDRESS_COUNT_MAX];
@@ -28,9 +29,16 @@ struct listen_result {
     char why[256]; // error message if binding fails
 };
 
-// Binds all configured addresses. Returns false and sets `why` on failure.
+// Binds all configured addresses, including those that the machine has yet to get. Returns false and sets
+// `why` on failure.
 bool listen_bind(const struct listen_config *config, struct tcp *tcp, struct udp *udp,
                  struct listen_result *ret_result) WARN_UNUSED;
+// Appends to `problems` why `address`, from the agent's option `option`, cannot be used. `error` is from
+// libuv.
+void listen_add_problem(struct reason *problems, const char *option, const struct address *address,
+                        int error);
+struct reason listen_find_missing(
+    const struct listen_result *result);             // the same for bound addresses that the machine lacks
 void listen_log(const struct listen_result *result); // logs the bound addresses
 // Recomputes the advertised addresses from the machine's interfaces. Returns true if they changed. A machine
 // that has lost its network keeps the old addresses, since it may get them back.

@@ -209,8 +209,12 @@ int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret
     listener->handle.data = listener;
     tcp->listener_count++; // count the listener now, so that its handle is closed later even if binding fails
     socket_from_address(address, &system);
-    result = uv_tcp_bind(&listener->handle, (const struct sockaddr *)&system,
-                         address->ip_size == 16 ? UV_TCP_IPV6ONLY : 0);
+    const unsigned flags = address->ip_size == 16 ? UV_TCP_IPV6ONLY : 0;
+    int descriptor;
+    result = uv_tcp_bind(&listener->handle, (const struct sockaddr *)&system, flags);
+    if (result == UV_EADDRNOTAVAIL && uv_fileno((uv_handle_t *)&listener->handle, &descriptor) == 0 &&
+        socket_allow_missing(descriptor))
+        result = uv_tcp_bind(&listener->handle, (const struct sockaddr *)&system, flags);
     if (!result) // limit the segment size; it is announced to the peer, so it applies in both directions
         set_option(&listener->handle, TCP_MAXSEG, TCP_SEGMENT_SIZE_MAX);
     if (!result)

@@ -66,8 +66,12 @@ int udp_bind(struct udp *udp, const struct address *address)
     socket->handle.data = socket;
     udp->count++; // count the socket now, so that its handle stays valid until closed even if binding fails
     socket_from_address(address, &system);
-    result = uv_udp_bind(&socket->handle, (const struct sockaddr *)&system,
-                         address->ip_size == 16 ? UV_UDP_IPV6ONLY : 0);
+    const unsigned flags = address->ip_size == 16 ? UV_UDP_IPV6ONLY : 0;
+    int descriptor;
+    result = uv_udp_bind(&socket->handle, (const struct sockaddr *)&system, flags);
+    if (result == UV_EADDRNOTAVAIL && uv_fileno((uv_handle_t *)&socket->handle, &descriptor) == 0 &&
+        socket_allow_missing(descriptor))
+        result = uv_udp_bind(&socket->handle, (const struct sockaddr *)&system, flags);
     socket->is_closed = result != 0;
     if (socket->is_closed) {
         uv_close((uv_handle_t *)&socket->handle, NULL);

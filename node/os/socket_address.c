@@ -1,10 +1,12 @@
 #include "node/os/socket_address.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { HOST_NAME_SIZE = 256 };
 
@@ -45,6 +47,26 @@ bool socket_to_address(const struct sockaddr *sockaddr, struct address *ret_addr
     }
     *ret_address = address;
     return true;
+}
+
+bool socket_is_missing(const struct address *address)
+{
+    struct address any_port = *address;
+    struct sockaddr_storage system;
+    any_port.port = 0;
+    socket_from_address(&any_port, &system);
+    const int probe = socket(system.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (probe < 0)
+        return false;
+    const bool is_missing =
+        bind(probe, (const struct sockaddr *)&system, sizeof system) != 0 && errno == EADDRNOTAVAIL;
+    close(probe);
+    return is_missing;
+}
+
+bool socket_allow_missing(int descriptor)
+{
+    return setsockopt(descriptor, IPPROTO_IP, IP_FREEBIND, &(int){1}, sizeof(int)) == 0; // for IPv6 too
 }
 
 bool socket_is_wildcard(const struct address *address)

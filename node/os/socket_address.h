@@ -13,6 +13,11 @@ void socket_from_address(const struct address *address, struct sockaddr_storage 
 bool socket_to_address(const struct sockaddr *sockaddr, struct address *ret_address) WARN_UNUSED;
 bool socket_is_wildcard(const struct address *address); // true for 0.0.0.0 and ::
 bool socket_is_local(const struct address *address);    // true for loopback and link-local addresses
+// Returns true if this machine does not have the IP address at the moment.
+bool socket_is_missing(const struct address *address);
+// Lets the socket bind to such an address, on which it receives as soon as the machine gets it. Returns false
+// on failure.
+bool socket_allow_missing(int descriptor);
 
 struct socket_lookup {
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];

@@ -161,6 +161,10 @@
     ROW(FINDING_CLOCK_UNTRUSTED, OTHER, \
         "the clock is not trusted: {cause:reason}; set it, or run `katydid clock trust`") \
     ROW(FINDING_UNCONFINED, OTHER, "the network process is not confined: {cause}") \
+    ROW(FINDING_NOT_LISTENING, OTHER, \
+        "cannot listen on {address}: {cause}; the agent keeps trying, or choose another address with " \
+        "--{option}") \
+    ROW(FINDING_NO_HTTP_TOKEN, OTHER, "cannot serve HTTP: DIR/net/{file}: {cause}") \
     ROW(FINDING_ISOLATED, OTHER, \
         "no other node is reachable: check the network; if the other nodes have new addresses, run " \
         "`katydid rejoin ADDRESS` with one of them") \

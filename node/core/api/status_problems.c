@@ -383,6 +383,8 @@ static void find_own(const struct api *api, struct problem_list *found)
         problem_add(found, own, reason_make(REASON_FINDING_RUNNER_FAILED));
     if (!clock_is_trusted(api->self))
         problem_add(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
+    if (api->self->listeners.packed[0])
+        problem_add(found, own, api->self->listeners);
     if (api->self->confined == MEMBER_CONFINED_NO)
         problem_add(found, own, reason_make(REASON_FINDING_UNCONFINED, api->self->confined_text));
     if (fleet_is_settled(api->fleet) && fleet_lacks_peer(api->fleet))

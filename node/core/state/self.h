@@ -23,6 +23,7 @@
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
 #include "proto/local/metrics_counters.h"
+#include "proto/reason/reason.h"
 #include "proto/record/member_records.h"
 #include "proto/record/signed_envelope.h"
 
@@ -47,6 +48,7 @@ struct self {
     uint64_t booted_ms; // monotonic time at which this process started
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
     size_t address_count;
+    struct reason listeners; // see EVENT_LISTENERS
     enum member_confined confined;
     char confined_text[LIMIT_TEXT_SIZE_MAX];
     char version[NAME_SIZE];

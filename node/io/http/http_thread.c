@@ -107,22 +107,23 @@ static void log_address(const struct address *address)
                     text);
 }
 
-struct http_thread *http_thread_open(struct control_server *server, const struct address *address,
-                                     const struct auth *auth, int net_directory)
+int http_thread_open(struct control_server *server, const struct address *address, const struct auth *auth,
+                     struct http_thread **ret_thread)
 {
     struct http_thread *thread = base_alloc(1, sizeof *thread);
-    char text[ADDRESS_TEXT_SIZE];
     *thread = (struct http_thread){.router = {.auth = *auth,
                                               .operators = &thread->operators,
                                               .gateway = {.connect = connect_to_server, .context = thread}},
                                    .operators.mutex = PTHREAD_MUTEX_INITIALIZER,
                                    .server = server};
-    int result = auth_ensure_token(net_directory, thread->router.auth.token);
-    if (result || pipe2(thread->pipe, O_CLOEXEC | O_NONBLOCK) || uv_loop_init(&thread->loop)) {
-        process_log(EFFECT_ERROR, "cannot serve HTTP: DIR/net/" AUTH_TOKEN_FILE ": %s",
-                    strerror(result ? -result : errno));
+    int result = uv_loop_init(&thread->loop);
+    if (!result && pipe2(thread->pipe, O_CLOEXEC | O_NONBLOCK) != 0) {
+        result = -errno;
+        (void)uv_loop_close(&thread->loop);
+    }
+    if (result) {
         free(thread);
-        return NULL;
+        return result;
     }
     uv_async_init(&thread->loop, &thread->stop, close_router);
     uv_poll_init(server->loop, &thread->poll, thread->pipe[0]);
@@ -130,15 +131,13 @@ struct http_thread *http_thread_open(struct control_server *server, const struct
     thread->stop.data = thread->poll.data = thread->prepare.data = thread;
     uv_prepare_start(&thread->prepare, pause_before_due);
     result = router_open(&thread->router, &thread->loop, address);
-    if (!result) {
-        log_address(&thread->router.http.address);
-        return thread;
+    if (result) {
+        http_thread_close(thread);
+        return result;
     }
-    address_print(address, text);
-    process_log(EFFECT_ERROR, "cannot serve HTTP on %s: %s; choose another address with --http", text,
-                uv_strerror(result));
-    http_thread_close(thread);
-    return NULL;
+    log_address(&thread->router.http.address);
+    *ret_thread = thread;
+    return 0;
 }
 
 // Starts the HTTP thread with all signals blocked.

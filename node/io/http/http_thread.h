@@ -12,10 +12,10 @@
 struct authority_log;
 struct http_thread;
 
-// Starts listening and logs the address; connections wait until http_thread_start. The token is loaded from
-// `net_directory`, not from `auth`. Logs the error and returns NULL on failure.
-struct http_thread *http_thread_open(struct control_server *server, const struct address *address,
-                                     const struct auth *auth, int net_directory);
+// Starts listening and logs the address; connections wait until http_thread_start. Returns 0 or a libuv
+// error.
+int http_thread_open(struct control_server *server, const struct address *address, const struct auth *auth,
+                     struct http_thread **ret_thread) WARN_UNUSED;
 // The following functions do nothing if `thread` is NULL.
 void http_thread_start(struct http_thread *thread);
 // Tells the HTTP thread when the next job is due, so that it can pause briefly around that time.

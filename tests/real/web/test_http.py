@@ -194,8 +194,12 @@ class Api(fleet_case.FleetCase):
         self.assertIn("never served", two.run("web", "--token", status=fleet.FAILED).stderr)
         self.assertIn("expected a port", two.run("agent", "--http", "nas:80", status=fleet.USAGE).stderr)
         two.start("--http", str(self.http.port))
-        self.assertIn(f"cannot serve HTTP on {self.http.address}: address already in use", two.log_text())
+        self.assertIn(f"cannot listen on {self.http.address}: address already in use", two.log_text())
         self.assertIn("choose another", two.run("web", "--port", str(self.http.port), status=fleet.FAILED).stderr)
+        self.assertIn("cannot listen", str(two.status()["problems"]))
+        self.node.stop()
+        fleet.wait_until(lambda: "cannot listen" not in str(two.status()["problems"]), 60, "the port is opened")
+        self.assertIn("paths", self.http.ask("/openapi.json"))
 
 
 if __name__ == "__main__":

@@ -129,13 +129,13 @@ static void port_in_use_gives_clear_error(void **state)
     assert_string_equal(second.why, expected);
 }
 
-static void foreign_address_gives_clear_error(void **state)
+static void missing_address_is_bound_and_reported(void **state)
 {
     (void)state;
     struct listen_result result;
     struct listen_config config = config_for("192.0.2.77:0");
-    assert_false(listen_bind(&config, &tcp[0], &udp[0], &result));
-    assert_string_equal(result.why, "cannot listen on 192.0.2.77:0: this machine has no such address");
+    assert_true(listen_bind(&config, &tcp[0], &udp[0], &result));
+    assert_int_equal(reason_code(listen_find_missing(&result).packed), REASON_FINDING_NOT_LISTENING);
 }
 
 static void wildcard_advertises_interface_addresses(void **state)
@@ -221,7 +221,7 @@ int main(void)
         TEST(busy_previous_port_falls_back_to_a_new_one),
         TEST(ports_file_is_loaded_unless_invalid),
         TEST(port_in_use_gives_clear_error),
-        TEST(foreign_address_gives_clear_error),
+        TEST(missing_address_is_bound_and_reported),
         TEST(wildcard_advertises_interface_addresses),
         TEST(advertise_option_replaces_bound_addresses),
         TEST(a_machine_that_lost_its_network_keeps_its_addresses),
