@@ -23,7 +23,7 @@ static const char VALUE_TYPES[] =
     "`+02:00`.\n"
     "- **size**: bytes, or a number with `K`, `M` or `G` (powers of 1024).\n"
     "- **name**: letters, digits, `.`, `_` and `-`, starting with a letter or digit.\n"
-    "- **pattern**: `NAME` in the namespace `main`, or `NAMESPACE/NAME`, with the wildcards `*` and `?`.\n"
+    "- **pattern**: `NAME` in the file's namespace, or `NAMESPACE/NAME`, with the wildcards `*` and `?`.\n"
     "  A lone `*` matches every namespace.\n"
     "- **repeatable**: the key accepts one value or a list of values.\n\n"
     "Keys marked *per job* are not allowed under `defaults`. YAML anchors, aliases and tags are not "

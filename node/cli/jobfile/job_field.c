@@ -126,8 +126,7 @@ static bool read_pattern(struct job_reading *reading, const struct job_file_node
         (slash && (space_size == 0 || strspn(text, ALLOWED) != space_size)))
         return job_reading_fail(reading, node, "`%.70s`: expected a name like deploy, usb/* or backup-?",
                                 text);
-    *ret_pattern =
-        slash || strcmp(text, "*") == 0 ? text : arena_text_format(reading->value.arena, "main/%s", name);
+    *ret_pattern = strcmp(text, "*") == 0 ? text : job_reading_full_name(reading, text);
     return true;
 }
 

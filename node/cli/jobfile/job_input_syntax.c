@@ -28,7 +28,9 @@ static bool read_input(struct job_reading *reading, const struct job_file_node *
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
     if (!dot || (pair->value[size] && strcmp(pair->value + size, RAW) != 0) ||
         !values_is_key(bytes_of_text(dot + 1)) ||
-        !name_split_job(arena_text(arena, bytes_of(source, (size_t)(dot - source))), namespace_name, name))
+        !name_split_job(
+            job_reading_full_name(reading, arena_text(arena, bytes_of(source, (size_t)(dot - source)))),
+            namespace_name, name))
         return job_reading_fail(reading, node, "`%.70s`: expected JOB.KEY or JOB.KEY:raw, like build.version",
                                 pair->value);
     const char *job = arena_text_format(arena, "%s/%s", namespace_name, name);

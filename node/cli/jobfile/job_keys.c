@@ -494,7 +494,7 @@ const struct job_key job_keys[] = {
 
 const struct command_option job_keys_top_level[] = {
     {"katydid", .help = "the format version; required, and must be 1", .heading = "Top-level keys"},
-    {"namespace", .help = "the namespace for jobs whose names do not include one", .default_text = "main"},
+    {"namespace", .help = "the namespace of jobs and events named without one", .default_text = "main"},
     {"defaults", .help = "default settings for the jobs in the file; a job can override them"},
     {"jobs", .help = "a map from job names to jobs; required"},
 };

@@ -5,6 +5,7 @@
 #include "node/calendar/instant.h"
 #include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
+#include "node/cli/output/arena_text.h"
 
 bool job_reading_fail(struct job_reading *reading, const struct job_file_node *node, const char *format, ...)
 {
@@ -40,4 +41,16 @@ bool job_reading_instant(struct job_reading *reading, const struct job_file_node
     note_dst_change(reading, node->place, &instant);
     *ret_ms = instant.ms;
     return true;
+}
+
+const char *job_reading_full_name(struct job_reading *reading, const char *name)
+{
+    struct job_schema_job *job = reading->job;
+    const char *namespace_name = reading->context->namespace_name;
+    if (strchr(name, '/'))
+        return name;
+    name = arena_text_format(reading->value.arena, "%s/%s", namespace_name ? namespace_name : "main", name);
+    job->short_names =
+        job_file_extend(reading->value.arena, job->short_names, &job->short_name_count, &name, sizeof name);
+    return name;
 }

@@ -25,6 +25,8 @@ typedef bool job_reading_key(struct job_reading *reading, const struct job_file_
 // Records an error at the position of `node`. Always returns false.
 bool job_reading_fail(struct job_reading *reading, const struct job_file_node *node, const char *format, ...)
     PRINTF_LIKE(3, 4);
+// Returns the name of a job or event, or a pattern, with the file's namespace unless it includes one.
+const char *job_reading_full_name(struct job_reading *reading, const char *name);
 // Parses a point in time. A time without an offset is interpreted in the job's time zone.
 bool job_reading_instant(struct job_reading *reading, const struct job_file_node *node, int64_t *ret_ms);
 

@@ -22,6 +22,9 @@ struct job_schema_job {
     struct job_file_position dst_place;
     // Bit i is set if the user gave trigger i an anchor, the time from which intervals count
     uint32_t anchored;
+    // The jobs, events and patterns that were written without a namespace, with the one that they were given
+    const char *const *short_names;
+    size_t short_name_count;
     bool is_join_pending, is_join_undecided; // see validate/join_key.h
 };
 
@@ -35,6 +38,7 @@ struct job_schema_errors {        // the errors of one file
 
 struct job_schema_context {
     const struct job_file_node *defaults; // the `defaults:` map, or NULL
+    const char *namespace_name;           // for names that include none, or NULL for `main`
     const char *zone;                     // default time zone, or NULL for UTC
     const char *user;                     // default user, or NULL if the job must name one
     const char *file;                     // path of the job file, or NULL if the job may not name local files

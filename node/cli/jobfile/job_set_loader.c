@@ -120,6 +120,7 @@ bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema
     const struct job_file_node *jobs = job_file_find(root, "jobs");
     struct job_schema_context with_defaults = *context;
     with_defaults.defaults = job_file_find(root, "defaults");
+    with_defaults.namespace_name = namespace_name;
     add_name(set, namespace_name);
     if (!jobs)
         return job_file_fail(ret_error, root->place, "`jobs` is missing");

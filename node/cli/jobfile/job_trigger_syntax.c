@@ -262,7 +262,7 @@ static bool read_window_cron(struct job_reading *reading, const struct job_file_
         return job_trigger_fail(reading, node->place, &error);
     if (!of)
         return true;
-    if (!name_split_job(of + strlen(" of "), namespace_name, name))
+    if (!name_split_job(job_reading_full_name(reading, of + strlen(" of ")), namespace_name, name))
         return job_reading_fail(reading, node, "`%.60s`: expected a job name after `of`", node->text);
     name_join_job(namespace_name, name, job);
     trigger->name = arena_text(reading->value.arena, bytes_of_text(job));

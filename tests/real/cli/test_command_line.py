@@ -85,6 +85,16 @@ class CommandLine(fleet_case.FleetCase):
         self.assertEqual([job["name"] for job in self.one.ask("jobs")], ["lab/probe", "tick"])
         self.assertEqual(self.apply(FIRST)["added"], ["nightly"])
 
+    def test_short_names_mean_the_namespace_of_the_file(self):
+        text = ("katydid: 1\nnamespace: lab\ndefaults: {user: nobody}\njobs:\n  a: {event: %s, shell: 'true'}\n"
+                "  b: {after: a, input: {N: a.n}, shell: 'true'}\n")
+        self.apply(text % "main/go")  # what 1.0 made of `go`
+        self.assertIn("lab/a.n", self.one.run("export").stdout)
+        self.assertIn("means lab/go", self.one.run("apply", "-", stdin=text % "go", status=fleet.FAILED).stderr)
+        self.assertEqual(self.apply(text % "lab/go")["changed"], ["lab/a"])
+        self.assertEqual(self.apply(text % "go")["changed"], [])
+        self.assertEqual(self.apply(self.one.run("export").stdout)["changed"], [])
+
     def test_job_renamed_in_file_is_reported_as_duplicate(self):
         jobs = "katydid: 1\njobs:\n  %s: {cron: '0 2 * * *', zone: UTC, shell: 'true'}\n  other: {every: 1h, shell: 'false'}\n"
         user = fleet.USER or ["--user", os.environ["USER"]]

@@ -146,6 +146,35 @@ static int check_replaced(const struct plan *plan, const struct job_view *view)
         name, view->signed_.signer, (unsigned long long)view->signed_.definition.version);
 }
 
+static bool has_trigger_for(const struct definition *definition, const char *name)
+{
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        if (trigger->name && strcmp(trigger->name, name) == 0)
+            return true;
+        for (size_t k = 0; k < trigger->job_count; k++)
+            if (strcmp(trigger->jobs[k], name) == 0)
+                return true;
+    }
+    return false;
+}
+
+// In 1.0, a name without a namespace meant `main` in every file. Fails if an unchanged file of that time
+// would now connect the job `base` to another job or event.
+static int check_short_names(const struct job_schema_job *job, const struct definition *base)
+{
+    for (size_t i = 0; base && i < job->short_name_count; i++) {
+        const char *name = job->short_names[i], *written = strchr(name, '/') + 1;
+        AUTO_FREE char *old = print_new("main/%s", written);
+        if (has_trigger_for(base, old) && !has_trigger_for(&job->definition, old) &&
+            !has_trigger_for(base, name))
+            return print_failure("%s/%s uses %s, but `%s` in its file means %s; nothing was signed: write "
+                                 "the full name of the one that you want",
+                                 base->namespace_name, base->name, old, written, name);
+    }
+    return COMMAND_DONE;
+}
+
 static int plan_job(void *context, const struct job_view *view)
 {
     struct plan *plan = context;
@@ -156,6 +185,7 @@ static int plan_job(void *context, const struct job_view *view)
     RETURN_IF_ERROR(job_view_check_supported(view));
     RETURN_IF_ERROR(job_webhook_keep(job, view, &plan->set.arena));
     RETURN_IF_ERROR(check_replaced(plan, view));
+    RETURN_IF_ERROR(check_short_names(job, base));
     // An identical job is still signed again if its signer is no longer authorized, or if --replaces was
     // given to resolve its conflicts.
     const bool may_stay = base && !(plan->replaces && view->row->conflict_count) &&
