@@ -21,7 +21,7 @@
 // the same jobs.
 #define ANCHOR_MS 1672531200000LL
 
-enum { NOTE_SIZE = 1024, NAME_ATTEMPT_COUNT_MAX = 100 };
+enum { SUFFIX_SIZE = sizeof "-3fa2" - 1, NOTE_SIZE = 1024, NAME_ATTEMPT_COUNT_MAX = 100 };
 
 void import_result_init(struct import_result *imported, struct import_result_machine machine)
 {
@@ -35,6 +35,7 @@ void import_result_deinit(struct import_result *imported)
     buffer_deinit(&imported->report);
     buffer_deinit(&imported->advice);
     free(imported->names);
+    free(imported->known);
     *imported = (struct import_result){0};
 }
 
@@ -211,19 +212,74 @@ static bool is_name_used(const struct import_result *imported, const char *name)
     return false;
 }
 
+static int rank_match(const struct import_result_known *known, const char *command, const char *schedule)
+{
+    return 2 * (strcmp(known->command, command) == 0) + (strcmp(known->schedule, schedule) == 0);
+}
+
+void import_result_reserve(struct import_result *imported, const char *command, const char *schedule)
+{
+    for (size_t i = 0; i < imported->known_count; i++) {
+        struct import_result_known *known = &imported->known[i];
+        if (strcmp(known->command, command) == 0)
+            known->rank = MAX_OF(known->rank, rank_match(known, command, schedule));
+    }
+}
+
+static bool is_name_reserved(const struct import_result *imported, const char *name)
+{
+    for (size_t i = 0; i < imported->known_count; i++)
+        if (imported->known[i].rank && strcmp(imported->known[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+// Returns true if `name` is `full_name`, with or without a hashed suffix.
+static bool is_variant(const char *name, const char *full_name)
+{
+    const size_t size = strnlen(full_name, LIMIT_NAME_SIZE_MAX - SUFFIX_SIZE);
+    return strcmp(name, full_name) == 0 ||
+           (strncmp(name, full_name, size) == 0 && name_glob("-????", name + size) &&
+            strspn(name + size + 1, "0123456789abcdef") == SUFFIX_SIZE - 1);
+}
+
+static const char *find_known_name(const struct import_result *imported, const char *full_name,
+                                   const char *command, const char *schedule)
+{
+    const char *name = NULL;
+    int best = 0;
+    for (size_t i = 0; i < imported->known_count; i++) {
+        const struct import_result_known *known = &imported->known[i];
+        const int rank = rank_match(known, command, schedule);
+        if (rank > best && rank >= known->rank && is_variant(known->name, full_name) &&
+            !is_name_used(imported, known->name)) {
+            name = known->name;
+            best = rank;
+        }
+    }
+    return name;
+}
+
 bool import_result_name(struct import_result *imported, const char *hint, const char *command,
                         const char *schedule, char ret_name[NAME_SIZE])
 {
     struct arena *arena = &imported->arena;
     const char *full_name =
         arena_text_format(arena, "%s.%s", imported->machine.name, arena_text_name(arena, hint, true));
+    const char *known = find_known_name(imported, full_name, command, schedule);
+    if (known) {
+        snprintf(ret_name, NAME_SIZE, "%s", known);
+        return true;
+    }
     bool is_truncated = snprintf(ret_name, NAME_SIZE, "%s", full_name) >= NAME_SIZE;
-    for (size_t round = 0; is_truncated || is_name_used(imported, ret_name); round++, is_truncated = false) {
+    for (size_t round = 0;
+         is_truncated || is_name_used(imported, ret_name) || is_name_reserved(imported, ret_name);
+         round++, is_truncated = false) {
         if (round == NAME_ATTEMPT_COUNT_MAX)
             return false;
         AUTO_FREE char *seed = print_new("%s %s %s %zu", full_name, command, round ? schedule : "", round);
         const struct hash hash = hash_tagged("katydid-import-name-1", bytes_of_text(seed));
-        snprintf(ret_name, NAME_SIZE, "%.*s-%02x%02x", LIMIT_NAME_SIZE_MAX - (int)strlen("-3fa2"), full_name,
+        snprintf(ret_name, NAME_SIZE, "%.*s-%02x%02x", LIMIT_NAME_SIZE_MAX - SUFFIX_SIZE, full_name,
                  hash.b[0], hash.b[1]);
     }
     return true;

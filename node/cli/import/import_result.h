@@ -22,6 +22,11 @@ struct import_result_machine {
     bool is_local; // true if the jobs are for this machine, so that their users and files can be checked
 };
 
+struct import_result_known { // a job of the fleet that an earlier import may have made
+    const char *name, *command, *schedule;
+    int rank; // how well the best line read so far matches it (import_result_reserve)
+};
+
 struct import_result {
     struct import_result_machine machine; // borrowed
     struct arena arena;                   // holds all strings of the import; has no size limit
@@ -30,6 +35,8 @@ struct import_result {
     struct buffer advice;                 // warnings and next steps for the user, one per line
     char (*names)[NAME_SIZE];             // names of the imported jobs; owned
     size_t job_count, name_capacity;
+    struct import_result_known *known; // owned; the strings are in the arena
+    size_t known_count, known_capacity;
     size_t skipped_count; // number of sources that could not be imported
     size_t dropped_count; // number of settings dropped from imported jobs
 };
@@ -53,9 +60,12 @@ void import_result_advise(struct import_result *imported, const char *format, ..
 // Appends a comment line to the job file.
 void import_result_comment(struct import_result *imported, const char *text);
 
+// Keeps the names of the known jobs with this command from lines that match them less well. Call for all
+// lines of a file before naming any.
+void import_result_reserve(struct import_result *imported, const char *command, const char *schedule);
 // Names a job "MACHINE.hint". If that name is in use or too long, appends four hex digits hashed from
-// `command` and, if necessary, `schedule`. Unlike a counter, this suffix stays the same when other jobs are
-// added or removed. Returns false if 100 jobs have the same hint, command and schedule.
+// `command` and, if necessary, `schedule`. A known job with such a name passes it on if it has the same
+// command, or else the same schedule. Returns false if 100 jobs have the same hint, command and schedule.
 bool import_result_name(struct import_result *imported, const char *hint, const char *command,
                         const char *schedule, char ret_name[NAME_SIZE]);
 // Appends a named job to the job file.

@@ -247,6 +247,30 @@ class Others(Imports):
         self.assertIn("not a valid job",
                       self.node.run("import", "kubernetes", "-", "--user", ME, stdin=doubling, status=fleet.PARTIAL).stdout)
 
+    def test_a_secret_of_the_cluster_becomes_a_secret(self):
+        source = "valueFrom: {secretKeyRef: {name: db, key: url}}"
+        command = ("import", "kubernetes", "-", "--user", ME)
+        answer = self.node.run(*command, stdin=CRONJOBS.replace("{name: B,", f"{{name: DB, {source}}}, {{name: B,"), status=fleet.PARTIAL)
+        self.assert_contains(answer.stdout + answer.stderr, "DB: shop.db.url", "katydid secret set shop.db.url")
+        answer = self.node.run(*command, stdin=CRONJOBS.replace("value: a", source), status=fleet.PARTIAL)
+        self.assert_contains(answer.stdout, "jobs: {}", "$(A) stands for a secret")
+
+    def test_a_line_that_percent_cuts_in_two_is_flagged(self):
+        for command, status in (("tar cf $(date +%F)", fleet.PARTIAL), ('echo "$(date "+%F")"', fleet.PARTIAL),
+                                ("echo `date +%F`", fleet.PARTIAL), ("mail -s \"it's (\" root%text", fleet.DONE)):
+            self.node.run("import", "crontab", "-", "--user", ME, "--dialect", "debian", stdin=f"@daily {command}\n", status=status)
+
+    def test_importing_again_keeps_names(self):
+        def names(*lines):
+            table = "".join(f"0 {line[0]} 1 1 * echo {line[1]}\n" for line in lines)
+            jobs = self.node.run("import", "crontab", "-", "--user", ME, stdin=table).stdout
+            self.node.run("apply", "-", stdin=jobs)
+            return [line for line in jobs.splitlines() if line.startswith("  one.")]
+        self.node.start()
+        a, b, c = names("1a", "2b", "3c")
+        self.assertEqual(names("2b", "3c"), [b, c])
+        self.assertEqual(names("1d", "1a", "2e", "4c")[1:], [a, b, c])  # a new line, a new command and a new time
+
     def test_a_job_that_would_lack_a_variable_is_refused(self):
         self.timer("state", "StateDirectory=a\nExecStart=sh -c 'rm -r $$STATE_DIRECTORY/tmp'")
         self.timer("reserved", "Environment=KATYDID_A=1\nExecStart=true")

@@ -432,6 +432,11 @@ static int import_crontabs(struct task *task)
     RETURN_IF_ERROR(find_zone(task, task->source.dialect->path != NULL));
     task->source.session =
         crontab_job_read_session(task->source.dialect, task->source.machine->is_local, &import->result.arena);
+    // --enable-old is the way back from a broken agent, so it must not wait for one.
+    if (!command_line_has(task->line, "enable-old") &&
+        import_switch_load_known(task->line, &import->result) != COMMAND_DONE)
+        print_notice(
+            "the fleet's jobs could not be read, so names may differ from those of an earlier import");
     int status = import_sources(task);
     if (status == COMMAND_DONE)
         status = !task->is_toggle                              ? print_crontab_result(task)

@@ -4,10 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/client/directory_location.h"
 #include "node/cli/client/session.h"
 #include "node/cli/import/cron/crontab_location.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "proto/base/text.h"
 #include "proto/reason/reason.h"
 
 struct match {                // the fleet job that replaces one crontab line
@@ -93,6 +95,31 @@ static int match_job(void *context, const struct job_view *view)
         reason_copy(match->problem, sizeof match->problem, reason_text(job_problem(view)).text);
     }
     return COMMAND_DONE;
+}
+
+static int add_known(void *context, const struct job_view *view)
+{
+    struct import_result *result = context;
+    const struct definition *job = &view->signed_.definition;
+    if (strcmp(job->namespace_name, "main") != 0 || !text_starts_with(job->name, result->machine.name) ||
+        !job->trigger_count)
+        return COMMAND_DONE;
+    const char *schedule = job->triggers[0].kind == DEFINITION_BOOT ? "@reboot" : job->triggers[0].expression;
+    *APPEND(result->known, result->known_count, result->known_capacity) = (struct import_result_known){
+        .name = arena_text(&result->arena, bytes_of_text(job->name)),
+        .command = arena_text(&result->arena, bytes_of_text(command_of(job))),
+        .schedule = arena_text(&result->arena, bytes_of_text(schedule ? schedule : ""))};
+    return COMMAND_DONE;
+}
+
+int import_switch_load_known(const struct command_line *line, struct import_result *result)
+{
+    CLEANUP(session_close) struct session session = {0};
+    AUTO_FREE char *directory = location_agent(line);
+    if (!client_open_quietly(directory, &session.client))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(trust_open(line, &session.client, &session.trust));
+    return job_view_each_local(&session.client, &session.trust, add_known, result);
 }
 
 static bool should_disable(const struct search *search, size_t index)

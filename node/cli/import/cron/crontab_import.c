@@ -312,6 +312,11 @@ void crontab_import_text(struct crontab_import *import, const struct crontab_job
     bool is_ignored = check_file(import, &owned, &crontab);
     buffer_add_text(&import->result.yaml, "\n");
     import_result_comment(&import->result, owned.path);
+    for (size_t i = 0; i < crontab.count; i++) {
+        const struct crontab_item *item = &crontab.items[i];
+        if (item->kind == CRONTAB_JOB)
+            import_result_reserve(&import->result, item->command, item->expression ? item->expression : "");
+    }
     for (size_t i = 0; i < crontab.count; i++)
         import_item(&(struct cursor){import, &owned, &crontab.items[i]}, is_ignored);
 }

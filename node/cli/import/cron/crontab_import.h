@@ -9,8 +9,7 @@
 //   nas.etc.cron.daily       from /etc/crontab
 //   nas.php-sessionclean     from /etc/cron.d/php
 //   nas.root.daily.man-db    from /etc/cron.daily
-// A duplicate name gets a suffix hashed from its line, which stays stable when other lines are added or
-// removed.
+// A duplicate name gets a suffix hashed from its line. A line that the fleet has a job for keeps that name.
 #ifndef NODE_CLI_IMPORT_CRON_CRONTAB_IMPORT_H
 #define NODE_CLI_IMPORT_CRON_CRONTAB_IMPORT_H
 

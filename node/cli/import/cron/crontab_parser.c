@@ -228,6 +228,29 @@ static const char *read_input(const struct scan *scan, const char *text)
     return *input ? input : NULL;
 }
 
+// Returns true if a shell command ends inside quotes, parentheses or ${...}.
+static bool is_unfinished(const char *command)
+{
+    char closers[32] = ""; // a stack, from index 1
+    size_t depth = 0;
+    for (const char *at = command; *at && depth + 1 < sizeof closers; at++) {
+        const char closer = closers[depth];
+        if (*at == closer)
+            depth--;
+        else if (closer == '\'')
+            continue;
+        else if (*at == '\\')
+            at += at[1] != '\0';
+        else if (*at == '$' && (at[1] == '(' || at[1] == '{'))
+            closers[++depth] = *++at == '(' ? ')' : '}';
+        else if (*at == '`' || (closer != '"' && strchr("'\"(", *at)))
+            closers[++depth] = (char)(*at == '(' ? ')' : *at);
+        else if (*at == '#' && !depth && (at == command || strchr(" \t;&", at[-1])))
+            break;
+    }
+    return depth > 0;
+}
+
 static void cut_at_percent(const struct scan *scan)
 {
     char *command = arena_alloc(scan->arena, strlen(scan->at) + 1, 1), *end = command;
@@ -240,6 +263,12 @@ static void cut_at_percent(const struct scan *scan)
     }
     scan->item->command = trimmed(scan, command, (size_t)(end - command));
     scan->item->input = *at ? read_input(scan, at + 1) : NULL;
+    if (*at && is_unfinished(command))
+        (void)mark_unsupported(
+            scan, at, "cron ends the command at this %, so the shell could never parse it; write \\%");
+    else if (*at && end > command && end[-1] == '+')
+        scan->item->note =
+            "cron ends the command at the first %, and so does the imported job; write \\% for a date format";
 }
 
 static void read_command(const struct scan *scan)
@@ -321,8 +350,8 @@ static void read_job(struct scan *scan)
     if (!(*scan->at == '@' ? read_shorthand(scan) : read_fields(scan)) ||
         (scan->has_users && !read_user(scan)) || !read_options(scan) || !check_command(scan))
         return;
-    read_command(scan);
     scan->item->kind = CRONTAB_JOB;
+    read_command(scan);
     if (!*scan->item->command)
         (void)mark_unsupported(scan, scan->at, "the command is empty");
 }

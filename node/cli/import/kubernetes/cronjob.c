@@ -127,22 +127,61 @@ static const char *expand(struct import_result_job *job, const char *text)
     return arena_text_from_buffer(job->arena, &out);
 }
 
+// Takes the variable from the secret "NAMESPACE.NAME.KEY". Returns false unless `reference` is a secretKeyRef
+// that gives a valid name.
+static bool add_secret(struct import_result_job *job, const char *space, const char *variable,
+                       const struct job_file_node *reference)
+{
+    struct definition *definition = &job->definition;
+    const char *name = text_of(reference, "name", NULL), *key = text_of(reference, "key", NULL);
+    if (!name || !key || definition->secret_count == LIMIT_JOB_SECRET_COUNT_MAX)
+        return false;
+    const struct definition_secret secret = {
+        .variable = variable, .name = arena_text_format(job->arena, "%s.%s.%s", space, name, key)};
+    definition->secrets =
+        job_file_extend(job->arena, definition->secrets, &definition->secret_count, &secret, sizeof secret);
+    return name_is_valid(bytes_of_text(secret.name));
+}
+
+// Returns an error message if an argument or variable refers to a secret as $(NAME), which only Kubernetes
+// expands.
+static const char *check_secret_references(const struct import_result_job *job)
+{
+    const struct definition *definition = &job->definition;
+    for (size_t i = 0; i < definition->secret_count; i++) {
+        const char *reference = arena_text_format(job->arena, "$(%s)", definition->secrets[i].variable);
+        bool is_used = false;
+        for (size_t k = 0; k < definition->argument_count; k++)
+            is_used |= strstr(definition->argv[k], reference) != NULL;
+        for (size_t k = 0; k < definition->environment_count; k++)
+            is_used |= strstr(definition->environment[k].value, reference) != NULL;
+        if (is_used)
+            return arena_text_format(
+                job->arena, "%s stands for a secret; let a shell read the variable, and import again",
+                reference);
+    }
+    return NULL;
+}
+
 // Returns NULL, or an error message if the job would lack a variable. Any program may read its environment,
 // so it does not matter whether the command line mentions the variable.
-static const char *set_variables(struct import_result_job *job, const struct job_file_node *container)
+static const char *set_variables(struct import_result_job *job, const char *space,
+                                 const struct job_file_node *container)
 {
     const struct job_file_node *list = job_file_find(container, "env");
     if (count_of(job_file_find(container, "envFrom")))
-        return "`envFrom` takes variables from the cluster; list them under `env` with a `value` and import "
-               "again";
+        return "`envFrom` takes variables from the cluster; list them under `env` with a `value` or "
+               "`secretKeyRef` and import again";
     for (size_t i = 0; i < count_of(list); i++) {
         const struct job_file_node *item = list->items[i], *source = job_file_find(item, "valueFrom");
         const char *name = text_of(item, "name", "");
+        if (add_secret(job, space, name, job_file_find(source, "secretKeyRef")))
+            continue;
         if (source && source->kind == JOB_FILE_MAP && source->count)
             return arena_text_format(
                 job->arena,
                 "line %zu: the variable %s comes from the cluster; replace `valueFrom` with "
-                "`value`, or remove the variable, and import again",
+                "`value`, which every node can read, or with a short `secretKeyRef`, and import again",
                 item->place.line, name);
         if (!import_result_set_variable(job, name, expand(job, text_of(item, "value", ""))))
             return import_result_explain_variable(job, name);
@@ -188,14 +227,14 @@ static void set_limits(struct import_result_job *job, const struct job_file_node
     report_dropped_keys(job, limits, "memory cpu");
 }
 
-static const char *set_pod(struct import_result_job *job, const struct job_file_node *pod)
+static const char *set_pod(struct import_result_job *job, const char *space, const struct job_file_node *pod)
 {
     const struct job_file_node *containers = job_file_find(pod, "containers");
     if (count_of(containers) != 1 || count_of(job_file_find(pod, "initContainers")))
         return "the pod must have exactly one container, because a job has one command";
     const struct job_file_node *container = containers->items[0];
-    const char *why = set_variables(job, container);
-    if (why || (why = set_command(job, container)))
+    const char *why = set_variables(job, space, container);
+    if (why || (why = set_command(job, container)) || (why = check_secret_references(job)))
         return why;
     import_result_note_dropped(job, "the image %s: the command runs directly on the host and sees its files",
                                text_of(container, "image", "(none)"));
@@ -217,7 +256,7 @@ static const char *set_pod(struct import_result_job *job, const struct job_file_
 
 // ---- documents ----
 
-static const char *make_job(const struct importer *importer, struct import_result_job *job,
+static const char *make_job(const struct importer *importer, struct import_result_job *job, const char *space,
                             const struct job_file_node *spec)
 {
     const struct job_file_node *batch = job_file_find(job_file_find(spec, "jobTemplate"), "spec");
@@ -225,7 +264,7 @@ static const char *make_job(const struct importer *importer, struct import_resul
         return "it is suspended";
     const char *why = import_result_set_user(job, importer->user);
     if (why || (why = set_schedule(job, spec)) ||
-        (why = set_pod(job, job_file_find(job_file_find(batch, "template"), "spec"))))
+        (why = set_pod(job, space, job_file_find(job_file_find(batch, "template"), "spec"))))
         return why;
     set_policies(job, spec, batch);
     return NULL;
@@ -245,13 +284,18 @@ static void import_object(struct importer *importer, const struct job_file_node 
         import_result_begin(importer->imported, arena_text_format(arena, "%s:%zu: CronJob %s", importer->path,
                                                                   object->place.line, name));
     const char *hint = arena_text_format(arena, "%s.cronjob.%s", space ? space : "default", name);
-    if (import_result_end(importer->imported, &job, hint,
-                          make_job(importer, &job, job_file_find(object, "spec"))))
+    const char *why = make_job(importer, &job, space ? space : "default", job_file_find(object, "spec"));
+    if (!import_result_end(importer->imported, &job, hint, why))
+        return;
+    for (size_t i = 0; i < job.definition.secret_count; i++)
         import_result_advise(importer->imported,
-                             "after `katydid apply`, suspend the old CronJob, or the command will run twice: "
-                             "kubectl%s%s patch cronjob %s -p '{\"spec\":{\"suspend\":true}}'",
-                             space ? " -n " : "", space ? arena_text_quote(arena, space) : "",
-                             arena_text_quote(arena, name));
+                             "copy a secret from the cluster before its job is due: `katydid secret set %s`",
+                             job.definition.secrets[i].name);
+    import_result_advise(importer->imported,
+                         "after `katydid apply`, suspend the old CronJob, or the command will run twice: "
+                         "kubectl%s%s patch cronjob %s -p '{\"spec\":{\"suspend\":true}}'",
+                         space ? " -n " : "", space ? arena_text_quote(arena, space) : "",
+                         arena_text_quote(arena, name));
 }
 
 static void shift_lines(struct job_file_node *node, size_t by)
