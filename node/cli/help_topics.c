@@ -69,9 +69,11 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_NODE", .help = "the name of the node"},
     {"KATYDID_ATTEMPT", .help = "the attempt number, starting at 1"},
     {"KATYDID_DUE", .help = "the due time, or the time of the event or manual request, in UTC"},
+    {"KATYDID_DUE_UNIX", .help = "the same in seconds since 1970, for `date -d @SECONDS`"},
     {"KATYDID_ROOT_DUE",
      .help = "the due time, event or request time that began the chain, the same in every step; "
              "after a join by window, the start of the window"},
+    {"KATYDID_ROOT_DUE_UNIX", .help = "the same in seconds since 1970"},
     {"KATYDID_CAUSE", .help = "why the run started: schedule, catch-up, backfill, manual, "
                               "retry (by `katydid retry`), "
                               "event, after, boot, member, file, stream or alert"},

@@ -197,6 +197,19 @@ static void add_context(struct environment *environment, const struct run_reques
     }
 }
 
+// Repeats the time in the variable `source` as seconds since 1970, which BusyBox's `date` can read.
+static void add_unix_time(struct environment *environment, const char *name, const char *source)
+{
+    const char *text = environment_find(environment, source);
+    struct instant instant;
+    struct trigger_error error;
+    char seconds[24];
+    if (!text || !instant_parse(text, zone_utc(), &instant, &error))
+        return;
+    snprintf(seconds, sizeof seconds, "%lld", (long long)(instant.ms / 1000));
+    environment_set(environment, name, seconds);
+}
+
 static void add_shard(struct environment *environment, struct spread_task part)
 {
     char number[16];
@@ -237,6 +250,8 @@ void start_cause_describe(const struct check *check, struct environment *environ
     add_event_data(environment, check);
     if (check->request)
         add_context(environment, &check->request->request);
+    add_unix_time(environment, "KATYDID_DUE_UNIX", "KATYDID_DUE");
+    add_unix_time(environment, "KATYDID_ROOT_DUE_UNIX", "KATYDID_ROOT_DUE");
     if (check->member) {
         environment_set(environment, "KATYDID_MEMBER", check->member->name);
         environment_set(environment, "KATYDID_MEMBER_CHANGE",

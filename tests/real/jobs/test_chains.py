@@ -120,6 +120,11 @@ class OneNode(fleet_case.FleetCase):
         self.assertEqual([line[:18] for line in dates.read_text().splitlines()],
                          [f"{name} 2025-06-01T02:00" for name in "abbccdde"])
 
+    def test_due_times_are_also_given_in_seconds(self):
+        self.node.add("date", "--shell", '[ "$KATYDID_DUE_UNIX $KATYDID_ROOT_DUE_UNIX" = '
+                      '"$(date -d $KATYDID_DUE +%s) $(date -d $KATYDID_ROOT_DUE +%s)" ]')
+        self.node.run("run", "date", "--wait")
+
     def test_retry_continues_a_diamond_with_the_old_inputs(self):
         self.node.add("build", "--every", "30d", "--shell", 'echo "id=$KATYDID_RUN" >> "$KATYDID_OUTPUT"')
         self.node.add("test", "--after", "build", "--input", "ID=build.id", "--shell",
