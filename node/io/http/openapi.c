@@ -115,6 +115,9 @@ static json_t *components(void)
                                       "application/json", "schema", reference("schemas", "error")));
     for (unsigned kind = CONTROL_REPLY_END; kind <= CONTROL_REPLY_KIND_MAX; kind++)
         json_object_set_new(schemas, reply_json_name(kind), reply_json_schema(kind));
+    // Code generators name a type after its title or else its path, and `job.health` already gives JobHealth.
+    json_object_set_new(json_object_get(schemas, reply_json_name(CONTROL_REPLY_HEALTH)), "title",
+                        json_string("job_health_report"));
     return json_pack("{s:{s:{s:s, s:s}}, s:{s:o}, s:o, s:o}", "securitySchemes", "token", "type", "http",
                      "scheme", "bearer", "parameters", "fields", fields, "responses", responses, "schemas",
                      schemas);

@@ -98,6 +98,10 @@ class OneSchema(fleet_case.FleetCase):
 
     def assert_described(self, value, schema):
         """The OpenAPI document declares every key, with the right type."""
+        types = [schema.get("title", name) for name, schema in self.schemas.items()]  # as code generators name them
+        types += [f"{name}_{key}" for name, schema in zip(types, self.schemas.values())
+                  for key, value in schema["properties"].items() if "enum" in value or value.get("type") == "object"]
+        self.assertCountEqual(types, set(types))
         if schema is True:  # JSON Schema for "any value": the arguments of a reason
             return
         schema = self.schemas[schema["$ref"].split("/")[-1]] if "$ref" in schema else schema
