@@ -174,9 +174,20 @@ static bool is_paused(const struct voting_world *world, const struct voting_netw
     return network->paused >> (job - world->jobs) & 1;
 }
 
+// Returns when the run became ready by the clock that is furthest ahead, which may be its owner's.
+static int64_t first_ready_ms(const struct voting_world *world, const struct voting_job *job,
+                              const struct voting_occurrence *run)
+{
+    int64_t ahead_ms = 0;
+    for (size_t i = 0; job->trigger <= BY_ONE_TIME && i < world->sim->node_count; i++)
+        ahead_ms = MAX_OF(ahead_ms, world->nodes[i].skew_ms);
+    return run->ready_ms - ahead_ms;
+}
+
 // Returns true if a run that goes first was active when this one became ready, or shortly afterwards. A
 // sharded run that has a vote may have begun, and is active while its other shards wait for theirs.
-static bool was_busy(const struct voting_job *job, const struct voting_occurrence *run)
+static bool was_busy(const struct voting_world *world, const struct voting_job *job,
+                     const struct voting_occurrence *run)
 {
     // Triggered runs keep their order, so one that starts once the voters have recovered also goes first.
     const int64_t turn_ms =
@@ -186,7 +197,7 @@ static bool was_busy(const struct voting_job *job, const struct voting_occurrenc
             other->last_ballot_ms > other->ballot_ms + ROUND_MS &&
             other->last_ballot_ms + BALLOT_INTERVAL_MS > run->ready_ms)
             return true;
-        if (other->ended_ms + BUSY_MARGIN_MS > run->ready_ms &&
+        if (other->ended_ms + BUSY_MARGIN_MS > first_ready_ms(world, job, run) &&
             other->started_ms < MAX_OF(run->ready_ms + PROMPT_MS, turn_ms))
             return true;
     }
@@ -248,7 +259,8 @@ static enum sim_exemption excuse_catch_up(const struct voting_world *world, cons
     if ((run->status == LEDGER_MISSED || run->status == LEDGER_SKIPPED) &&
         MAX_OF(job->paused_until_ms, job->edited_ms) >= run->date_ms)
         return EXEMPT_VOTING_CHANGED;
-    if (job->options.busy != DEFINITION_BUSY_QUEUE && was_busy(job, run) && run->status == LEDGER_SKIPPED)
+    if (job->options.busy != DEFINITION_BUSY_QUEUE && was_busy(world, job, run) &&
+        run->status == LEDGER_SKIPPED)
         return EXEMPT_MISSED_BUSY;
     if ((run->status == LEDGER_MISSED || run->was_too_old) &&
         run->date_ms < world->clock_repaired_ms + VOTING_SETTLE_MS)
@@ -295,7 +307,7 @@ void voting_check_liveness(struct voting_world *world, const struct voting_job *
     const bool is_prompt = must_be_prompt(world, job, run), is_elected = must_be_elected(world, job, run);
     const enum sim_exemption any = excuse_start(world, job, run);
     const enum sim_exemption late =
-        any ? any : sim_exempt_if(is_prompt && was_busy(job, run), EXEMPT_MISSED_BUSY);
+        any ? any : sim_exempt_if(is_prompt && was_busy(world, job, run), EXEMPT_MISSED_BUSY);
     const enum sim_exemption never = any || !may_wait ? any : excuse_catch_up(world, job, run);
     world->totals[VOTING_DEMANDED] += (is_prompt && !late) || (is_elected && !any) || (may_wait && !never);
     if (is_prompt)
