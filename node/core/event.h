@@ -30,6 +30,7 @@ enum event_kind {
     EVENT_WEBHOOK,       // a report from the webhook listener
     EVENT_DATAGRAM,      // an encrypted datagram from another node
     EVENT_ADDRESSES,     // this node's own addresses have changed
+    EVENT_LISTENERS,     // an address that this node should listen on has become unusable, or usable
     EVENT_UNSENT,        // a datagram to this address could not be sent
     EVENT_STREAM_OPENED, // a connection was accepted, or EFFECT_STREAM_OPEN succeeded
     EVENT_STREAM_BYTES,
@@ -131,6 +132,7 @@ struct event_boot {
     enum member_confined confined;
     const char *confined_text; // sandboxing features that the kernel lacks, or ""
     const char *version;
+    const char *only_user;       // the agent's user if it cannot run commands as others, otherwise NULL
     int64_t built_ms;            // wall time at which this program was built, or 0 if unknown
     const struct address *seeds; // last known addresses of peers
     size_t seed_count;
@@ -182,6 +184,7 @@ struct event {
             const struct address *items;
             size_t count;
         } addresses;
+        const char *listeners; // packed reason with a clause for each unusable address, or ""
         struct address unsent;
         struct {
             uint64_t stream;

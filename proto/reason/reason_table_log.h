@@ -161,6 +161,10 @@
     ROW(FINDING_CLOCK_UNTRUSTED, OTHER, \
         "the clock is not trusted: {cause:reason}; set it, or run `katydid clock trust`") \
     ROW(FINDING_UNCONFINED, OTHER, "the network process is not confined: {cause}") \
+    ROW(FINDING_NOT_LISTENING, OTHER, \
+        "cannot listen on {address}: {cause}; the agent keeps trying, or choose another address with " \
+        "--{option}") \
+    ROW(FINDING_NO_HTTP_TOKEN, OTHER, "cannot serve HTTP: DIR/net/{file}: {cause}") \
     ROW(FINDING_ISOLATED, OTHER, \
         "no other node is reachable: check the network; if the other nodes have new addresses, run " \
         "`katydid rejoin ADDRESS` with one of them") \
@@ -245,6 +249,10 @@
     ROW(FINDING_CHANNEL_FAILED, OTHER, \
         "channel {channel} cannot send: {outcome}; try `katydid notify test {channel}`") \
     ROW(FINDING_JOB_PROBLEM, OTHER, "job {job:job}: {problem:reason}") \
+    ROW(FINDING_NODE_AVOIDED, OTHER, \
+        "job {job:job} works on other nodes, but {nodes:reason}; see `katydid runs {job:job}`") \
+    ROW(FINDING_NODE_AVOIDED_BY_BATCH, OTHER, \
+        "batch {batch:job} works on other nodes, but {nodes:reason}; see `katydid batches {batch:job}`") \
     ROW(FINDING_REPORTED, OTHER, "another node reports: {problem:reason}") \
     ROW(FINDING_EDIT_JOB, OTHER, "`katydid edit {job:job}`") \
     ROW(FINDING_MORE, OTHER, "and {count:number} more")

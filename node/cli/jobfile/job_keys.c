@@ -453,7 +453,8 @@ const struct job_key job_keys[] = {
      OPTION("retry-jitter", "DUR", "add up to this much jitter to each wait")},
     {"retry_on", NULL, PLAIN(retry_on),
      OPTION("retry-on", "any|other",
-            "where to retry; `other` prefers a node on which the run has not failed yet",
+            "where to retry: `any` takes another node if one has room; `other` also waits for one, and "
+            "leaves a preferred node",
             .default_text = "any")},
     {"on_lost", NULL, PLAIN(on_lost),
      OPTION("on-lost", "rerun|report", "if a node dies during a run: run it again, or only record it as lost",
@@ -493,7 +494,7 @@ const struct job_key job_keys[] = {
 
 const struct command_option job_keys_top_level[] = {
     {"katydid", .help = "the format version; required, and must be 1", .heading = "Top-level keys"},
-    {"namespace", .help = "the namespace for jobs whose names do not include one", .default_text = "main"},
+    {"namespace", .help = "the namespace of jobs and events named without one", .default_text = "main"},
     {"defaults", .help = "default settings for the jobs in the file; a job can override them"},
     {"jobs", .help = "a map from job names to jobs; required"},
 };
