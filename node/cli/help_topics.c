@@ -83,6 +83,8 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_SHARD", .help = "with --shards N or --spread N: the number of this task, starting at 0",
      .heading = "Set for some runs"},
     {"KATYDID_SHARDS", .help = "with --shards N or --spread N: the number of tasks"},
+    {"KATYDID_GPUS",
+     .help = "with --demand gpu=N: the run's own GPUs, like 0,2; also the default of CUDA_VISIBLE_DEVICES"},
     {"KATYDID_BATCH", .help = "with `katydid submit`: the name of the batch"},
     {"KATYDID_TASK", .help = "with `katydid submit`: the number of this task, starting at 1"},
     {"KATYDID_FENCE",

@@ -93,6 +93,7 @@ struct processes_run {
     struct run_limits limits; // owned
     bool has_success_codes;   // if false, only exit code 0 is a success
     struct number_list success_codes;
+    uint64_t gpus;            // bit set (gpu_assignment.h)
     struct hash receipt;      // of an at-most-once run (proto/record/ballot.h), otherwise zero
     bool has_output_patterns; // the network process decides whether the command has succeeded
     bool keeps_background;    // the job has `background: keep` (background_processes.h)

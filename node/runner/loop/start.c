@@ -9,6 +9,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
+#include "node/runner/exec/gpu_assignment.h"
 #include "node/runner/exec/output_forwarder.h"
 #include "node/runner/exec/script_file.h"
 #include "node/runner/exec/spawn.h"
@@ -63,6 +64,7 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     const struct definition *definition = &check->definition;
     struct environment environment;
     start_cause_describe(check, &environment);
+    run->gpus = gpu_assign(&runner->processes, &definition->demand, &environment);
     environment_set(&environment, "KATYDID_OUTPUT", SPAWN_VALUES_PATH);
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE) {
         char fence[24];

@@ -11,7 +11,8 @@ enum section {
     SECTION_DYING,
     SECTION_RUN,
     SECTION_FILTER = 6,
-    SECTION_STREAM
+    SECTION_STREAM,
+    SECTION_GPUS = 20 // of the preceding run
 };
 
 // ---- sections: each function both encodes and decodes ----
@@ -215,6 +216,8 @@ void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
     for (size_t i = 0; i < processes->count; i++) {
         assert(!processes->items[i]->starting && !processes->items[i]->is_frozen);
         ADD_SECTION(wire, SECTION_RUN, run_section(wire, processes->items[i]));
+        if (processes->items[i]->gpus)
+            ADD_SECTION(wire, SECTION_GPUS, buffer_add_u64(out, processes->items[i]->gpus));
         if (processes->items[i]->filter)
             ADD_SECTION(wire, SECTION_FILTER, output_filter_encode(processes->items[i]->filter, out));
     }
@@ -256,6 +259,8 @@ static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade
             reader_u64(&wire.reader);
     else if (kind == SECTION_RUN)
         read_run(&wire, state->processes);
+    else if (kind == SECTION_GPUS && state->processes->count)
+        state->processes->items[state->processes->count - 1]->gpus = reader_u64(&wire.reader);
     else if (kind == SECTION_STREAM)
         stream_section(&wire, streams_add(state->streams));
     else if (kind == SECTION_FILTER)
