@@ -17,14 +17,17 @@ static const struct command_option SUBMIT[] = {
      .letter = 'n'},
     {"within", "DUR", .help = "give up the tasks that have not started after this long; at most 7d",
      .default_text = "3d"},
-    {"wait", NULL, .help = "then wait for the batch, as `katydid wait` does"},
+    {"wait", NULL, .help = "then wait for the submitted tasks, as `katydid wait` does"},
+    {"print-id", NULL, .help = "print only the id of the submission, for scripts"},
+    {"directory", "PATH", .help = "the working directory on each node; '~' is the user's home",
+     .default_text = "the current directory"},
 };
 
 // Returns the options of `add` that apply to tasks.
 static const struct command_option *submit_option(size_t index)
 {
     static const char NAMES[] =
-        "shell,script,user,directory,env,env-file,secret,time-limit,output-limit,node,where,not-node,workers,"
+        "shell,script,user,env,env-file,secret,time-limit,output-limit,node,where,not-node,workers,"
         "priority,length,demand,preemptible,retry,retry-delay,on-lost,group,group-limit,memory-limit,"
         "cpu-limit,nice";
     static struct job_keys_subset subset = {.names = NAMES};
@@ -36,13 +39,16 @@ static const struct command_option BATCHES[] = {
 };
 
 static const struct command COMMANDS[] = {
-    COMMAND("submit", commands_submit, "[OPTION]... -- COMMAND ARG...", 0, 0,
-            "queue one-off tasks for the nodes that have room",
-            .example = "submit --batch sim --each-line seeds.txt -- /opt/sim --seed", .takes_rest = true,
-            COMMAND_OPTIONS(SUBMIT), .more_options = submit_option,
-            .details = "Without --each-line or --tasks, submits one task. With --shell, a task's arguments "
-                       "are $1, $2 and so on. "
-                       "See also `retry BATCH --failed`, `cancel BATCH --batch` and `logs BATCH --task N`."),
+    COMMAND(
+        "submit", commands_submit, "[OPTION]... -- COMMAND ARG...", 0, 0,
+        "queue one-off tasks for the nodes that have room",
+        .example = "submit --batch sim --each-line seeds.txt -- /opt/sim --seed", .takes_rest = true,
+        COMMAND_OPTIONS(SUBMIT), .more_options = submit_option,
+        .details =
+            "Without --each-line or --tasks, submits one task. With --shell, a task's arguments "
+            "are $1, $2 and so on. "
+            "`batches`, `wait`, `logs`, `pause`, `resume`, `cancel`, `retry` and `set --priority` take a "
+            "batch (sim), the id of a submission (sim@3fa1c2d4), a task (sim:17) or a range (sim:10-20)."),
     COMMAND("wait", commands_wait, "BATCH", 1, 1, "wait for a batch, then list the tasks that failed",
             .example = "wait sim",
             .details = "Shows a progress bar on a terminal. Exits with 0 only if every task succeeded. "

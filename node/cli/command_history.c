@@ -95,7 +95,7 @@ static const struct command COMMANDS[] = {
                 "Serves the page until you press Ctrl-C. Changes made on the page are signed with your key."),
     COMMAND("timeline", commands_timeline, "", 0, 0, "draw a chart of runs and waiting time on each node",
             .example = "timeline --since 10m", COMMAND_OPTIONS(TIMELINE)),
-    COMMAND("logs", commands_logs, "RUN|JOB", 1, 1, "print the output of a run, or of a job's last run",
+    COMMAND("logs", commands_logs, "RUN|JOB|BATCH", 1, 1, "print the output of a run, or of a job's last run",
             .example = "logs backup --follow", COMMAND_OPTIONS(LOGS),
             .details =
                 "Of a run on several nodes, prints the nodes where it failed, or all if it failed nowhere."),

@@ -10,6 +10,15 @@
             .help = "print the signed records for POST /v1/records instead of sending them"                  \
     }
 
+#define OF_BATCH                                                                                             \
+    {                                                                                                        \
+        "batch", NULL, .help = "the name is that of a batch, even if a job has it too"                       \
+    }
+#define OF_TASK                                                                                              \
+    {                                                                                                        \
+        "task", "N", .help = "only this task of the batch; the same as BATCH:N"                              \
+    }
+
 static const struct command_option APPLY[] = {
     {"dry-run", NULL, .help = "show what would change without changing anything"},
     {"exit-code", NULL, .help = "with --dry-run: exit with 6 if anything would change"},
@@ -54,19 +63,20 @@ static const struct command_option PAUSE[] = {
     {"until", "TIME", .help = "resume automatically at this time"},
     {"for", "DUR", .help = "resume automatically after this long"},
     {"note", "TEXT", .help = "the reason for the pause"},
+    OF_BATCH,
+    OF_TASK,
     PRINT_RECORDS,
 };
 
-static const struct command_option RESUME[] = {PRINT_RECORDS};
+static const struct command_option RESUME[] = {OF_BATCH, OF_TASK, PRINT_RECORDS};
 
 static const struct command_option GRAPH[] = {
     {"dot", NULL, .help = "print the graph in the language of Graphviz"}};
 
-static const struct command_option CANCEL[] = {
-    {"batch", NULL, .help = "the name is that of a batch: cancel all its unfinished tasks"},
-};
+static const struct command_option CANCEL[] = {OF_BATCH, OF_TASK};
 
 static const struct command_option RETRY[] = {
+    OF_TASK,
     {"failed", NULL,
      .help =
          "the name is that of a batch: repeat its tasks that ended without success, by default within 3d"},
@@ -121,6 +131,7 @@ static const struct command_option *exec_option(size_t index)
 }
 
 static const struct command_option SET[] = {
+    OF_TASK,
     {"unset", "OPTION", .help = "remove an option, like time-limit or cron, or one entry, like env.NAME",
      .is_repeatable = true},
 };
@@ -190,7 +201,8 @@ static const struct command COMMANDS[] = {
             .details =
                 "Settings that you do not name stay as they are. Any of --cron, --daily, --weekly, --every "
                 "and --at replaces all time triggers of the job; --env, --where, --when and --demand add to "
-                "the existing entries. The changes are printed."),
+                "the existing entries. The changes are printed. `set BATCH --priority N` reorders waiting "
+                "tasks."),
     COMMAND("edit", commands_edit, "JOB", 1, 1, "edit a job in $VISUAL or $EDITOR", .example = "edit backup"),
     COMMAND("jobs", commands_jobs, "[JOB]...", 0, SIZE_MAX, "list jobs, those that need attention first",
             .example = "jobs 'backup-*'", .details = COMMAND_PATTERNS),
@@ -199,11 +211,13 @@ static const struct command COMMANDS[] = {
     COMMAND("graph", commands_graph, "[JOB]", 0, 1, "draw the dependencies between jobs",
             .example = "graph --dot | dot -Tsvg > jobs.svg", COMMAND_OPTIONS(GRAPH),
             .details = "With JOB, draws only the jobs that are connected to it."),
-    COMMAND("pause", commands_pause, "JOB...", 1, SIZE_MAX, "stop scheduling a job until it is resumed",
+    COMMAND("pause", commands_pause, "JOB|BATCH...", 1, SIZE_MAX,
+            "stop scheduling a job or batch until it is resumed",
             .example = "pause backup --until \"mon 08:00\" --note \"disk is being replaced\"",
             COMMAND_OPTIONS(PAUSE), .details = COMMAND_PATTERNS),
-    COMMAND("resume", commands_resume, "JOB...", 1, SIZE_MAX, "resume a paused job or a stopped rollout",
-            .example = "resume backup", COMMAND_OPTIONS(RESUME), .details = COMMAND_PATTERNS),
+    COMMAND("resume", commands_resume, "JOB|BATCH...", 1, SIZE_MAX,
+            "resume a paused job or a stopped rollout", .example = "resume backup", COMMAND_OPTIONS(RESUME),
+            .details = COMMAND_PATTERNS),
     COMMAND("rm", commands_rm, "JOB...", 1, SIZE_MAX, "delete a job; its history is kept for 30 days",
             .example = "rm backup", .details = COMMAND_PATTERNS),
     COMMAND("run", commands_run, "JOB [OPTION]... [-- ARG...]", 1, 1, "start a manual run of a job",
@@ -231,12 +245,12 @@ static const struct command COMMANDS[] = {
                 "`hook add` prints a secret URL, once. A POST to it starts the job with the body in "
                 "KATYDID_EVENT_DATA. `hook set` changes the options and keeps the token, `hook rotate` "
                 "replaces the token, and `hook list` counts the refused requests of the last day."),
-    COMMAND("retry", commands_retry, "RUN|JOB", 1, 1, "repeat a failed run and continue its chain",
+    COMMAND("retry", commands_retry, "RUN|JOB|BATCH", 1, 1, "repeat a failed run and continue its chain",
             .example = "retry 41aa --chain", COMMAND_OPTIONS(RETRY),
             .details = "Runs the job as it is defined now, with the old run's due time, event data, files, "
                        "arguments and "
                        "inputs. Tasks that succeeded are not run again. With JOB, repeats its last run."),
-    COMMAND("cancel", commands_cancel, "RUN|JOB", 1, 1,
+    COMMAND("cancel", commands_cancel, "RUN|JOB|BATCH...", 1, SIZE_MAX,
             "stop a run, or all running and waiting runs of a job", .example = "cancel 41aa",
             COMMAND_OPTIONS(CANCEL)),
 };

@@ -72,7 +72,7 @@ function Actions({ name, batch }) {
     );
 }
 
-// The list can have 10,000 rows, so it is reloaded when the batch's counts have changed, and less often if it is long.
+// The list can have 100,000 rows, so it is reloaded when the batch's counts have changed, and less often if it is long.
 function Tasks({ name, batch, showsAll }) {
     const rowCount = showsAll ? batch.task_count : batch.tasks_failed + batch.tasks_not_run;
     const counts = COUNTS.map(([key]) => batch[key]).join();

@@ -38,6 +38,9 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_ANY(620, struct control_request, tasks),
     CODEC_ANY(621, struct control_request, chunks),
     CODEC_ANY(622, struct control_request, task),
+    CODEC_ANY(626, struct control_request, submission),
+    CODEC_ANY(627, struct control_request, first_task),
+    CODEC_ANY(628, struct control_request, last_task),
     CODEC_ANY(280, struct control_request, owner_only),
     CODEC_ANY(290, struct control_request, folds_last),
     CODEC_ANY(730, struct control_request, unfinished),
@@ -330,6 +333,8 @@ static const struct codec_field BATCH_FIELDS[] = {
     CODEC_INSTANT(13, struct control_batch, ended_ms),
     CODEC_INSTANT(14, struct control_batch, predicted_end_ms),
     CODEC_INSTANT(15, struct control_batch, expires_ms),
+    CODEC_ANY(626, struct control_batch, cancelled_count),
+    CODEC_ANY(627, struct control_batch, paused_count),
 };
 
 static const struct codec_field BATCH_TASK_FIELDS[] = {
@@ -349,6 +354,9 @@ static const struct codec_field BATCH_TASK_FIELDS[] = {
     CODEC_ANY(13, struct control_batch_task, exit_code),
     CODEC_INSTANT(14, struct control_batch_task, started_ms),
     CODEC_INSTANT(15, struct control_batch_task, ended_ms),
+    CODEC_ANY(626, struct control_batch_task, submission),
+    CODEC_ANY(627, struct control_batch_task, is_paused),
+    CODEC_ANY(628, struct control_batch_task, is_cancelled),
 };
 
 static const struct codec_field TALLY_FIELDS[] = {
@@ -407,6 +415,7 @@ static const struct codec_field QUEUE_ENTRY_FIELDS[] = {
     CODEC_ANY(411, struct control_queue_entry, is_slot_reserved),
     CODEC_ANY(412, struct control_queue_entry, awaits_votes),
     CODEC_REASON(413, struct control_queue_entry, waits_for),
+    CODEC_ANY(626, struct control_queue_entry, task),
 };
 
 // Maximum number of counters in the metrics received from another node. It leaves space for later versions to

@@ -125,6 +125,7 @@ struct control_request {
     bool overview;
     bool tasks, chunks;
     uint32_t task;
+    uint32_t submission, first_task, last_task; // for CONTROL_BATCHES: count and list only these; 0 for any
     bool owner_only;   // for CONTROL_JOB: ask no other node, although the health may then be too good
     bool with_spent;   // for CONTROL_INVITES: list every invite that has no final revocation, even a used one
     bool folds_last;   // for CONTROL_JOB(S): look up the last run of each per-node job as a whole
@@ -462,6 +463,7 @@ struct control_queue_entry { // one entry in a node's run queue
     uint32_t group_limit, group_held;
     // Node whose reply the concurrency group's owner needs before it lets any run of the group start, or ""
     char group_awaited[NAME_SIZE];
+    uint32_t task;         // its number in a batch, or 0
     const char *waits_for; // packed reason if the run is not in the node's run queue yet, otherwise empty
     uint32_t key_slots;    // slot limit of the signer's key if the run is waiting because of it, otherwise 0
     bool is_slot_reserved; // the run is waiting because the last slot is reserved for keys without limits
@@ -531,14 +533,18 @@ struct control_batch {   // the progress of a batch (proto/record/task_list.h)
     enum ledger_status status;
     uint32_t task_count; // the sum of the next six fields
     uint32_t ok_count, failed_count, unrun_count, running_count, waiting_count;
-    uint32_t missing_count; // submitted, but not received by this node
+    uint32_t missing_count;   // submitted, but not received by this node
+    uint32_t cancelled_count; // part of `unrun_count`
+    uint32_t paused_count;    // part of `waiting_count`
     int64_t submitted_ms, started_ms, ended_ms, predicted_end_ms, expires_ms;
 };
 
 struct control_batch_task {
     const char *batch;
     const char *job; // the chunk that holds the task
-    uint32_t number, priority;
+    uint32_t number, priority, submission;
+    bool is_paused;
+    bool is_cancelled; // an operator has cancelled it, perhaps after its end
     const char *const *arguments;
     size_t argument_count;
     uint64_t length_ms;

@@ -13,6 +13,22 @@ enum {
     CHANGE_MALFORMED = 1,
 };
 
+enum task_change_kind {
+    TASK_CHANGE_NONE,
+    TASK_CHANGE_PAUSE,
+    TASK_CHANGE_RESUME,
+    TASK_CHANGE_CANCEL,
+    TASK_CHANGE_PRIORITY
+};
+
+// A change to some tasks of a chunk (task_list.h). The first two kinds travel in a resume that lifts no real
+// pause, and the others in the cancellation of a run that does not exist. 1.0 passes those on without acting.
+struct task_change {
+    uint32_t kind;        // enum task_change_kind; other values are ignored
+    uint32_t first, last; // places in the chunk, from 1
+    uint32_t priority;
+};
+
 struct pause { // Record kind 0x21. It pauses a job or, if `lifts` lists earlier pauses, ends those pauses.
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
@@ -24,6 +40,7 @@ struct pause { // Record kind 0x21. It pauses a job or, if `lifts` lists earlier
     size_t lift_count;
     uint64_t authority_number;
     const char *note; // optional comment, or NULL
+    struct task_change tasks;
 };
 
 struct removal { // kind 0x22: deletes a job or a secret
@@ -85,6 +102,7 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     // Targets of the tasks that have succeeded and are not run again; for `spread: N` also their nodes
     const struct node_id *done;
     size_t done_count;
+    struct task_change tasks;
 };
 
 #define RUN_REQUEST_FILES "KATYDID_FILE=" // context: the files of the batch whose token is the root's cause

@@ -373,7 +373,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_NAME_OR_EMPTY(620, struct definition, batch.name),
     CODEC_ANY(621, struct definition, batch.submission),
     CODEC_NUMBER(622, struct definition, batch.round, 0, INT32_MAX),
-    CODEC_NUMBER(623, struct definition, batch.total_count, 0, TASK_LIST_BATCH_COUNT_MAX),
+    CODEC_NUMBER(623, struct definition, batch.total_count, 0, TASK_LIST_PART_COUNT_MAX),
     CODEC_INSTANT(624, struct definition, batch.submitted_ms),
     CODEC_PARTS(625, struct definition, batch.items, batch.count, SPREAD_COUNT_MAX, struct task_list_item,
                 &task_list_item_record),

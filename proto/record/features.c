@@ -2,7 +2,10 @@
 
 #include "proto/record/definition.h"
 
-static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN, FEATURES_BACKLOG, FEATURES_LIVE_RUNS,
+static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
+                                        FEATURES_BACKLOG,
+                                        FEATURES_TASK_CHANGES,
+                                        FEATURES_LIVE_RUNS,
 #ifdef KATYDID_TESTING
                                         "test-feature",
 #endif

@@ -14,6 +14,7 @@ struct definition;
 #define FEATURES_BINARY_STDIN "binary-stdin" // since 1.0.1: definition.binary_input
 #define FEATURES_LIVE_RUNS    "live-runs"    // since 1.1: MESSAGE_LIVE_RUN
 #define FEATURES_BACKLOG      "backlog"      // since 1.1: the runner has no default rate for dependent jobs
+#define FEATURES_TASK_CHANGES "task-changes" // since 1.1: struct task_change
 
 enum { FEATURES_COUNT_MAX = 32 };
 

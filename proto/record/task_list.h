@@ -4,6 +4,9 @@
 // whose tasks share its command and resource demand. A batch consists of the chunks of one namespace that
 // carry its name. A task is identified by its submission and number; `katydid retry` puts it into a new chunk
 // of the next round, and the highest round counts.
+//
+// 1.0 cannot read a submission of more than TASK_LIST_PART_COUNT_MAX tasks. A larger one is therefore signed
+// as several parts, whose `submission` agrees in the low 32 bits. Users name the whole by those bits.
 #ifndef PROTO_RECORD_TASK_LIST_H
 #define PROTO_RECORD_TASK_LIST_H
 
@@ -12,9 +15,10 @@
 #include "proto/record/spread_settings.h"
 
 enum {
-    TASK_LIST_BATCH_COUNT_MAX = 10000, // tasks in a batch; limited because every node stores them
-    TASK_LIST_CHUNK_COUNT_MAX = 1000,  // chunks in a batch, not counting retries
-    TASK_LIST_ARGUMENT_COUNT_MAX = 64, // arguments of one task
+    TASK_LIST_PART_COUNT_MAX = 10000,
+    TASK_LIST_BATCH_COUNT_MAX = 100000, // tasks in a batch; limited because every node stores them
+    TASK_LIST_CHUNK_COUNT_MAX = 1000,   // chunks in a batch, not counting retries
+    TASK_LIST_ARGUMENT_COUNT_MAX = 64,  // arguments of one task
     TASK_LIST_ARGUMENTS_SIZE_MAX = 4096,
 };
 

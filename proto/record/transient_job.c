@@ -45,3 +45,9 @@ bool transient_has_prefix(const char *job, const char *prefix)
     return transient_is_job(name) && strlen(name) == strlen(prefix) + TRANSIENT_SUFFIX_SIZE &&
            strncmp(name, prefix, strlen(prefix)) == 0;
 }
+
+void transient_strip(const char *job, char ret_name[NAME_JOB_SIZE])
+{
+    snprintf(ret_name, NAME_JOB_SIZE, "%.*s",
+             (int)strlen(job) - (transient_is_job(job) ? TRANSIENT_SUFFIX_SIZE : 0), job);
+}

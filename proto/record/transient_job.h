@@ -28,5 +28,7 @@ int64_t transient_expires_ms(const char *job);
 bool transient_is_job(const char *job);
 bool transient_has_expired(const char *job, int64_t wall_ms);
 bool transient_has_prefix(const char *job, const char *prefix);
+// Copies the name without the suffix of a transient job. For a chunk, that is the name of its batch.
+void transient_strip(const char *job, char ret_name[NAME_JOB_SIZE]);
 
 #endif

@@ -85,10 +85,12 @@ int batch_view_fetch(struct client *client, struct control_request request, stru
     return COMMAND_DONE;
 }
 
-int batch_view_add_chunks(struct session *session, const char *batch, struct batch_view *view)
+int batch_view_add_chunks(struct session *session, const struct batch_ref *ref, struct batch_view *view)
 {
     struct client *client = &session->client;
-    client_send(client, &(struct control_request){.kind = CONTROL_BATCHES, .job = batch, .chunks = true});
+    const char *batch = ref->batch;
+    const struct control_request request = batch_ref_select(ref, (struct control_request){.chunks = true});
+    client_send(client, &request);
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_JOB, &reply);) {
         struct trust_definition *chunk = APPEND(view->chunks, view->chunk_count, view->chunk_capacity);
         char name[NAME_JOB_SIZE];
@@ -111,4 +113,31 @@ const char *batch_view_quote(struct batch_view *view, const char *const *words, 
     for (size_t i = 0; i < count; i++)
         buffer_add_format(&text, "%s%s", i ? " " : "", arena_text_quote(&view->arena, words[i]));
     return arena_text_from_buffer(&view->arena, &text);
+}
+
+struct print_text batch_view_describe(const struct control_batch *batch)
+{
+    static const char *const WORDS[] = {"failed",  "cancelled", "not run",     "running",
+                                        "waiting", "paused",    "not received"};
+    const uint32_t counts[] = {batch->failed_count,
+                               batch->cancelled_count,
+                               batch->unrun_count - batch->cancelled_count,
+                               batch->running_count,
+                               batch->waiting_count - batch->paused_count,
+                               batch->paused_count,
+                               batch->missing_count};
+    struct print_text text = print_format("%u ok", batch->ok_count);
+    for (size_t i = 0; i < COUNT_OF(counts); i++)
+        if (counts[i])
+            text = print_format("%s, %u %s", text.text, counts[i], WORDS[i]);
+    return text;
+}
+
+const char *batch_view_state(const struct control_batch_task *task)
+{
+    if (task->status != LEDGER_OPEN)
+        return ledger_status_text(task->status);
+    if (task->is_paused)
+        return "paused";
+    return task->started_ms && !task->ended_ms ? "running" : "waiting";
 }

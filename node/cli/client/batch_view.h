@@ -4,6 +4,7 @@
 #ifndef NODE_CLI_CLIENT_BATCH_VIEW_H
 #define NODE_CLI_CLIENT_BATCH_VIEW_H
 
+#include "node/cli/client/batch_ref.h"
 #include "node/cli/client/session.h"
 
 struct batch_view {                // starts zeroed
@@ -20,10 +21,13 @@ struct batch_view {                // starts zeroed
 // `batches` has it. If the agent stops, waits up to CLIENT_TIMEOUT_MS for its restart.
 int batch_view_fetch(struct client *client, struct control_request request,
                      struct batch_view *view) WARN_UNUSED;
-// Adds the chunks of `batch` ("namespace/name") to the view. An unknown batch has none.
-int batch_view_add_chunks(struct session *session, const char *batch, struct batch_view *view) WARN_UNUSED;
+// Adds the chunks that hold these tasks to the view. An unknown batch has none.
+int batch_view_add_chunks(struct session *session, const struct batch_ref *ref,
+                          struct batch_view *view) WARN_UNUSED;
 void batch_view_deinit(struct batch_view *view);
 // Returns the words as a shell would need them, in the view's memory.
 const char *batch_view_quote(struct batch_view *view, const char *const *words, size_t count);
+struct print_text batch_view_describe(const struct control_batch *batch); // like "3 ok, 2 failed"
+const char *batch_view_state(const struct control_batch_task *task);      // like "paused" or "failed"
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/cli/client/batch_view.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
@@ -11,6 +12,7 @@
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
 
 enum {
     TAIL_SIZE = 16 * 1024,
@@ -302,6 +304,37 @@ static void format_job_alert(struct client *client, const struct alert *alert, c
         add_line(message, "katydid %s %s", alert->status == LEDGER_MISSED ? "runs" : "why", name);
 }
 
+// Writes nothing if the alert is not about a batch, or if the batch has been cancelled since.
+static int write_batch_alert(struct client *client, const struct alert *alert, struct alert_message *message)
+{
+    CLEANUP(batch_view_deinit) struct batch_view view = {0};
+    char batch[NAME_JOB_SIZE] = "";
+    client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .tasks = true});
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
+        const struct node_id subject = alert_batch_subject(reply.is.run.job);
+        if (node_id_equal(&subject, &alert->subject))
+            transient_strip(reply.is.run.job, batch);
+    }
+    if (!batch[0])
+        return client_end(client);
+    RETURN_IF_ERROR(batch_view_fetch(client, (struct control_request){.job = batch, .failed = true}, &view));
+    const struct control_batch_task *task = NULL;
+    for (size_t i = 0; i < view.task_count; i++)
+        if (ledger_status_is(view.tasks[i].status, LEDGER_IS_PROBLEM))
+            task = &view.tasks[i];
+    if (!task) // it has been retried
+        return COMMAND_DONE;
+    snprintf(message->subject, sizeof message->subject, "%s", name_short_job(batch));
+    set_title(message, "batch %s: task %u %s", message->subject, task->number, print_outcome(task->status));
+    add_line(message, "%s%s%s", task->node, task->node[0] ? ": " : "", reason_text(task->reason).text);
+    add_line(message, "so far: %s", batch_view_describe(view.batches).text);
+    if (task->attempt && message->has_logs)
+        add_tail(client, task->job, &task->run, message);
+    buffer_add_u8(&message->text, '\n');
+    add_line(message, "katydid batches %s --failed", message->subject);
+    return COMMAND_DONE;
+}
+
 static int write_job_alert(struct client *client, const struct alert *alert, struct alert_message *message)
 {
     struct findings found = {.arena.ceiling = SIZE_MAX};
@@ -313,6 +346,8 @@ static int write_job_alert(struct client *client, const struct alert *alert, str
             find_problem(client, &found);
         find_rows(client, alert, &found);
         format_job_alert(client, alert, &found, message);
+    } else if (status == COMMAND_DONE) {
+        status = write_batch_alert(client, alert, message);
     }
     arena_deinit(&found.arena);
     return status;

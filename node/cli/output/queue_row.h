@@ -35,5 +35,7 @@ struct print_text queue_row_behind(const struct control_queue_entry *run);
 // Appends the node's resource usage as a NUL-terminated string, like "slots 1/8, gpu 1/1, cpu 0/2, memory
 // 0/3.8G". Resources in use come first.
 void queue_row_print_used(const struct control_queue *queue, struct buffer *out);
+// Returns the name of the job, or BATCH:N for a task of a batch.
+struct print_text queue_row_name(const struct control_queue_entry *run);
 
 #endif

@@ -4,6 +4,7 @@
 #include "proto/base/backoff.h"
 #include "proto/base/bytes.h"
 #include "proto/base/limits.h"
+#include "proto/record/transient_job.h"
 
 #include <string.h>
 
@@ -32,6 +33,13 @@ struct node_id alert_subject(const char *job, uint64_t incarnation)
     struct node_id subject;
     memcpy(subject.b, hash.b, sizeof subject.b);
     return subject;
+}
+
+struct node_id alert_batch_subject(const char *chunk)
+{
+    char batch[NAME_JOB_SIZE];
+    transient_strip(chunk, batch);
+    return alert_subject(batch, 0); // no job has this incarnation
 }
 
 struct node_id alert_zones_subject(void)
@@ -157,6 +165,8 @@ static bool is_flapping(const struct alert_history *history, const struct alert_
 static enum alert_kind next_when_ok(const struct alert_history *history, const struct alert_state *state,
                                     const struct alert_rules *rules)
 {
+    if (state->is_batch)
+        return ALERT_FAILING;
     if (state->missed_ms)
         return ALERT_TRANSIENT;
     if (state->bad_ms <= history->delivered.bad_ms) // this failure was already reported as resolved
@@ -189,7 +199,7 @@ static enum alert_kind next_when_failing(const struct alert_history *history, co
 bool alert_next(const struct alert_history *history, const struct alert_state *state,
                 const struct alert_rules *rules, struct alert *ret_alert)
 {
-    const struct alert *open_alert = find_open_alert(history);
+    const struct alert *open_alert = state->is_batch ? NULL : find_open_alert(history);
     if (has_to_wait(history, rules->wall_ms))
         return false;
     struct alert alert = {.subject = state->subject,

@@ -52,6 +52,7 @@ struct alert {
 };
 
 struct node_id alert_subject(const char *job, uint64_t incarnation);
+struct node_id alert_batch_subject(const char *chunk); // the same for all chunks of a batch
 // The subject of alerts about time zone data on which the nodes disagree (job/zone_agreement.h)
 struct node_id alert_zones_subject(void);
 bool alert_is_of_zones(const struct alert *alert);
@@ -85,6 +86,7 @@ struct alert_state { // the current health of a job or node
     // For a node that is online again: due time of the last run that its jobs missed, if no alert covers that
     // yet
     int64_t missed_ms;
+    bool is_batch; // a batch with a new failure, which gets one alert, and neither reminder nor recovery
 };
 
 struct alert_rules {

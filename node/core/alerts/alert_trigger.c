@@ -18,6 +18,7 @@
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
+#include "proto/record/transient_job.h"
 
 #include <stdlib.h>
 
@@ -105,8 +106,10 @@ static bool is_wanted(const struct scan *scan, const struct job *job)
     if (!job || !job->row || job->spec.is_paused || job == scan->job ||
         !(trigger->changes & DEFINITION_OF_JOBS))
         return false;
+    char name[NAME_JOB_SIZE];
+    transient_strip(job->name, name);
     for (size_t i = 0; i < trigger->job_count; i++)
-        is_named |= upstream_matches(trigger->jobs[i], job->name, false);
+        is_named |= upstream_matches(trigger->jobs[i], name, false);
     return is_named;
 }
 
@@ -224,6 +227,23 @@ static void set_job_state(struct subject *subject, const struct job *job)
         state->good_ms = MAX_OF(health->good_ms, health->since_ms);
 }
 
+// An alert about a batch stands for all tasks that were submitted before it, and fail within a day.
+static void add_chunk(struct scan *scan, const struct job *job, const struct health_summary *summary)
+{
+    const struct node_id id = alert_batch_subject(job->name);
+    struct subject *subject = get_subject(scan, &id);
+    const int64_t alerted_ms = subject->history.delivered.at_ms;
+    const int64_t fresh_ms =
+        MAX_OF(stamp_wall_ms(scan->job->spec.since), scan->schedule->self->wall_ms - ALERT_FRESH_MS);
+    const bool is_known =
+        stamp_wall_ms(job->spec.since) <= alerted_ms && summary->bad_ms < alerted_ms + ALERT_REMINDER_MS;
+    if (is_known || summary->bad_ms <= MAX_OF(fresh_ms, alerted_ms))
+        return;
+    subject->has_state = true;
+    subject->state = (struct alert_state){
+        .subject = id, .is_batch = true, .status = summary->status, .bad_ms = summary->bad_ms};
+}
+
 static void add_jobs(struct scan *scan)
 {
     const struct health *health = &scan->schedule->sources->health;
@@ -235,6 +255,10 @@ static void add_jobs(struct scan *scan)
                             scan->schedule->self->now_ms - report->first_ms < GATHER_MS;
         if (!job || (is_of_outage(scan, report) && (is_new || is_covered(scan, job, report))))
             continue;
+        if (job->spec.fanout_kind == SPREAD_TASKS) {
+            add_chunk(scan, job, &report->message.summary);
+            continue;
+        }
         struct subject *subject = get_subject(scan, &report->subject);
         (void)health_merge(&subject->health, &report->message.summary, job->spec.is_per_node);
         set_job_state(subject, job);

@@ -394,13 +394,32 @@ static void check_webhook(const struct schedule *schedule, const struct job *job
     ret->summary.is_outage = false;
 }
 
+// Reports the latest task of a chunk that has failed for good, or the expiry of its waiting tasks.
+static void check_chunk(const struct schedule *schedule, const struct job *job,
+                        struct health_summary *summary)
+{
+    for (size_t i = 0; (backlog_is_responsible(job) || job->ranking.records_skips) && i < job->attempts.count;
+         i++) {
+        const struct attempts_row *row = &job->attempts.items[i];
+        if (row->settled_ms <= summary->bad_ms || run_status_so_far(row) == LEDGER_OK)
+            continue;
+        const enum ledger_status status =
+            run_task_of_attempts(jobs_definition(schedule->jobs, job), row).status;
+        if (ledger_status_is(status, LEDGER_IS_PROBLEM))
+            *summary = (struct health_summary){
+                .state = HEALTH_OK, .bad_ms = row->settled_ms, .status = (uint8_t)status};
+    }
+}
+
 void health_check_job(const struct schedule *schedule, const struct job *job, enum health_audience audience,
                       struct health_check *ret)
 {
     JOBS_WORK_ON(schedule->jobs, job);
-    // The operator who started a transient job sees its outcome, and no later run could clear a failure.
+    // A transient job is never unhealthy, because no later run could clear a failure.
     if (transient_is_job(job->name)) {
         *ret = (struct health_check){.summary.state = HEALTH_UNKNOWN};
+        if (audience == HEALTH_FOR_ALERTS && job->spec.fanout_kind == SPREAD_TASKS)
+            check_chunk(schedule, job, &ret->summary);
         return;
     }
     check_job(schedule, job, audience, ret);

@@ -6,12 +6,15 @@
 
 #include "node/calendar/text/phrase.h"
 #include "node/core/effect.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/scheduler/failover_recovery.h"
 #include "node/core/state/self.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/text.h"
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
 
@@ -53,13 +56,14 @@ struct progress { // of one batch
 };
 
 struct submission {
-    bool is_counted[TASK_LIST_BATCH_COUNT_MAX]; // by task number, which are consecutive in a submission
+    bool is_counted[TASK_LIST_PART_COUNT_MAX]; // by task number, which are consecutive in a submission
     uint32_t counted, expected;
 };
 
 struct batch_listing {
     bool lists_all;
     uint32_t listed_number;
+    uint32_t first_task, last_task; // the range that is counted, or 0 for all tasks
     struct progress progress;
     struct submission submission;
     size_t at, count;
@@ -76,15 +80,21 @@ static bool is_listed(const struct answer *answer, const struct task_list_item *
            (answer->failed && ledger_status_is(status, LEDGER_IS_UNSUCCESSFUL));
 }
 
-// Counts a task and returns true, unless a later round has been counted in its place.
+static bool is_in_range(const struct batch_listing *listing, uint32_t first, uint32_t last)
+{
+    return !listing->last_task || (last >= listing->first_task && first <= listing->last_task);
+}
+
+// Counts a task and returns true, unless it is out of range, or a later round has been counted in its place.
 static bool count_task(struct batch_listing *listing, const struct task_list_item *task,
                        enum ledger_status status)
 {
-    bool *is_counted = &listing->submission.is_counted[task->number % TASK_LIST_BATCH_COUNT_MAX];
-    if (*is_counted)
+    bool *is_counted = &listing->submission.is_counted[task->number % TASK_LIST_PART_COUNT_MAX];
+    if (*is_counted || !is_in_range(listing, task->number, task->number))
         return false;
     *is_counted = true;
     listing->submission.counted++;
+    listing->progress.row.cancelled_count += status == LEDGER_CANCELLED;
     run_outcome_add(&listing->progress.outcome, (struct run_task){.status = status});
     return true;
 }
@@ -106,28 +116,42 @@ static void count_open(struct progress *progress, const struct task_list_item *t
     }
 }
 
-static void reply_task(struct api *api, const struct answer *answer, const struct definition *definition,
-                       const struct task_list_item *task, const struct control_run *row)
+static bool is_paused(const struct job *job, size_t place, const struct control_run *row)
 {
+    return jobs_task_state(job, place).is_paused && run_status_of_reply(row) == LEDGER_OPEN &&
+           (!row->started_ms || row->ended_ms);
+}
+
+static void reply_task(struct api *api, const struct answer *answer, const struct job *job, size_t place,
+                       const struct control_run *row)
+{
+    const struct definition *definition = jobs_definition(api->jobs, job);
+    const struct task_list_item *task = &definition->batch.items[place - 1];
+    const bool is_cancelled =
+        jobs_task_state(job, place).is_cancelled || recovery_cancels_cause(api->ingest->schedule, job, 0);
     const struct chunk *chunk = &answer->batches->chunks[answer->batches->at];
     const char *arguments[TASK_LIST_ARGUMENT_COUNT_MAX];
-    struct control_reply reply = {.kind = CONTROL_REPLY_BATCH_TASK,
-                                  .is.batch_task = {.batch = chunk->batch,
-                                                    .job = chunk->job,
-                                                    .number = task->number,
-                                                    .priority = task->priority,
-                                                    .arguments = arguments,
-                                                    .argument_count = task_list_split(task, arguments),
-                                                    .length_ms = task->length_ms,
-                                                    .demand = definition->demand,
-                                                    .status = run_status_of_reply(row),
-                                                    .reason = row->reason,
-                                                    .attempt = row->attempt,
-                                                    .run = row->run,
-                                                    .node = row->node,
-                                                    .exit_code = row->exit_code,
-                                                    .started_ms = row->started_ms,
-                                                    .ended_ms = row->ended_ms}};
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_BATCH_TASK,
+        .is.batch_task = {.batch = chunk->batch,
+                          .job = chunk->job,
+                          .number = task->number,
+                          .priority = jobs_task_priority(job, &definition->batch, place),
+                          .submission = (uint32_t)chunk->submission,
+                          .is_paused = is_paused(job, place, row),
+                          .is_cancelled = is_cancelled,
+                          .arguments = arguments,
+                          .argument_count = task_list_split(task, arguments),
+                          .length_ms = task->length_ms,
+                          .demand = definition->demand,
+                          .status = run_status_of_reply(row),
+                          .reason = row->reason,
+                          .attempt = row->attempt,
+                          .run = row->run,
+                          .node = row->node,
+                          .exit_code = row->exit_code,
+                          .started_ms = row->started_ms,
+                          .ended_ms = row->ended_ms}};
     answer_reply(api->answers, answer->client, &reply);
 }
 
@@ -162,7 +186,8 @@ static void count_chunk(struct batch_listing *listing, const struct definition *
     row->ended_ms = MAX_OF(row->ended_ms, results->ended_ms);
     progress->timed_count += results->timed_count;
     progress->held_ms += results->held_ms;
-    listing->submission.expected = MAX_OF(listing->submission.expected, definition->batch.total_count);
+    if (!listing->last_task)
+        listing->submission.expected = MAX_OF(listing->submission.expected, definition->batch.total_count);
 }
 
 // Counts a chunk from the cache. Returns false if its records are needed.
@@ -255,8 +280,9 @@ static void count_history(struct api *api, struct answer *answer, struct job *jo
             continue;
         if (status == LEDGER_OPEN)
             count_open(&answer->batches->progress, task, &row, api->self->wall_ms);
+        answer->batches->progress.row.paused_count += is_paused(job, i + 1, &row);
         if (is_listed(answer, task, status))
-            reply_task(api, answer, definition, task, &row);
+            reply_task(api, answer, job, i + 1, &row);
     }
     count_chunk(answer->batches, definition, &results);
     free(job->batch_results);
@@ -272,7 +298,7 @@ static int64_t predict_end_ms(const struct progress *progress, int64_t wall_ms)
 {
     const uint32_t running_count = progress->row.running_count;
     if (!progress->claimed_count || (progress->unstated_count && !progress->timed_count) ||
-        (progress->stated_ms && !running_count))
+        ((progress->stated_ms || progress->row.paused_count) && !running_count))
         return 0;
     const double mean_ms = (double)progress->held_ms / MAX_OF(progress->timed_count, 1U);
     const double unstated_ms =
@@ -328,7 +354,9 @@ static bool is_chunk(const struct job *job)
 static void query_next(struct api *api, struct answer *answer)
 {
     struct batch_listing *listing = answer->batches;
+    const size_t decoded_count = jobs_decoded_count(api->jobs);
     for (; listing->at < listing->count; leave_chunk(api, answer)) {
+        jobs_rewind_decoded(api->jobs, decoded_count);
         const struct job *job = jobs_find(api->jobs, listing->chunks[listing->at].job);
         if (!is_chunk(job) || count_cached(api, answer, job))
             continue;
@@ -364,23 +392,38 @@ static int by_batch(const void *left, const void *right)
     return strcmp(a->job, b->job);
 }
 
-// Lists the chunks of `batch`, or of all batches for "". The caller frees the result.
-static struct batch_listing *new_listing(const struct jobs *jobs, const char *batch)
+static bool is_selected(const struct batch_listing *listing, const struct control_request *request,
+                        const struct task_list *list)
 {
-    size_t count = 0;
-    JOBS_FOR_EACH (i, jobs)
-        count += is_chunk(jobs->items[i]);
+    return (!request->submission || request->submission == (uint32_t)list->submission) &&
+           is_in_range(listing, list->items[0].number, list->items[list->count - 1].number);
+}
+
+// Lists the chunks that the request selects, up to its limit. The caller frees the result.
+static struct batch_listing *new_listing(const struct jobs *jobs, const struct control_request *request)
+{
+    const char *batch = request->job;
+    const size_t first = jobs_count_up_to(jobs, batch), decoded_count = jobs_decoded_count(jobs);
+    size_t end = first, count = 0;
+    // A chunk's name begins with that of its batch.
+    for (; end < jobs->count && text_starts_with(jobs->items[end]->name, batch); end++)
+        count += is_chunk(jobs->items[end]);
     struct batch_listing *listing = base_alloc(1, sizeof *listing + count * sizeof *listing->chunks);
-    JOBS_FOR_EACH (i, jobs) {
-        // A chunk's name begins with that of its batch, which saves decoding the others.
-        if (!is_chunk(jobs->items[i]) || strncmp(jobs->items[i]->name, batch, strlen(batch)) != 0)
+    listing->lists_all = request->tasks;
+    listing->listed_number = request->task;
+    listing->first_task = request->first_task;
+    listing->last_task = request->last_task;
+    for (size_t i = first; i < end && (!request->limit || listing->count < request->limit); i++) {
+        if (!is_chunk(jobs->items[i]))
             continue;
         const struct definition *definition = jobs_definition(jobs, jobs->items[i]);
         struct chunk chunk = {.submission = definition->batch.submission, .round = definition->batch.round};
         name_join_job(definition->namespace_name, definition->name, chunk.job);
         name_join_job(definition->namespace_name, definition->batch.name, chunk.batch);
-        if (!batch[0] || strcmp(batch, chunk.batch) == 0)
+        if ((!batch[0] || strcmp(batch, chunk.batch) == 0) &&
+            is_selected(listing, request, &definition->batch))
             listing->chunks[listing->count++] = chunk;
+        jobs_rewind_decoded(jobs, decoded_count);
     }
     qsort(listing->chunks, listing->count, sizeof *listing->chunks, by_batch);
     return listing;
@@ -401,11 +444,13 @@ static void reply_chunks(struct api *api, struct answer *answer)
 void api_batches(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
-    answer->batches = new_listing(api->jobs, request->job);
-    answer->batches->lists_all = request->tasks;
-    answer->batches->listed_number = request->task;
+    answer->batches = new_listing(api->jobs, request);
     if (!request->job[0] && (request->tasks || request->failed || request->task || request->chunks))
         answer_close(api->answers, answer, 2, "tasks are listed for one batch at a time; give its name");
+    else if ((request->submission || request->last_task) && !answer->batches->count)
+        answer_close(api->answers, answer, 4,
+                     "there is no such task, or it has expired; `katydid batches %s` lists the tasks",
+                     name_short_job(request->job));
     else if (request->job[0] && !answer->batches->count)
         answer_close(api->answers, answer, 4,
                      "no batch is named %s, or it has expired; `katydid batches` lists them",

@@ -18,12 +18,27 @@
 #include "proto/record/signed_envelope.h"
 #include "proto/record/transient_job.h"
 
-static bool is_run_request(const struct envelope *envelope)
+struct intent { // what a run request or a resume asks of a job
+    char job[NAME_JOB_SIZE];
+    bool is_run, is_resume, changes_tasks;
+};
+
+static struct intent read_intent(const struct envelope *envelope)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
+    struct intent intent = {0};
     struct run_request request;
-    return envelope->kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope->body, &arena, &request) &&
-           request.action == RUN_REQUEST_RUN;
+    struct pause pause;
+    if (envelope->kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope->body, &arena, &request)) {
+        name_join_job(request.namespace_name, request.name, intent.job);
+        intent.is_run = request.action == RUN_REQUEST_RUN;
+        intent.changes_tasks = request.tasks.kind;
+    } else if (envelope->kind == ENVELOPE_PAUSE && !pause_decode(envelope->body, &arena, &pause)) {
+        name_join_job(pause.namespace_name, pause.name, intent.job);
+        intent.is_resume = pause.lift_count;
+        intent.changes_tasks = pause.tasks.kind;
+    }
+    return intent;
 }
 
 // Returns true if the record revokes a key or expels a node. The effect of neither depends on its date.
@@ -64,7 +79,7 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
         return "this node's disk has failed; use another node and replace the disk";
     if (api->self->storage == EVENT_STORAGE_FULL && !envelope_parse(record, &envelope) &&
         (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_SECRET ||
-         envelope.kind == ENVELOPE_EVENT || is_run_request(&envelope)))
+         envelope.kind == ENVELOPE_EVENT || read_intent(&envelope).is_run))
         return "this node's disk is full: it accepts pauses and deletions, but no new definitions, events or "
                "manual runs; free some space (`katydid status` says how much)";
     return NULL;
@@ -82,12 +97,46 @@ static struct reason validate(struct bytes record)
     return validator_check(&definition);
 }
 
+// Returns why a record about a transient job would have no effect, or NULL. The result may point to `text`.
+static const char *refuse_ineffective(const struct api *api, struct bytes record,
+                                      char text[LIMIT_TEXT_SIZE_MAX])
+{
+    struct envelope envelope;
+    if (envelope_parse(record, &envelope))
+        return NULL;
+    const struct intent intent = read_intent(&envelope);
+    const struct job *job = jobs_find(api->jobs, intent.job);
+    if (!job || !job->row)
+        return NULL;
+    const bool repeats = intent.is_run || (intent.is_resume && job->spec.fanout_kind == SPREAD_ROLLING);
+    if (repeats && !jobs_may_repeat(api->jobs, job, &envelope.signer))
+        return "repeating one-off work needs the permissions `define` and `trigger` for its user and nodes";
+    for (const struct directory_node *node = NULL;
+         intent.changes_tasks && (node = directory_next(&api->self->directory, node));) {
+        const struct features *features = fleet_features(api->fleet, &node->id);
+        if (!features || features_has(features, FEATURES_TASK_CHANGES) || node->is_revoked ||
+            fleet_state_of(api->fleet, &node->id) == FLEET_LEFT)
+            continue;
+        if (jobs_may_own(api->jobs, job, &node->id) || jobs_runs_on(api->jobs, job, &node->id)) {
+            snprintf(text, LIMIT_TEXT_SIZE_MAX,
+                     "node %s has an older version and would ignore this; upgrade it, or cancel the whole "
+                     "submission",
+                     node->name);
+            return text;
+        }
+    }
+    return NULL;
+}
+
 static void ingest_one(struct api *api, struct answer *answer, struct bytes record, bool is_urgent)
 {
     struct control_put *put = &answer->puts[answer->put_count++];
     const struct reason_text fault = reason_text(validate(record).packed);
     struct ingest_result result = {.text =
                                        fault.text[0] ? fault.text : refuse_record(api, record, is_urgent)};
+    char text[LIMIT_TEXT_SIZE_MAX];
+    if (!result.text)
+        result.text = refuse_ineffective(api, record, text);
     int outcome = result.text ? INGEST_REFUSED : ingest_record(api->ingest, record, INGEST_CLIENT, &result);
     if (outcome == 0) {
         fleet_spread(api->fleet, &result.id, record, NULL);

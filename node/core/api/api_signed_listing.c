@@ -8,10 +8,12 @@
 #include "crdt/record_queue.h"
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
+#include "node/core/job/jobs.h"
 #include "node/core/join/join_sessions.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
+#include "proto/record/transient_job.h"
 
 #include <string.h>
 
@@ -76,6 +78,16 @@ static void reply_revocations(struct api *api, uint64_t client, const struct nod
             reply_with_id(api, client, &record->id, directory_record_bytes(record));
 }
 
+// Sends the definitions of the transient jobs that `signer` signed.
+static void reply_transient(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    for (size_t i = 0; i < api->jobs->count; i++) {
+        const struct job *job = api->jobs->items[i];
+        if (job->row && node_id_equal(&job->spec.signer, signer) && transient_is_job(job->name))
+            api_reply_record(api, client, table_record_bytes(job->row->active));
+    }
+}
+
 void api_signed(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct node_id signer;
@@ -83,9 +95,13 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
         answer_last(api->answers, client, 1, "invalid signer id");
         return;
     }
-    reply_jobs(api, client, &signer);
-    reply_nodes(api, client, &signer);
-    reply_revocations(api, client, &signer);
+    if (request->chunks) {
+        reply_transient(api, client, &signer);
+    } else {
+        reply_jobs(api, client, &signer);
+        reply_nodes(api, client, &signer);
+        reply_revocations(api, client, &signer);
+    }
     answer_last(api->answers, client, 0, "%s", "");
 }
 

@@ -26,8 +26,8 @@ void api_no_such_job(struct api *api, uint64_t client, const char *name)
     struct typo typo = {.typed = name_short_job(name)};
     if (is_batch(api->jobs, name)) {
         answer_last(api->answers, client, 4,
-                    "%s is a batch, not a job; use `batches`, `wait`, `logs --task N`, `retry --failed` or "
-                    "`cancel --batch`",
+                    "%s is a batch, not a job; use `batches`, `wait` or `retry --failed`, or see `katydid "
+                    "help submit`",
                     typo.typed);
         return;
     }

@@ -21,6 +21,7 @@
 #include "node/core/scheduler/live_run_reports.h"
 #include "node/core/scheduler/path_warning.h"
 #include "node/core/scheduler/suspension_skips.h"
+#include "node/core/scheduler/task_changes.h"
 #include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/interval_fill_in.h"
 #include "node/core/triggers/sources/member_events.h"
@@ -155,6 +156,7 @@ static void maintain_job(struct core *core, struct job *job)
     jobs_count_attempts(&core->jobs, job);
     write_cursors(core, job);
     lower(&next_ms, suspension_maintain(&core->schedule, job));
+    task_changes_apply(&core->schedule, job);
     schedule_expire(&core->schedule, job);
     fanout_advance(&core->schedule, job);
     schedule_send_definition(&core->schedule, job);

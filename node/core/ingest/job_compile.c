@@ -34,6 +34,7 @@
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
+#include "node/core/scheduler/task_changes.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
 #include "node/core/triggers/sources/trigger_sources.h"
@@ -482,6 +483,7 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     OWN(job, spec).is_quarantined =
         quarantine_holds_job(&ingest->self->quarantine, &ingest->self->table, name, &row->active->id.hash);
     apply_definition(ingest, job, row);
+    task_changes_apply(ingest->schedule, job);
     orphans_on_job(ingest->schedule, job);
     OWN(job, spec).is_paused = table_job_is_paused(row, ingest->self->wall_ms);
     suspension_update(ingest->schedule, job);

@@ -22,6 +22,7 @@ static void job_free(struct job *job)
     jobs_clear_problem(job);
     outcomes_reset(job);
     free(job->batch_results);
+    free(job->task_states);
     free(job->path_warning);
     free(job->vote_problem);
     free(jobs_takeover(job)->peers);

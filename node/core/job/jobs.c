@@ -2,6 +2,8 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
+#include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
 #include "node/calendar/due_times.h"
@@ -287,8 +289,33 @@ bool jobs_pause_holds(const struct job *job, int64_t caused_ms)
            !job->spec.is_service && !job->spec.has_alert_trigger;
 }
 
+struct jobs_task_state jobs_task_state(const struct job *job, size_t place)
+{
+    return job->task_states && place && place <= SPREAD_COUNT_MAX ? job->task_states[place - 1]
+                                                                  : (struct jobs_task_state){0};
+}
+
+uint32_t jobs_task_priority(const struct job *job, const struct task_list *list, size_t place)
+{
+    const struct jobs_task_state state = jobs_task_state(job, place);
+    return state.has_priority ? state.priority : list->items[place - 1].priority;
+}
+
+bool jobs_may_repeat(const struct jobs *jobs, const struct job *job, const struct node_id *signer)
+{
+    if (!transient_is_job(job->name))
+        return true;
+    const struct scope *scope = permission_find_scope(&jobs->self->authority, signer);
+    struct permission_request request = permission_for_definition(jobs_definition(jobs, job));
+    request.other_action = SCOPE_TRIGGER;
+    return scope && permission_is_in_scope(scope, &request);
+}
+
 bool jobs_is_held(const struct job *job, const struct jobs_pending *pending)
 {
+    const struct jobs_task_state task = jobs_task_state(job, spread_task_of(&pending->key.target).number);
+    if (task.is_paused || task.is_cancelled)
+        return true;
     if (job->suspension && pending->start_ms >= job->suspension->until_ms)
         return true; // the end of a timed pause is noticed up to a second late
     return jobs_pause_holds(job, pending->progress.caused_ms) &&

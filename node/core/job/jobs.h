@@ -274,6 +274,8 @@ struct job {
     WRITTEN_BY(job_outcomes, struct outcomes_seen *, outcomes); // owned; opaque, see outcomes_of()
     // Owned; cached outcomes of a finished chunk of a batch, or NULL
     WRITTEN_BY(api_batches, struct batch_results *, batch_results);
+    // Owned; one for each of the SPREAD_COUNT_MAX places of a chunk, or NULL if no task has been changed
+    WRITTEN_BY(task_changes, struct jobs_task_state *, task_states);
     WRITTEN_BY(job_outcomes, struct outcomes_heard *, reported); // owned; opaque, see outcomes_reported()
     TARGET_WRITTEN_BY(job_health, struct job_health, health);    // owned; see jobs_health()
 };
@@ -459,6 +461,19 @@ bool jobs_awaits_reply(const struct job *job, const struct node_id *id);
 // job, or after the end of a timed pause that this node has yet to see. Such a run waits; others are skipped.
 bool jobs_pause_holds(const struct job *job, int64_t caused_ms);
 bool jobs_is_held(const struct job *job, const struct jobs_pending *pending); // the same for a claimed run
+
+struct task_list;
+struct jobs_task_state { // what operators have changed about a task of a batch (scheduler/task_changes.h)
+    bool is_paused, is_cancelled, has_priority;
+    uint8_t priority;
+};
+// `place` counts from 1. Returns zeroes for any other job or place.
+struct jobs_task_state jobs_task_state(const struct job *job, size_t place);
+// Returns the current priority of the task at `place` of a chunk's `list`.
+uint32_t jobs_task_priority(const struct job *job, const struct task_list *list, size_t place);
+// Returns false if the job is transient, and the operator could not have defined and started it.
+bool jobs_may_repeat(const struct jobs *jobs, const struct job *job, const struct node_id *signer);
+
 // Returns the wall time at which an operator last resumed the job, or 0 if never.
 int64_t jobs_resumed_ms(const struct job *job);
 

@@ -250,20 +250,38 @@ static void stop_rollout(struct fanout *fanout, const char *cause)
         claim_fanout(fanout->schedule, fanout->job, fanout->key, attempt + 1);
 }
 
-// Cancels all unfinished tasks of the fan-out run. The retry of a task that has just failed does not exist
-// yet, so it is cancelled by the next call.
+// Cancels a task unless it has ended. The retry of a task that has just failed does not exist yet, so it is
+// cancelled by the next call.
+static void cancel_task(struct fanout *fanout, const struct attempts_row *task)
+{
+    const struct attempt *ended = attempts_last_ended(task);
+    const struct attempt *open = attempts_open_above(task, ended ? ended->number : 0);
+    if (!open || task->skip != LEDGER_OPEN)
+        return;
+    const struct run_id run = open->run;
+    runs_cancel(fanout->schedule->runs, fanout->job->name, &run);
+    schedule_cancel(fanout->schedule, fanout->job, &run);
+}
+
 static void cancel_tasks(struct fanout *fanout)
 {
-    struct job *job = fanout->job;
     for (const struct attempts_row *task = NULL;
-         (task = attempts_next_task(&job->attempts, &fanout->key, task));) {
-        const struct attempt *ended = attempts_last_ended(task);
-        const struct attempt *open = attempts_open_above(task, ended ? ended->number : 0);
-        if (!open || task->skip != LEDGER_OPEN)
+         (task = attempts_next_task(&fanout->job->attempts, &fanout->key, task));)
+        cancel_task(fanout, task);
+}
+
+// Cancels the tasks of a chunk that an operator has named. A skip record counts only after a claim.
+static void cancel_named_tasks(struct fanout *fanout, uint16_t count)
+{
+    struct job *job = fanout->job;
+    struct attempts_key key = fanout->key;
+    for (uint16_t place = 1; job->task_states && place <= count; place++) {
+        if (!jobs_task_state(job, place).is_cancelled)
             continue;
-        const struct run_id run = open->run;
-        runs_cancel(fanout->schedule->runs, job->name, &run);
-        schedule_cancel(fanout->schedule, job, &run);
+        key.target = spread_target((struct spread_task){place, count});
+        if (!attempts_find(&job->attempts, &key))
+            schedule_attempt(fanout->schedule, job, &(struct jobs_pending){.key = key, .attempt = 1});
+        cancel_task(fanout, attempts_find(&job->attempts, &key));
     }
 }
 
@@ -426,13 +444,28 @@ static void advance_rollout(struct fanout *fanout)
         await_nodes(fanout);
 }
 
+// Returns true if the rollout has stopped, and no operator who may repeat its failed tasks has resumed it.
+static bool is_stopped(const struct fanout *fanout)
+{
+    int64_t resumed_ms = 0;
+    for (const struct table_record *record = NULL;
+         (record = table_job_next_record(fanout->job->row, record));) {
+        if (record->kind != TABLE_RECORD_RESUME || !record->is_live)
+            continue;
+        const struct node_id signer = table_record_signer(record);
+        if (jobs_may_repeat(fanout->schedule->jobs, fanout->job, &signer))
+            resumed_ms = MAX_OF(resumed_ms, stamp_wall_ms(record->stamp));
+    }
+    return rollout_is_stopped(row_of(fanout), resumed_ms);
+}
+
 static void step_fanout(struct fanout *fanout, bool is_cancelled)
 {
     const struct reason why = find_stop_reason(fanout);
     const bool has_rest = fanout->rest_count || fanout->count > fanout->rollout.tasks.count;
     const bool may_start = !why.packed[0] && !is_cancelled, has_more = has_rest && may_start;
     if (fanout->job->spec.fanout_kind == SPREAD_TASKS)
-        task_backlog_update(fanout->schedule, fanout->job, &fanout->key, may_start);
+        task_backlog_update(fanout->schedule, fanout->job, &fanout->key, may_start ? deadline_ms(fanout) : 0);
     if (has_more && fanout->parts.kind != SPREAD_ROLLING)
         claim_tasks(fanout, fanout->rest_count);
     else if (fanout->rollout.tasks.open_count)
@@ -441,7 +474,7 @@ static void step_fanout(struct fanout *fanout, bool is_cancelled)
         end_fanout(fanout, status_of(fanout, LEDGER_CANCELLED), REASON_CONST(FANOUT_CANCELLED));
     else if (!has_more)
         end_fanout(fanout, status_of(fanout, LEDGER_MISSED), has_rest || !fanout->count ? why.packed : "");
-    else if (!rollout_is_stopped(row_of(fanout), jobs_resumed_ms(fanout->job)) && !fanout->job->suspension)
+    else if (!is_stopped(fanout) && !fanout->job->suspension)
         advance_rollout(fanout);
 }
 
@@ -488,6 +521,7 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
     const struct definition *current = jobs_definition(schedule->jobs, job);
     CLEANUP(run_version_deinit) struct run_version version = {0};
     struct fanout fanout = {.schedule = schedule, .job = job, .key = key};
+    cancel_named_tasks(&fanout, (uint16_t)current->batch.count);
     fanout.rollout = rollout_of(&job->attempts, current, row_of(&fanout));
     choose_version(&fanout);
     if (run_version_init(&version, schedule->jobs, job, &key, 1) && version.definition->fanout.kind)
@@ -513,7 +547,7 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
 // their run in the attempt table, so adding them does not disturb the iteration.
 void fanout_advance(struct schedule *schedule, struct job *job)
 {
-    if (!job->has_open_fanout || !schedule_can_claim(schedule, job))
+    if (!job->has_open_fanout || task_backlog_is_dormant(schedule, job) || !schedule_can_claim(schedule, job))
         return;
     bool has_fanouts = false;
     for (size_t i = 0; i < job->attempts.count; i++) {

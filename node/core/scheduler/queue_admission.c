@@ -23,7 +23,9 @@ static struct queue_entry *add_entry(struct schedule *schedule, const struct job
     struct queue_quota quota = {0};
     const struct task_list_item *task = task_list_find(&definition->batch, spread_task_of(&key->target));
     const uint64_t length_ms = task ? task->length_ms : definition->length_ms;
-    uint32_t priority = task ? task->priority : definition_priority(definition);
+    uint32_t priority = task
+                            ? jobs_task_priority(job, &definition->batch, spread_task_of(&key->target).number)
+                            : definition_priority(definition);
     if (scope && scope_limits_jobs(scope))
         quota = (struct queue_quota){.is_limited = true, .signer = job->spec.signer, .slots = scope->slots};
     if (scope && !scope_has_priority(scope, priority))
@@ -100,6 +102,10 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
         return MAX_OF(pending->progress.ready_ms + limit_ms, pending->start_ms + CONDITION_LATE_MS);
     if (job->spec.fanout_kind == SPREAD_TASKS && request_expiry_ms(schedule, pending) != INT64_MAX)
         return request_expiry_ms(schedule, pending);
+    const struct table_run_request *batch =
+        job->task_states ? jobs_find_request(schedule->jobs, &pending->key.cause) : NULL;
+    if (batch) // a pause may last as long as the batch
+        return MAX_OF(pending->start_ms + limit_ms, batch->body.not_after_ms);
     if (run_kind_of_key(&pending->key) != RUN_BACKFILL)
         return MIN_OF(pending->start_ms + limit_ms, request_expiry_ms(schedule, pending));
     if (!pending->entry)
@@ -127,7 +133,7 @@ static struct reason explain_wait_limit(const struct schedule *schedule, const s
 
 void admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    if (jobs_is_held(job, pending))
+    if (job->suspension && jobs_is_held(job, pending))
         schedule_skip(schedule, job, pending, job->suspension->reason);
     else
         schedule_close(schedule, job, &pending->key, LEDGER_MISSED,

@@ -141,6 +141,8 @@ static void predict(struct schedule *schedule)
 void dispatch_run(struct schedule *schedule)
 {
     apply_authority(schedule);
+    if (schedule->tasks.is_reordered) // the new first task must be in the queue before a free slot is filled
+        (void)task_backlog_assign(schedule);
     bool is_settled = make_moves(schedule);
     // Each claim is followed by an event from the disk, which continues this loop.
     for (int i = 0; is_settled && i < LIMIT_LEDGER_ITEM_COUNT_MAX && task_backlog_assign(schedule); i++)

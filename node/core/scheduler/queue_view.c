@@ -96,6 +96,15 @@ static const char *job_name_of(const struct queue_entry *entry)
                                          : ((const struct run *)entry->owner)->job;
 }
 
+static uint32_t task_number_of(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
+{
+    if (!job || !job->row || job->spec.fanout_kind != SPREAD_TASKS)
+        return 0;
+    const struct task_list_item *task =
+        task_list_find(&jobs_definition(jobs, job)->batch, spread_task_of(&key->target));
+    return task ? task->number : 0;
+}
+
 static void fill_pending(const struct schedule *schedule, const struct job *job,
                          const struct jobs_pending *pending, struct control_queue_entry *row)
 {
@@ -103,6 +112,7 @@ static void fill_pending(const struct schedule *schedule, const struct job *job,
     row->run = run_id_of(&occurrence, &schedule->self->id, schedule_generation(schedule, job, &pending->key),
                          pending->attempt);
     row->due_ms = pending->key.due_ms;
+    row->task = task_number_of(schedule->jobs, job, &pending->key);
 }
 
 static void fill_run(const struct schedule *schedule, const struct queue_entry *entry,
@@ -112,6 +122,7 @@ static void fill_run(const struct schedule *schedule, const struct queue_entry *
         const struct run *run = entry->owner;
         row->run = run->id;
         row->due_ms = run->key.due_ms;
+        row->task = task_number_of(schedule->jobs, jobs_find(schedule->jobs, run->job), &run->key);
         row->start_ms = run->started_ms ? run->started_ms : schedule->self->wall_ms;
         if (is_voting(schedule, run))
             show_vote_wait(schedule, run->progress.ready_ms, row);

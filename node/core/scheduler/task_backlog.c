@@ -14,7 +14,8 @@
 #include <string.h>
 
 enum {
-    GATHER_MS = 2000, // how long a chunk waits for the rest of its submission, which may have to go first
+    GATHER_MS = 2000,   // how long a chunk waits for the rest of its submission, which may have to go first
+    DORMANT_MS = 30000, // longest time between two updates of a dormant chunk
     REPORTED_SLOTS_MAX = UINT8_MAX - 1,
 };
 
@@ -22,6 +23,7 @@ struct backlog_task {
     int64_t rank;
     uint32_t number;
     bool is_unclaimed;
+    bool is_held;            // paused or cancelled
     struct node_id executor; // of its unfinished attempt, or zero
 };
 
@@ -35,7 +37,9 @@ struct task_backlog_chunk {
     uint64_t submission;
     int64_t submitted_ms;
     uint64_t gather_until_ms; // monotonic
-    bool may_start, runs_here;
+    int64_t update_ms;        // wall time at which it needs an update even if it is dormant
+    const struct discipline *ranked_by;
+    bool is_dormant, may_start, runs_here;
     bool may_move;                                     // a task in the run queue may go to any other node
     struct resources_item demand[RESOURCES_COUNT_MAX]; // without the default of one slot
     size_t demand_count;
@@ -46,6 +50,7 @@ struct task_backlog_chunk {
     size_t group_turn_count;    // the same for the whole group; set by count_turns()
     struct backlog_task *tasks; // owned
     size_t count, open_count;
+    struct backlog_task head;  // a copy of *next, which saves list_chunks() a cache miss
     struct backlog_task *next; // the unclaimed task that goes first, or NULL
 };
 
@@ -115,7 +120,12 @@ static struct task_backlog_chunk *get_chunk(struct schedule *schedule, struct jo
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     const struct task_list *list = &definition->batch;
     const bool has_limit = definition->group.limit && !definition->group.per[0];
-    struct task_backlog_chunk *chunk = APPEND(backlog->chunks, backlog->count, backlog->capacity);
+    const struct hash lane = lane_of(job, definition);
+    size_t at = 0; // siblings of one lane are adjacent
+    while (at < backlog->count &&
+           !(is_sibling(&backlog->chunks[at], list) && hash_equal(&backlog->chunks[at].lane, &lane)))
+        at++;
+    struct task_backlog_chunk *chunk = SORTED_INSERT(backlog->chunks, backlog->count, backlog->capacity, at);
     *chunk = (struct task_backlog_chunk){.job_index = job->index,
                                          .definition = job->spec.definition_id,
                                          .key = *run,
@@ -124,7 +134,7 @@ static struct task_backlog_chunk *get_chunk(struct schedule *schedule, struct jo
                                          .gather_until_ms = schedule->self->now_ms + GATHER_MS,
                                          .may_move = !definition->retry_on && !definition->when.count,
                                          .demand_count = definition->demand.count,
-                                         .lane = lane_of(job, definition),
+                                         .lane = lane,
                                          .group = group_of(definition),
                                          .group_limit = has_limit ? definition->group.limit : SIZE_MAX,
                                          .tasks = base_alloc(list->count, sizeof *chunk->tasks),
@@ -143,16 +153,20 @@ static void rank_tasks(const struct schedule *schedule, struct task_backlog_chun
     const struct resources *capacity = &schedule->self->capacity;
     struct discipline_context context = {.span_ms = choice->span_ms};
     struct queue_entry entry = {0};
+    chunk->ranked_by = choice->discipline;
     for (size_t i = 0; i < capacity->count; i++) {
         const struct resources_item *item = &capacity->items[i];
         context.share += (double)MIN_OF(amount_of(chunk, item->name), item->amount) / (double)item->amount;
     }
     for (size_t i = 0; i < list->count; i++) {
         const struct task_list_item *task = &list->items[i];
-        entry.params.priority = (uint8_t)task->priority;
+        const struct jobs_task_state state = jobs_task_state(chunk->job, i + 1);
+        entry.params.priority = (uint8_t)jobs_task_priority(chunk->job, list, i + 1);
         entry.params.length_ms = task->length_ms ? task->length_ms : ADMISSION_UNKNOWN_MS;
-        chunk->tasks[i] = (struct backlog_task){
-            .rank = choice->discipline->rank(&entry, &context), .number = task->number, .is_unclaimed = true};
+        chunk->tasks[i] = (struct backlog_task){.rank = choice->discipline->rank(&entry, &context),
+                                                .number = task->number,
+                                                .is_unclaimed = true,
+                                                .is_held = state.is_paused || state.is_cancelled};
     }
 }
 
@@ -160,8 +174,10 @@ static void choose_next(struct task_backlog_chunk *chunk)
 {
     chunk->next = NULL;
     for (struct backlog_task *task = chunk->tasks; task < chunk->tasks + chunk->count; task++)
-        if (task->is_unclaimed && (!chunk->next || task->rank < chunk->next->rank))
+        if (task->is_unclaimed && !task->is_held && (!chunk->next || task->rank < chunk->next->rank))
             chunk->next = task;
+    if (chunk->next)
+        chunk->head = *chunk->next;
 }
 
 static struct backlog_task *find_task(const struct task_backlog_chunk *chunk, const struct attempts_key *key)
@@ -171,13 +187,14 @@ static struct backlog_task *find_task(const struct task_backlog_chunk *chunk, co
 }
 
 void task_backlog_update(struct schedule *schedule, struct job *job, const struct attempts_key *run,
-                         bool may_start)
+                         int64_t deadline_ms)
 {
     struct task_backlog_chunk *chunk = get_chunk(schedule, job, run);
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     chunk->job = job;
     chunk->epoch = job->ownership.epoch;
-    chunk->may_start = may_start;
+    chunk->may_start = deadline_ms && !job->suspension;
+    chunk->update_ms = MIN_OF(deadline_ms, schedule->self->wall_ms + DORMANT_MS);
     chunk->runs_here = jobs_runs_on(schedule->jobs, job, &schedule->self->id);
     chunk->open_count = chunk->turn_count = 0;
     rank_tasks(schedule, chunk, &definition->batch);
@@ -190,7 +207,7 @@ void task_backlog_update(struct schedule *schedule, struct job *job, const struc
             may_be_open ? run_task_of_attempts(definition, row) : (struct run_task){0};
         const struct attempt *open = state.next.open;
         // Only in a serial batch does a failed task keep its turn
-        chunk->turn_count += may_be_open && state.status == LEDGER_OPEN &&
+        chunk->turn_count += may_be_open && !task->is_held && state.status == LEDGER_OPEN &&
                              (chunk->group_limit == 1 || !attempts_last_ended(row));
         task->is_unclaimed = false;
         task->executor = open ? open->executor : (struct node_id){{0}};
@@ -212,15 +229,29 @@ static bool is_current(const struct schedule *schedule, const struct task_backlo
     return open && !open->is_cancelled;
 }
 
-static void drop_ended_chunks(struct schedule *schedule)
+static struct task_backlog_chunk *find_chunk(const struct schedule *schedule, const struct job *job)
 {
-    struct task_backlog *backlog = &schedule->tasks;
-    for (size_t i = backlog->count; i-- > 0;) {
-        if (is_current(schedule, &backlog->chunks[i]))
-            continue;
-        free(backlog->chunks[i].tasks);
-        SORTED_REMOVE(backlog->chunks, backlog->count, i);
-    }
+    for (size_t i = 0; i < schedule->tasks.count; i++)
+        if (schedule->tasks.chunks[i].job == job && is_current(schedule, &schedule->tasks.chunks[i]))
+            return &schedule->tasks.chunks[i];
+    return NULL;
+}
+
+bool task_backlog_is_dormant(const struct schedule *schedule, const struct job *job)
+{
+    const struct task_backlog_chunk *chunk = find_chunk(schedule, job);
+    return chunk && chunk->is_dormant && schedule->self->wall_ms < chunk->update_ms &&
+           chunk->ranked_by == schedule->jobs->queue.choice.discipline;
+}
+
+void task_backlog_invalidate(struct schedule *schedule, struct job *job)
+{
+    struct task_backlog_chunk *chunk = find_chunk(schedule, job);
+    if (!chunk)
+        return;
+    schedule->tasks.is_reordered = true;
+    task_backlog_update(schedule, job, &chunk->key, chunk->update_ms);
+    chunk->update_ms = MIN_OF(chunk->update_ms, schedule->self->wall_ms);
 }
 
 // Adjusts our estimate of another node's free slots, which its next ping replaces.
@@ -234,8 +265,10 @@ void task_backlog_on_end(struct schedule *schedule, const struct job *job, const
 {
     schedule->tasks.may_assign |= schedule->tasks.count > 0;
     for (size_t i = 0; i < schedule->tasks.count; i++) {
-        const struct task_backlog_chunk *chunk = &schedule->tasks.chunks[i];
+        struct task_backlog_chunk *chunk = &schedule->tasks.chunks[i];
         const struct backlog_task *ended = chunk->job_index == job->index ? find_task(chunk, task) : NULL;
+        if (ended)
+            chunk->is_dormant = false;
         if (ended && !node_id_is_zero(&ended->executor) &&
             !node_id_equal(&ended->executor, &schedule->self->id))
             add_free_slots(schedule, &ended->executor, (int64_t)amount_of(chunk, RESOURCES_SLOTS));
@@ -259,6 +292,8 @@ struct executor {
 
 struct choice {
     struct schedule *schedule;
+    struct task_backlog_chunk **chunks; // owned array of those that are not dormant
+    size_t chunk_count, chunk_capacity;
     struct candidate *tasks; // owned
     size_t task_count, task_capacity;
     struct executor *nodes; // owned
@@ -292,19 +327,68 @@ static int by_load(const void *left, const void *right)
     return by_id(a, &b->node.rank.id);
 }
 
+static void wake_chunk(struct choice *choice, struct task_backlog_chunk *chunk)
+{
+    if (chunk && chunk->is_dormant) {
+        chunk->is_dormant = false;
+        *APPEND(choice->chunks, choice->chunk_count, choice->chunk_capacity) = chunk;
+    }
+}
+
+// Lists the chunks that are not dormant. One that is overdue for an update is listed, as it may have ended.
+static void list_chunks(struct choice *choice)
+{
+    const struct task_backlog *backlog = &choice->schedule->tasks;
+    struct candidate first = {0};
+    choice->chunk_count = 0;
+    for (size_t i = 0; i < backlog->count; i++) {
+        struct task_backlog_chunk *chunk = &backlog->chunks[i];
+        const struct candidate next = {chunk, &chunk->head, NULL};
+        chunk->is_dormant = true;
+        if (chunk->open_count || chunk->turn_count || chunk->update_ms <= choice->schedule->self->wall_ms ||
+            !chunk->may_start)
+            wake_chunk(choice, chunk);
+        if (!chunk->next || !chunk->may_start)
+            continue;
+        const bool is_rival = first.chunk && first.chunk->submission == chunk->submission &&
+                              memcmp(&first.chunk->lane, &chunk->lane, sizeof chunk->lane) == 0;
+        if (!is_rival)
+            wake_chunk(choice, first.chunk);
+        if (!is_rival || by_rank(&next, &first) < 0)
+            first = next;
+    }
+    wake_chunk(choice, first.chunk);
+}
+
+// If a listed chunk has ended, drops all that have, and returns true. The list is invalid then.
+static bool drop_ended_chunks(const struct choice *choice)
+{
+    struct task_backlog *backlog = &choice->schedule->tasks;
+    bool has_ended = false;
+    for (size_t i = 0; i < choice->chunk_count; i++)
+        has_ended |= !is_current(choice->schedule, choice->chunks[i]);
+    for (size_t i = backlog->count; has_ended && i-- > 0;) {
+        if (is_current(choice->schedule, &backlog->chunks[i]))
+            continue;
+        free(backlog->chunks[i].tasks);
+        SORTED_REMOVE(backlog->chunks, backlog->count, i);
+    }
+    return has_ended;
+}
+
 // Counts the claimed tasks of each chunk's group. A task that may wait indefinitely, for a condition or the
 // end of a pause, holds up only its own submission.
-static void count_turns(struct task_backlog *backlog)
+static void count_turns(const struct choice *choice)
 {
-    for (size_t i = 0; i < backlog->count; i++)
-        backlog->chunks[i].group_turn_count = 0;
-    for (size_t i = 0; i < backlog->count; i++) {
-        const struct task_backlog_chunk *busy = &backlog->chunks[i];
+    for (size_t i = 0; i < choice->chunk_count; i++)
+        choice->chunks[i]->group_turn_count = 0;
+    for (size_t i = 0; i < choice->chunk_count; i++) {
+        const struct task_backlog_chunk *busy = choice->chunks[i];
         if (!busy->turn_count || busy->group_limit == SIZE_MAX)
             continue;
         const bool is_moving = busy->may_move && !busy->job->suspension;
-        for (size_t k = 0; k < backlog->count; k++) {
-            struct task_backlog_chunk *chunk = &backlog->chunks[k];
+        for (size_t k = 0; k < choice->chunk_count; k++) {
+            struct task_backlog_chunk *chunk = choice->chunks[k];
             if (hash_equal(&chunk->group, &busy->group) &&
                 (is_moving || chunk->submission == busy->submission))
                 chunk->group_turn_count += busy->turn_count;
@@ -323,7 +407,8 @@ static void list_tasks(struct choice *choice, struct task_backlog_chunk *chunk)
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *pending = &job->pending.items[i];
         struct backlog_task *task = find_task(chunk, &pending->key);
-        if (task && (pending->entry || pending->attempt == 1)) // a retry's delay holds up no other task
+        if (task && !task->is_held &&
+            (pending->entry || pending->attempt == 1)) // a retry's delay holds up no other task
             *APPEND(choice->tasks, choice->task_count, choice->task_capacity) =
                 (struct candidate){chunk, task, pending};
     }
@@ -333,7 +418,8 @@ static void count_load(struct choice *choice, const struct task_backlog_chunk *c
 {
     for (size_t i = 0, at; chunk->open_count && i < chunk->count; i++) {
         const struct node_id *id = &chunk->tasks[i].executor;
-        if (node_id_is_zero(id) || !sorted_find(SORTED(choice->nodes, choice->node_count, by_id), id, &at))
+        if (node_id_is_zero(id) || chunk->tasks[i].is_held ||
+            !sorted_find(SORTED(choice->nodes, choice->node_count, by_id), id, &at))
             continue;
         struct executor *executor = &choice->nodes[at];
         executor->task_count++;
@@ -355,8 +441,8 @@ static void list_nodes(struct choice *choice)
             *APPEND(choice->nodes, choice->node_count, choice->node_capacity) =
                 (struct executor){.node = view->nodes[i], .capacity = capacity};
     }
-    for (size_t i = 0; i < schedule->tasks.count; i++)
-        count_load(choice, &schedule->tasks.chunks[i]);
+    for (size_t i = 0; i < choice->chunk_count; i++)
+        count_load(choice, choice->chunks[i]);
     if (choice->node_count)
         qsort(choice->nodes, choice->node_count, sizeof *choice->nodes, by_load);
 }
@@ -510,13 +596,17 @@ bool task_backlog_assign(struct schedule *schedule)
 {
     struct task_backlog *backlog = &schedule->tasks;
     struct choice choice = {.schedule = schedule};
+    backlog->is_reordered = false;
     if (!backlog->may_assign)
         return false;
-    drop_ended_chunks(schedule);
-    count_turns(backlog);
-    for (size_t i = 0; i < backlog->count; i++)
-        list_tasks(&choice, &backlog->chunks[i]);
+    do
+        list_chunks(&choice);
+    while (drop_ended_chunks(&choice));
+    count_turns(&choice);
+    for (size_t i = 0; i < choice.chunk_count; i++)
+        list_tasks(&choice, choice.chunks[i]);
     backlog->may_assign = choice.task_count && assign_first(&choice);
+    free(choice.chunks);
     free(choice.tasks);
     free(choice.nodes);
     return backlog->may_assign;

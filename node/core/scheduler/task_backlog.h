@@ -12,6 +12,9 @@
 //
 // No more tasks are claimed than their concurrency group lets run. Otherwise they would wait for permits on
 // several nodes, and start in the order of those requests.
+//
+// A submission may have hundreds of chunks. Only those with claimed tasks, and the one with the next task of
+// each demand, take part in a decision. The others are dormant.
 #ifndef NODE_CORE_SCHEDULER_TASK_BACKLOG_H
 #define NODE_CORE_SCHEDULER_TASK_BACKLOG_H
 
@@ -24,14 +27,19 @@ struct schedule;
 struct task_backlog {
     struct task_backlog_chunk *chunks; // owned
     size_t count, capacity;
-    bool may_assign; // something has changed since task_backlog_assign() last found nothing to do
+    bool is_reordered; // an operator has changed tasks since the last task_backlog_assign()
+    bool may_assign;   // something has changed since task_backlog_assign() last found nothing to do
 };
 
 void task_backlog_deinit(struct task_backlog *backlog);
-// Reads from the attempt table which tasks of a chunk's open run wait, and where the others run. Unless
-// `may_start`, none of them is assigned until the next call.
+// Reads from the attempt table which tasks of a chunk's open run wait, and where the others run. They may
+// start up to the wall time `deadline_ms`. If that is 0, none is assigned until the next call.
 void task_backlog_update(struct schedule *schedule, struct job *job, const struct attempts_key *run,
-                         bool may_start);
+                         int64_t deadline_ms);
+// Returns true if the job is a chunk that needs no update for now.
+bool task_backlog_is_dormant(const struct schedule *schedule, const struct job *job);
+// Ranks the chunk's tasks again after an operator has changed them, and ends its dormancy.
+void task_backlog_invalidate(struct schedule *schedule, struct job *job);
 // Counts the slots of a task that has ended on another node as free.
 void task_backlog_on_end(struct schedule *schedule, const struct job *job, const struct attempts_key *task);
 // Sends one task to another node or adds it to the run queue. Returns false if no node can take one.

@@ -12,6 +12,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/task_changes.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/table_sync.h"
 #include "node/core/triggers/backfill.h"
@@ -249,6 +250,8 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     char name[NAME_JOB_SIZE];
     recovery_request_job(request, name);
     struct job *job = jobs_find(schedule->jobs, name);
+    if (job && request->tasks.kind)
+        task_changes_apply(schedule, job);
     if (!schedule->self->is_ready || table_run_request_is_denied(row) || !concerns(schedule, job, request))
         return;
     JOBS_WORK_ON(schedule->jobs, job);

@@ -314,6 +314,7 @@ static void describe_queue_entry(struct object out, const void *item)
     object_count_if(out, "group_held", has_group, run->group_held);
     object_text_or_null(out, "group_awaited", run->group_awaited);
     object_count_if(out, "key_slots", run->key_slots > 0, run->key_slots);
+    object_count_if(out, "task", run->task > 0, run->task);
     object_reason(out, "waits_for", run->waits_for);
     object_bool(out, "is_slot_reserved", run->is_slot_reserved);
     object_bool(out, "awaits_votes", run->awaits_votes);
@@ -400,6 +401,8 @@ static void describe_batch(struct object out, const void *item)
     object_count(out, "tasks_running", batch->running_count);
     object_count(out, "tasks_waiting", batch->waiting_count);
     object_count(out, "tasks_missing", batch->missing_count);
+    object_count(out, "tasks_cancelled", batch->cancelled_count);
+    object_count(out, "tasks_paused", batch->paused_count);
     object_time(out, "submitted", batch->submitted_ms);
     object_time(out, "started", batch->started_ms);
     object_time(out, "ended", batch->ended_ms);
@@ -412,6 +415,10 @@ static void describe_batch_task(struct object out, const void *item)
     const struct control_batch_task *task = item;
     object_job(out, "batch", task->batch);
     object_count(out, "task", task->number);
+    char submission[sizeof "01234567"];
+    snprintf(submission, sizeof submission, "%08x", task->submission);
+    object_text(out, "submission", submission);
+    object_bool(out, "is_paused", task->is_paused);
     object_texts(out, "args", task->arguments, task->argument_count);
     object_count(out, "priority", task->priority);
     object_count_if(out, "length_ms", task->length_ms, task->length_ms);

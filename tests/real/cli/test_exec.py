@@ -184,7 +184,7 @@ class Exec(fleet_case.FleetCase):
             self.exec("--operator", key, "--shell", self.mark("once"), status=1)
         self.assertEqual(self.a.runs(), [])
         name, _ = self.states("--shell", self.mark("once"))
-        self.assertEqual(self.a.ask("run", name, "--wait", "--operator", keys["trigger"], status=1)["outcome"], "denied")
+        self.assertIn("`define`", self.a.run("run", name, "--operator", keys["trigger"], status=1).stderr)
         self.assertEqual(self.marks("once"), "a")
         self.assertIn("reserved", self.a.run("add", f"x{name}", *fleet.USER, "--", "true", status=2).stderr)
         self.assertIn("reserved", self.a.run("set", name, "--every", "1s", status=None).stderr)

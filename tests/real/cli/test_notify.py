@@ -133,6 +133,16 @@ class Channels(fleet_case.FleetCase):
             self.assertIn("overdue since", node.run(*command, status=fleet.FAILED).stdout)
         self.assertIn("not healthy: overdue since", node.run("why", "backup").stdout)
 
+    def test_failed_tasks_cause_one_alert_for_each_submission(self):
+        self.node.run("notify", "add", "phone", f"{self.web.url}/topic", "--no-test")
+        submit = ("submit", "--batch", "sim", *fleet.USER, "--shell", 'echo oops; sleep "$1"; false', "--tasks", "-")
+        self.node.run(*submit, stdin='{"args": [0]}\n{"args": [600]}\n{"args": [0], "demand": {"memory": "1M"}}')
+        fleet.wait_until(self.web.titles, 60, "an alert arrives while the batch runs")
+        self.node.run(*submit, stdin='{"args": [0]}')
+        fleet.wait_until(lambda: "batch sim: task 4 failed" in self.web.titles(), 60, "the next submission is reported")
+        self.assertEqual(len(self.web.titles()), 2)
+        self.assertIn("| oops", self.web.at("/topic")[1]["body"])
+
     def test_heartbeat_is_sent(self):
         self.node.run("notify", "add", "alive", f"heartbeat:{self.web.url}/ping", "--every", "1s", "--no-test")
         fleet.wait_until(lambda: len(self.web.at("/ping")) > 1, 30, "heartbeats arrive")

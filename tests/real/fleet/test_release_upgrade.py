@@ -128,6 +128,8 @@ class ReleaseUpgrade(fleet_case.FleetCase):
         self.b.run("submit", *fleet.USER, "--batch", batch, "--each-line", "-", "--workers", "--demand", "slots=9",
                    *self.noted("$1", hold), stdin="".join(f"{task}\n" for task in range(TASK_COUNT)))
         fleet.wait_until(lambda: self.starts(held) and len(self.starts(batch)) >= 4, 90, "each node runs a task")
+        for new in [other for other in (self.a, self.b, self.c) if not other.binary][:1]:
+            self.assertIn("older version", new.run("pause", batch, status=fleet.FAILED).stderr)
         self.results |= self.successes(self.b)
         if end:
             self.replace_cold(node, end, max(history.ms_of(result[3]) for result in self.results if result[0] == "voted"))

@@ -40,7 +40,7 @@ class Batches(fleet_case.FleetCase):
         log = node.run("logs", "sim", "--task", "2")
         self.assertEqual((log.stdout, "'two words'" in log.stderr), ("sim 2\n", True))
         shown = node.ask("batches", "sim", "--failed")
-        self.assertIn("--failed", node.run("retry", "sim", status=fleet.NOT_FOUND).stderr)
+        self.assertIn("--failed", node.run("run", "sim", status=fleet.NOT_FOUND).stderr)
         self.assertIn("--failed", node.run("retry", shown["tasks"][0]["run"], status=fleet.FAILED).stderr)
         self.assertEqual(http.parts("/v1/batches", "batch_task", batch="sim", failed=True), shown.pop("tasks"))
         self.assertEqual(http.parts("/v1/batches", "batch"), [shown])
@@ -57,7 +57,7 @@ class Batches(fleet_case.FleetCase):
         self.assertCountEqual(self.seen(), words + 2 * words[3:])
         node.run("retry", "sim", "--failed", status=fleet.FAILED)
         end = node.ask("submit", "--batch", "sim", "--wait", *fleet.USER, "--", "echo", "single")
-        self.assertEqual((end["task_count"], end["tasks_ok"]), (6, 6))
+        self.assertEqual((end["task_count"], end["tasks_ok"]), (1, 1))
         self.assertEqual(node.run("logs", "sim", "--task", "6").stdout, "single\n")
         self.submit("again", [{}, {}], "[ $KATYDID_ATTEMPT = 2 ]", "--retry", "1", "--retry-delay", "100ms", "--wait")
 
@@ -73,6 +73,88 @@ class Batches(fleet_case.FleetCase):
             self.assertCountEqual([task[key] for task in tasks], range(1, 17))
         self.node.run("cancel", "x", "--batch")
         self.node.await_one_off({})
+
+    def await_seen(self, count):
+        fleet.wait_until(lambda: len(self.seen()) == count, 60, f"{count} tasks have started")
+
+    def test_submissions_are_kept_apart(self):
+        node = self.node
+        node.start()
+        wrong = self.submit("x", [{}, {}], f"echo wrong >> {self.witness}; false", "--wait", status=fleet.FAILED)["id"]
+        node.run("cancel", "x")
+        right = self.submit("x", [{}, {}], "pwd -P")
+        self.assertEqual((right["first_task"], right["last_task"], node.ask("wait", right["id"])["tasks_ok"]), (3, 4, 2))
+        self.assertEqual(node.run("logs", "x").stdout, 2 * f"{os.getcwd()}\n")
+        lost = self.submit("x", [{}], "true", "--directory", "missing", "--wait", status=fleet.FAILED)
+        self.assertIn("/missing", lost["tasks"][0]["reason"])
+        self.assertIn(wrong, node.run("retry", "x", "--wait", status=fleet.FAILED).stderr)
+        node.run("retry", "x:2", "--wait", status=fleet.FAILED)
+        self.assertEqual(len(self.seen()), 3)
+        for name in ("x:0", "x:3-2", "x@1", "x:"):
+            node.run("wait", name, status=2)
+        for name in ("x:6", "x@00000001", wrong + ":3"):
+            node.run("cancel", name, status=fleet.NOT_FOUND)
+
+    def test_tasks_are_paused_cancelled_and_reordered(self):
+        node = self.node
+        node.start("--slots", "1")
+        night = ("--operator", node.operator("night", "--action", "pause"))
+        self.submit("x", 7 * [{}], f"echo $KATYDID_TASK >> {self.witness}; {self.hold}")
+        self.await_seen(1)
+        self.assertRegex(node.run("queue").stdout, r"x:1 +running.*\n +x:2 +waiting.* x \(50\)")
+        node.run("pause", "x", *night)
+        node.run("set", "x:6", "--priority", "90", *night, status=fleet.FAILED)
+        node.run("set", "x:6", "--priority", "90")
+        node.run("cancel", "x:1", "x:3-4")
+        fleet.wait_until(lambda: "3 cancelled, 4 paused" in node.run("batches", "x").stdout, 60, "the changes apply")
+        node.stop()
+        os.mkdir(self.gate)
+        node.start("--slots", "1")
+        node.run("resume", "x", "--task", "7")
+        node.run("wait", "x:7")
+        node.run("resume", "x")
+        self.assertEqual(node.ask("wait", "x", status=fleet.FAILED)["tasks_cancelled"], 3)
+        self.assertEqual(self.seen(), list("17625"))
+
+    def test_large_submission_has_one_id(self):
+        self.node.start()
+        self.node.run("drain")
+        name = self.submit("x", 10001 * [{}], "true")["id"]
+        shown = self.node.ask("batches", name, "--failed")
+        self.assertEqual((shown["tasks_waiting"], shown["tasks_missing"]), (10001, 0))
+
+    def test_gpus_stay_exclusive(self):
+        node, shell = self.node, f"echo $CUDA_VISIBLE_DEVICES >> {self.witness}"
+        node.start("--slots", "1", "--resource", "gpu=3", "--queue", "srtf")
+        self.submit("long", [{"length": "1h", "demand": {"gpu": 2}}], f"{shell}; {self.hold}")
+        self.await_seen(1)
+        node.add("short", "--at", "2099-01-01 00:00", "--length", "1s", "--demand", "gpu=1", "--shell", shell)
+        for disturb in (node.kill_network_process, lambda: node.run("restart")):
+            disturb()
+            node.wait_ready()
+            node.run("run", "short", "--wait")  # it freezes the task
+        os.mkdir(self.gate)
+        node.run("wait", "long")
+        node.run("run", "short", "--wait")
+        self.assertEqual(self.seen(), ["0,1", "2", "2", "0"])
+
+    def test_key_commands_see_one_off_work(self):
+        node = self.node
+        node.start("--slots", "2")
+        leaver, night = node.operator("leaver"), node.operator("night", "--action", "pause", "--action", "trigger")
+        name = node.ask("exec", "--operator", leaver, "--rolling", "1", *fleet.USER, "--", "false", status=fleet.FAILED)["name"]
+        for command in ("resume", "run"):
+            self.assertIn("`define`", node.run(command, name, "--operator", night, status=fleet.FAILED).stderr)
+        self.submit("x", 5 * [{}], f"echo $KATYDID_TASK >> {self.witness}; [ $KATYDID_TASK = 1 ] || {self.hold}", "--operator", leaver)
+        self.await_seen(3)
+        node.run("cancel", "x:5", "--operator", leaver)
+        node.run("wait", "x:5", status=fleet.FAILED)
+        for options in ((), ("--adopt",)):
+            answer = node.ask("key", "revoke", "leaver", *options)
+            self.assertEqual((answer["batches"], answer["execs"]), (["x"], [name]))
+        os.mkdir(self.gate)
+        node.run("wait", "x:1-4")
+        self.assertCountEqual(self.seen(), "123234")
 
     def test_wait_survives_a_restart(self):
         node = self.node
@@ -136,8 +218,8 @@ class Batches(fleet_case.FleetCase):
         key = node.operator("student", "--max-priority", "30")
         plain, objects = ("--each-line", "-"), ("--tasks", "-")
         for options, text, message in (
-                (plain, "\n \n", "has no tasks"), (plain, 10001 * "x\n", "more than 10000"), (plain, "a\0b", "NUL"),
-                (plain, "a\n" + 5000 * "x", "line 2: .*4 KiB"), (plain, 3000000 * "x", "2 MiB"), (("--tasks", "/missing"), "", "cannot read"),
+                (plain, "\n \n", "has no tasks"), (plain, 100001 * "x\n", "more than 100000"), (plain, "a\0b", "NUL"),
+                (plain, "a\n" + 5000 * "x", "line 2: .*4 KiB"), (plain, 17000000 * "x", "16 MiB"), (("--tasks", "/missing"), "", "cannot read"),
                 (objects, "{}\nword", "line 2: .*JSON"), (objects, '{"prio": 1}', "unknown key"), (objects, '{"args": "a"}', "list"),
                 (objects, '{"priority": 101}', "0 to 100"), (objects, '{"length": "soon"}', "duration"),
                 (objects, '{}\n{"demand": {"gpu": 2001}}', "gpu"), (("--where", "a=b"), "", "no node matches"),

@@ -427,6 +427,27 @@ struct sim_record sim_job_backfill(struct sim *sim, const char *job, int64_t fro
         sim, job, (struct run_request){.action = RUN_REQUEST_RUN, .from_ms = from_ms, .until_ms = until_ms});
 }
 
+struct sim_record sim_job_change_tasks(struct sim *sim, const char *job, struct task_change tasks,
+                                       int64_t until_ms)
+{
+    if (tasks.kind >= TASK_CHANGE_CANCEL)
+        return sign_request(sim, job,
+                            (struct run_request){.action = RUN_REQUEST_CANCEL, .run = {{1}}, .tasks = tasks});
+    const struct sim_name *name = find_or_add(sim, job);
+    struct sim_record record = {0};
+    struct pause pause = {.namespace_name = "main",
+                          .incarnation = name->incarnation,
+                          .stamp = next_stamp(sim),
+                          .until_ms = until_ms,
+                          .lifts = &name->definition,
+                          .lift_count = 1,
+                          .authority_number = 1,
+                          .tasks = tasks};
+    snprintf(pause.name, sizeof pause.name, "%s", job);
+    record.id = support_sign_pause(&sim->fleet->operator_, &pause, &record.envelope);
+    return record;
+}
+
 struct sim_record sim_job_cancel(struct sim *sim, const char *job)
 {
     return sign_request(sim, job, (struct run_request){.action = RUN_REQUEST_CANCEL});

@@ -139,6 +139,8 @@ struct sim_record sim_job_emit(struct sim *sim, const char *event, uint64_t expi
 // Like sim_job_emit, but signed by `node` unless that is NULL.
 struct sim_record sim_job_emit_as(struct sim *sim, const struct sim_node *node, const char *event,
                                   uint64_t expires_ms);
+struct sim_record sim_job_change_tasks(struct sim *sim, const char *name, struct task_change tasks,
+                                       int64_t until_ms);
 struct sim_record sim_job_cancel(struct sim *sim, const char *name);
 
 struct sim_name *sim_jobs_find(const struct sim *sim, const char *name);

@@ -16,27 +16,15 @@ enum {
     BAR_WIDTH = 20,
     POLL_MS_MIN = 50,
     POLL_MS_MAX = 2000,
-    REST_FACTOR = 4,    // the pause after a query is at least this many times its duration
-    REST_MS_MAX = 5000, // but no longer than this
-    STALLED_MS = 3000,  // after this long without a running task, `wait` looks for the cause
-    MISSING_MS = 60000, // how long `wait` expects tasks that this node has not received
+    REST_FACTOR = 40,    // the pause after a query is this many times its duration, unless the end is near
+    REST_MS_MAX = 20000, // but no longer than this
+    STALLED_MS = 3000,   // after this long without a running task, `wait` looks for the cause
+    MISSING_MS = 60000,  // how long `wait` expects tasks that this node has not received
 };
 
 static uint32_t count_ended(const struct control_batch *batch)
 {
     return batch->ok_count + batch->failed_count + batch->unrun_count;
-}
-
-static struct print_text describe_counts(const struct control_batch *batch)
-{
-    static const char *const WORDS[] = {"failed", "not run", "running", "waiting", "not received"};
-    const uint32_t counts[] = {batch->failed_count, batch->unrun_count, batch->running_count,
-                               batch->waiting_count, batch->missing_count};
-    struct print_text text = print_format("%u ok", batch->ok_count);
-    for (size_t i = 0; i < COUNT_OF(counts); i++)
-        if (counts[i])
-            text = print_format("%s, %u %s", text.text, counts[i], WORDS[i]);
-    return text;
 }
 
 static struct print_text describe_end(const struct control_batch *batch)
@@ -56,10 +44,8 @@ static void print_tasks(struct batch_view *view)
     for (size_t i = 0; i < view->task_count; i++) {
         const struct control_batch_task *task = &view->tasks[i];
         const bool is_open = task->status == LEDGER_OPEN;
-        const char *state = task->started_ms && !task->ended_ms ? "running" : "waiting";
         grid_add_format(&grid, "%u", task->number);
-        grid_add_colour(&grid, is_open ? state : ledger_status_text(task->status),
-                        terminal_colour_of(task->status));
+        grid_add_colour(&grid, batch_view_state(task), terminal_colour_of(task->status));
         grid_add(&grid, task->node[0] ? task->node : "-");
         grid_add(&grid, task->started_ms && task->ended_ms
                             ? print_duration(task->ended_ms - task->started_ms).text
@@ -77,20 +63,37 @@ static void print_tasks(struct batch_view *view)
     grid_deinit(&grid);
 }
 
+// Says which tasks came from which submission, if the listed ones came from several.
+static void print_submissions(const struct batch_ref *ref, const struct batch_view *view)
+{
+    for (size_t first = 0, end = 0; first < view->task_count; first = end) {
+        struct batch_ref part = *ref;
+        part.submission = view->tasks[first].submission;
+        while (end < view->task_count && view->tasks[end].submission == part.submission)
+            end++;
+        part.first = view->tasks[first].number;
+        part.last = view->tasks[end - 1].number;
+        if (end - first > 1 && end - first < view->task_count)
+            print_line("submission: %s", batch_ref_text(&part).text);
+    }
+}
+
 static json_t *document_of(const struct control_batch *batch)
 {
     return reply_json(&(struct control_reply){.kind = CONTROL_REPLY_BATCH, .is.batch = *batch}, NULL);
 }
 
-static void show_batch(const struct command_line *line, struct batch_view *view)
+static void show_batch(const struct command_line *line, const struct batch_ref *ref, struct batch_view *view)
 {
     const struct control_batch *batch = view->batches;
-    const char *name = name_short_job(batch->batch);
+    const struct print_text named = batch_ref_text(ref);
+    const char *name = named.text;
     if (!command_line_has(line, "json")) {
         print_tasks(view);
-        print_line("%s: %s%s", name, describe_counts(batch).text, describe_end(batch).text);
+        print_submissions(ref, view);
+        print_line("%s: %s%s", name, batch_view_describe(batch).text, describe_end(batch).text);
         if (batch->failed_count)
-            print_line("log:   katydid logs %s --task N", name);
+            print_line("log:   katydid logs %s --failed", name);
         if (batch->failed_count || batch->unrun_count)
             print_line("retry: katydid retry %s --failed", name);
         return;
@@ -101,6 +104,8 @@ static void show_batch(const struct command_line *line, struct batch_view *view)
                                                                         .is.batch_task = view->tasks[i]},
                                                 NULL));
     json_object_set_new(document, "tasks", tasks);
+    if (ref->submission)
+        json_object_set_new(document, "id", document_text(name));
     document_print(document);
 }
 
@@ -118,7 +123,7 @@ static void show_list(const struct command_line *line, const struct control_repl
         grid_add(&grid, print_relative(batch->submitted_ms, clock_wall_ms()).text);
         grid_add_format(&grid, "%u", batch->task_count);
         grid_add(&grid, batch->command);
-        grid_add_format(&grid, "%s%s", describe_counts(batch).text, describe_end(batch).text);
+        grid_add_format(&grid, "%s%s", batch_view_describe(batch).text, describe_end(batch).text);
     }
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:O, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
@@ -135,15 +140,14 @@ int commands_batches(const struct command_line *line)
     CLEANUP(client_close) struct client client = {0};
     CLEANUP(batch_view_deinit) struct batch_view view = {0};
     const bool is_failed = command_line_has(line, "failed");
-    char batch[NAME_JOB_SIZE] = "";
+    struct batch_ref ref = {0};
     if (line->argument_count)
-        RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), batch));
+        RETURN_IF_ERROR(batch_ref_read(line, 0, &ref));
     RETURN_IF_ERROR(client_open(line, &client));
-    const struct control_request request = {
-        .job = batch, .failed = is_failed, .tasks = batch[0] && !is_failed};
-    RETURN_IF_ERROR(batch_view_fetch(&client, request, &view));
-    if (batch[0])
-        show_batch(line, &view);
+    const struct control_request request = {.failed = is_failed, .tasks = ref.batch[0] && !is_failed};
+    RETURN_IF_ERROR(batch_view_fetch(&client, batch_ref_select(&ref, request), &view));
+    if (ref.batch[0])
+        show_batch(line, &ref, &view);
     else
         show_list(line, &client.end, &view);
     if (client.end.unreachable_count)
@@ -169,18 +173,20 @@ static void draw_bar(const struct control_batch *batch)
     fprintf(stderr, "\r\033[K%.*s\r", (int)MIN_OF(terminal_columns(stderr) - 1, sizeof text), text.text);
 }
 
-static int explain_stall(struct client *client, const char *batch)
+static int explain_stall(struct client *client, const struct batch_ref *ref)
 {
     CLEANUP(batch_view_deinit) struct batch_view view = {0};
     const char *reason = "";
-    RETURN_IF_ERROR(batch_view_fetch(client, (struct control_request){.job = batch, .tasks = true}, &view));
+    RETURN_IF_ERROR(
+        batch_view_fetch(client, batch_ref_select(ref, (struct control_request){.tasks = true}), &view));
     for (size_t i = 0; !reason[0] && i < view.task_count; i++)
         if (view.tasks[i].status == LEDGER_OPEN && !view.tasks[i].attempt)
             reason = view.tasks[i].reason;
     draw_bar(NULL);
-    print_notice("no task of %s is running: %s", name_short_job(batch),
-                 reason[0] ? reason_text(reason).text
-                           : "see `katydid queue` for busy nodes and `katydid members` for offline ones");
+    print_notice("no task of %s is running: %s", batch_ref_text(ref).text,
+                 view.batches->paused_count ? "paused tasks wait for `katydid resume`"
+                 : reason[0]                ? reason_text(reason).text
+                             : "see `katydid queue` for busy nodes and `katydid members` for offline ones");
     return COMMAND_DONE;
 }
 
@@ -188,12 +194,14 @@ static int explain_stall(struct client *client, const char *batch)
 static void rest(const struct control_batch *batch, uint64_t waited_ms, uint64_t query_ms)
 {
     int64_t rest_ms = (int64_t)MAX_OF(MIN_OF(waited_ms / 4, (uint64_t)POLL_MS_MAX), REST_FACTOR * query_ms);
+    const int64_t least_ms = MAX_OF((int64_t)query_ms, MIN_OF(rest_ms, POLL_MS_MAX) / 8);
     if (batch->predicted_end_ms)
-        rest_ms = MIN_OF(rest_ms, MAX_OF(batch->predicted_end_ms - clock_wall_ms(), rest_ms / REST_FACTOR));
+        rest_ms = MIN_OF(rest_ms, MAX_OF(batch->predicted_end_ms - clock_wall_ms(), least_ms));
+    rest_ms = MIN_OF(rest_ms, (int64_t)waited_ms);
     (void)poll(NULL, 0, (int)MIN_OF(MAX_OF(rest_ms, POLL_MS_MIN), REST_MS_MAX));
 }
 
-static int await_end(struct client *client, const char *name)
+static int await_end(struct client *client, const struct batch_ref *ref)
 {
     CLEANUP(batch_view_deinit) struct batch_view view = {0};
     const uint64_t begun_ms = clock_now_ms();
@@ -201,7 +209,7 @@ static int await_end(struct client *client, const char *name)
     bool is_explained = false;
     for (uint32_t ended_count = 0;;) {
         const uint64_t asked_ms = clock_now_ms();
-        RETURN_IF_ERROR(batch_view_fetch(client, (struct control_request){.job = name}, &view));
+        RETURN_IF_ERROR(batch_view_fetch(client, batch_ref_select(ref, (struct control_request){0}), &view));
         const struct control_batch *batch = view.batches;
         if (batch->running_count || count_ended(batch) != ended_count)
             active_ms = asked_ms;
@@ -209,7 +217,7 @@ static int await_end(struct client *client, const char *name)
         if (batch->status != LEDGER_OPEN || (!batch->waiting_count && asked_ms - active_ms > MISSING_MS))
             return COMMAND_DONE;
         if (!is_explained && asked_ms - active_ms > STALLED_MS) {
-            RETURN_IF_ERROR(explain_stall(client, name));
+            RETURN_IF_ERROR(explain_stall(client, ref));
             is_explained = true;
         }
         draw_bar(batch);
@@ -217,17 +225,17 @@ static int await_end(struct client *client, const char *name)
     }
 }
 
-int batches_wait(const struct command_line *line, struct client *client, const char *batch)
+int batches_wait(const struct command_line *line, struct client *client, const struct batch_ref *ref)
 {
     CLEANUP(batch_view_deinit) struct batch_view view = {0};
     fflush(stdout);
     do { // tasks may be added or retried between the two queries
-        RETURN_IF_ERROR(await_end(client, batch));
+        RETURN_IF_ERROR(await_end(client, ref));
         draw_bar(NULL);
         RETURN_IF_ERROR(
-            batch_view_fetch(client, (struct control_request){.job = batch, .failed = true}, &view));
+            batch_view_fetch(client, batch_ref_select(ref, (struct control_request){.failed = true}), &view));
     } while (view.batches->running_count || view.batches->waiting_count);
-    show_batch(line, &view);
+    show_batch(line, ref, &view);
     if (view.batches->missing_count)
         return print_status(COMMAND_PARTIAL,
                             "%s never reached this node: `submit` was interrupted, or its node is offline",
@@ -242,8 +250,8 @@ int batches_wait(const struct command_line *line, struct client *client, const c
 int commands_wait(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
-    char batch[NAME_JOB_SIZE];
-    RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), batch));
+    struct batch_ref ref = {0};
+    RETURN_IF_ERROR(batch_ref_read(line, 0, &ref));
     RETURN_IF_ERROR(client_open(line, &client));
-    return batches_wait(line, &client, batch);
+    return batches_wait(line, &client, &ref);
 }

@@ -2,11 +2,21 @@
 #ifndef NODE_CLI_COMMANDS_BATCHES_BATCHES_H
 #define NODE_CLI_COMMANDS_BATCHES_BATCHES_H
 
+#include "node/cli/client/batch_ref.h"
 #include "node/cli/client/client.h"
 
-// Shows the progress of `batch` ("namespace/name") until it has ended, and then its unsuccessful tasks.
-int batches_wait(const struct command_line *line, struct client *client, const char *batch);
-int batches_retry(const struct command_line *line);  // `retry BATCH --failed`
-int batches_cancel(const struct command_line *line); // `cancel BATCH --batch`
+// Shows the progress of the tasks until they have ended, and then the unsuccessful ones.
+int batches_wait(const struct command_line *line, struct client *client, const struct batch_ref *ref);
+int batches_retry(const struct command_line *line); // `retry BATCH --failed`
+// Implements `pause`, `resume`, `cancel` and `set` for batches. `until_ms` is the end of a pause, or 0.
+int batches_change(const struct command_line *line, enum task_change_kind kind, int64_t until_ms);
+
+struct batches_orphans { // the tasks of a batch that the revocation of their key has left undone
+    struct node_id key;
+    bool adopts;       // submit them again, with the caller's key
+    uint64_t until_ms; // monotonic time up to which an adoption waits for running tasks to stop
+    size_t count;      // set by batches_adopt()
+};
+int batches_adopt(const struct command_line *line, const char *batch, struct batches_orphans *orphans);
 
 #endif

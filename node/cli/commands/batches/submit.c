@@ -1,4 +1,4 @@
-// the commands that sign for a batch: `submit`, `retry --failed` and `cancel --batch`.
+// the commands that sign the chunks of a batch: `submit`, `retry --failed` and `key revoke --adopt`.
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -15,9 +15,11 @@
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/options/option.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
+#include "proto/reason/reason.h"
 
 #define WITHIN_MS_DEFAULT (3LL * 24 * 3600 * 1000)
 
@@ -26,6 +28,7 @@ enum {
     CHUNK_RESERVED_SIZE = 256, // for the name and the version of a chunk, which are added last
     LOCK_WAIT_MS = 60000,
     LOCK_POLL_MS = 10,
+    STOP_POLL_MS = 250,
     INPUT_WAIT_MS = 5000, // for a pipe to show whether it carries input
 };
 
@@ -34,8 +37,8 @@ struct submission {
     struct arena arena;
     struct session session;
     struct demand_nodes nodes;
-    struct batch_view view;    // what the batch holds so far
-    char batch[NAME_JOB_SIZE]; // "namespace/name"
+    struct batch_view view; // what the batch holds so far
+    struct batch_ref ref;
     uint64_t within_ms;
     int64_t submitted_ms;
 };
@@ -58,8 +61,8 @@ static int submission_init(struct submission *submission, const struct command_l
     if (!submission->within_ms || submission->within_ms > TRANSIENT_SPAN_MS_MAX)
         return print_usage("--within %s: must be greater than 0 and at most 7d",
                            command_line_find(line, "within"));
-    RETURN_IF_ERROR(job_view_name(batch, submission->batch));
-    if (strlen(submission->batch) - strcspn(submission->batch, "/") - 1 > TRANSIENT_PREFIX_SIZE_MAX)
+    RETURN_IF_ERROR(job_view_name(batch, submission->ref.batch));
+    if (strlen(submission->ref.batch) - strcspn(submission->ref.batch, "/") - 1 > TRANSIENT_PREFIX_SIZE_MAX)
         return print_usage("the name of a batch has at most %d characters", TRANSIENT_PREFIX_SIZE_MAX);
     return COMMAND_DONE;
 }
@@ -100,19 +103,31 @@ static int sign_chunk(struct submission *submission, struct definition *chunk, i
     return COMMAND_DONE;
 }
 
-static int report_submitted(struct submission *submission, size_t task_count)
+// `first` is the number of the first new task, or 0 for a retry.
+static int report_submitted(struct submission *submission, size_t task_count, uint32_t first)
 {
     const struct command_line *line = submission->line;
-    const char *name = name_short_job(submission->batch);
+    const char *name = name_short_job(submission->ref.batch);
+    const struct print_text id = batch_ref_text(&submission->ref);
+    struct batch_ref tasks = {.first = first, .last = first + (uint32_t)task_count - 1};
+    memcpy(tasks.batch, submission->ref.batch, sizeof tasks.batch);
+    if (command_line_has(line, "print-id")) {
+        print_line("%s", id.text);
+        return COMMAND_DONE;
+    }
     if (!command_line_has(line, "json"))
-        print_line("submitted %s to batch %s, to start within %s", print_count(task_count, "task").text, name,
+        print_line("submitted %s to batch %s%s%s, to start within %s", print_count(task_count, "task").text,
+                   name, first ? " as " : "", first ? batch_ref_text(&tasks).text : "",
                    print_duration((int64_t)submission->within_ms).text);
     if (command_line_has(line, "wait"))
-        return batches_wait(line, &submission->session.client, submission->batch);
+        return batches_wait(line, &submission->session.client, &submission->ref);
     if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o}", "batch", name, "task_count", document_number(task_count)));
+        document_print(json_pack("{s:s, s:o, s:s, s:o*, s:o*}", "batch", name, "task_count",
+                                 document_number(task_count), "id", id.text, "first_task",
+                                 first ? document_number(first) : NULL, "last_task",
+                                 first ? document_number(tasks.last) : NULL));
     else
-        print_line("wait: katydid wait %s", name);
+        print_line("wait: katydid wait %s", id.text);
     return COMMAND_DONE;
 }
 
@@ -169,6 +184,29 @@ static struct batch_size measure_batch(const struct batch_view *view)
     return size;
 }
 
+static int sign_part(struct submission *submission, const struct definition *common, struct input_tasks rest,
+                     struct batch_size *size)
+{
+    qsort(rest.items, rest.count, sizeof *rest.items, by_demand);
+    while (rest.count) {
+        struct task_list_item items[SPREAD_COUNT_MAX];
+        struct definition chunk = *common;
+        fill_chunk(&chunk, rest, items);
+        if (!chunk.batch.count)
+            return print_failure("the command and the arguments of task %u exceed 32 KiB together; move some "
+                                 "of them to a file",
+                                 rest.items[0].item.number);
+        if (++size->chunk_count > TASK_LIST_CHUNK_COUNT_MAX)
+            return print_failure(
+                "batch %s would have more than %d chunks, one for each submission and each different demand; "
+                "use --each-line, or round the demands",
+                common->batch.name, TASK_LIST_CHUNK_COUNT_MAX);
+        RETURN_IF_ERROR(sign_chunk(submission, &chunk, 0));
+        rest = (struct input_tasks){rest.items + chunk.batch.count, rest.count - chunk.batch.count};
+    }
+    return COMMAND_DONE;
+}
+
 static int sign_tasks(struct submission *submission, const struct definition *common, struct input_tasks rest)
 {
     struct batch_size size = measure_batch(&submission->view);
@@ -180,23 +218,30 @@ static int sign_tasks(struct submission *submission, const struct definition *co
         if (!task->has_priority)
             task->item.priority = definition_priority(common);
     }
-    qsort(rest.items, rest.count, sizeof *rest.items, by_demand);
-    while (rest.count) {
-        struct task_list_item items[SPREAD_COUNT_MAX];
-        struct definition chunk = *common;
-        fill_chunk(&chunk, rest, items);
-        if (!chunk.batch.count)
-            return print_failure("the command and the arguments of task %u exceed 32 KiB together; move some "
-                                 "of them to a file",
-                                 rest.items[0].item.number);
-        if (++size.chunk_count > TASK_LIST_CHUNK_COUNT_MAX)
-            return print_failure(
-                "batch %s would have more than %d chunks, one for each submission and each different demand; "
-                "use --each-line, or round the demands",
-                common->batch.name, TASK_LIST_CHUNK_COUNT_MAX);
-        RETURN_IF_ERROR(sign_chunk(submission, &chunk, 0));
-        rest = (struct input_tasks){rest.items + chunk.batch.count, rest.count - chunk.batch.count};
+    struct definition part = *common;
+    for (size_t at = 0; at < rest.count; at += part.batch.total_count) {
+        part.batch.submission += UINT64_C(1) << 32;
+        part.batch.total_count = (uint32_t)MIN_OF(rest.count - at, (size_t)TASK_LIST_PART_COUNT_MAX);
+        RETURN_IF_ERROR(sign_part(submission, &part,
+                                  (struct input_tasks){rest.items + at, part.batch.total_count}, &size));
     }
+    return COMMAND_DONE;
+}
+
+// Adds --directory as an absolute path, by default the current one. For `~`, leaves it to the node.
+static int add_directory(struct submission *submission, struct command_line *line)
+{
+    const char *path = command_line_find(submission->line, "directory");
+    if (path && strcmp(path, "~") == 0)
+        return COMMAND_DONE;
+    if (!path || path[0] != '/') {
+        AUTO_FREE char *current = get_current_dir_name();
+        if (!current)
+            return print_failure("cannot find the current directory: %s; use --directory", strerror(errno));
+        path = arena_text_format(&submission->arena, "%s%s%s", current, path ? "/" : "", path ? path : "");
+    }
+    line->values[line->value_count++] =
+        (struct command_value){command_find_option(line->command, "--directory"), path};
     return COMMAND_DONE;
 }
 
@@ -204,20 +249,22 @@ static int read_definition(struct submission *submission, struct definition *ret
 {
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
     struct job_file_node *map = job_file_map(&submission->arena);
-    if (!name_split_job(submission->batch, namespace_name, name))
+    if (!name_split_job(submission->ref.batch, namespace_name, name))
         return COMMAND_USAGE;
     // Leave out --wait, which means something else to `add`.
     struct command_line line = *submission->line;
     line.values = arena_alloc(&submission->arena, line.value_count + 1, sizeof *line.values);
     line.value_count = 0;
     for (size_t i = 0; i < submission->line->value_count; i++)
-        if (strcmp(submission->line->values[i].option->name, "wait") != 0)
+        if (!name_is_listed(submission->line->values[i].option->name, "wait,directory"))
             line.values[line.value_count++] = submission->line->values[i];
+    RETURN_IF_ERROR(add_directory(submission, &line));
     RETURN_IF_ERROR(add_options_read(&line, NULL, &submission->arena, map));
     RETURN_IF_ERROR(
         transient_run_read(submission->line, namespace_name, map, &submission->arena, ret_definition));
     memcpy(ret_definition->batch.name, name, sizeof name);
-    clock_entropy(&ret_definition->batch.submission, sizeof ret_definition->batch.submission);
+    while (!(uint32_t)ret_definition->batch.submission)
+        clock_entropy(&ret_definition->batch.submission, sizeof ret_definition->batch.submission);
     return COMMAND_DONE;
 }
 
@@ -257,7 +304,7 @@ static int lock_numbers(const struct client *client)
 static int append_tasks(struct submission *submission, const struct definition *common,
                         struct input_tasks tasks)
 {
-    RETURN_IF_ERROR(batch_view_add_chunks(&submission->session, submission->batch, &submission->view));
+    RETURN_IF_ERROR(batch_view_add_chunks(&submission->session, &submission->ref, &submission->view));
     RETURN_IF_ERROR(sign_tasks(submission, common, tasks));
     return session_put(&submission->session);
 }
@@ -271,13 +318,15 @@ int commands_submit(const struct command_line *line)
     clock_entropy(random, sizeof random);
     const struct print_text generated = print_format("batch-%s", print_hex(random, sizeof random).text);
     const char *name = command_line_find(line, "batch");
+    if (command_line_has(line, "print-id") &&
+        (command_line_has(line, "wait") || command_line_has(line, "json")))
+        return print_usage("--print-id cannot be combined with --wait or --json");
     RETURN_IF_ERROR(submission_init(&submission, line, name ? name : generated.text));
     RETURN_IF_ERROR(read_definition(&submission, &common));
     RETURN_IF_ERROR(task_input_read(line, &common, &submission.arena, &tasks));
     RETURN_IF_ERROR(read_input(&submission, &common));
     RETURN_IF_ERROR(session_open_signing(line, &submission.session));
     RETURN_IF_ERROR(transient_run_fit(&submission.session, &common, &submission.arena));
-    common.batch.total_count = (uint32_t)tasks.count;
     const int lock = name ? lock_numbers(&submission.session.client) : -1;
     const int status = append_tasks(&submission, &common, tasks);
     if (lock >= 0)
@@ -286,24 +335,31 @@ int commands_submit(const struct command_line *line)
         return status;
     task_input_notice_unused(line, &common, tasks);
     demand_notice_offline(&submission.session.client, &common, NULL, 0);
-    return report_submitted(&submission, tasks.count);
+    submission.ref.submission = (uint32_t)common.batch.submission;
+    return report_submitted(&submission, tasks.count, measure_batch(&submission.view).last_number + 1);
 }
 
-// --- retry and cancel ---
+// --- retry and adoption ---
 
-// Fetches the batch that the command names, with its chunks and the tasks that `request` selects.
-static int open_batch(struct submission *submission, const struct command_line *line,
-                      struct control_request request)
+// Fetches the tasks that `request` selects, and all chunks of their batch.
+static int fetch_batch(struct submission *submission, struct control_request request)
 {
-    struct session *session = &submission->session;
-    char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    RETURN_IF_ERROR(submission_init(submission, line, command_line_argument(line, 0)));
-    RETURN_IF_ERROR(session_open_signing(line, session));
-    if (name_split_job(submission->batch, namespace_name, name))
-        RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, namespace_name, NULL));
-    request.job = submission->batch;
-    RETURN_IF_ERROR(batch_view_fetch(&session->client, request, &submission->view));
-    return batch_view_add_chunks(session, submission->batch, &submission->view);
+    struct batch_ref whole = {0};
+    memcpy(whole.batch, submission->ref.batch, sizeof whole.batch);
+    RETURN_IF_ERROR(batch_view_fetch(&submission->session.client, batch_ref_select(&submission->ref, request),
+                                     &submission->view));
+    return batch_view_add_chunks(&submission->session, &whole, &submission->view);
+}
+
+// Returns the chunk that holds a task of the view, or NULL.
+static const struct trust_definition *find_chunk(const struct batch_view *view,
+                                                 const struct control_batch_task *task)
+{
+    const char *slash = strchr(task->job, '/');
+    for (size_t i = 0; slash && i < view->chunk_count; i++)
+        if (strcmp(view->chunks[i].definition.name, slash + 1) == 0)
+            return &view->chunks[i];
+    return NULL;
 }
 
 // Reduces the chunk's task list to the tasks in the view.
@@ -328,7 +384,8 @@ static void keep_listed(struct submission *submission, struct definition *chunk)
 
 // Signs the next round of one submission, given all its chunks. The new chunks outlive the old ones, or the
 // failures would show again.
-static int retry_submission(struct submission *submission, struct trust_definition *chunks, size_t count)
+static int retry_submission(struct submission *submission, struct trust_definition *chunks, size_t count,
+                            const struct node_id *author)
 {
     const uint32_t round = chunks[0].definition.batch.round + 1;
     size_t task_count = 0;
@@ -343,11 +400,11 @@ static int retry_submission(struct submission *submission, struct trust_definiti
         if (!chunk->batch.count)
             continue;
         // The agent chose this chunk, so another operator's command would be signed unseen.
-        if (!node_id_equal(&chunks[i].signer_id, &submission->session.signer.operator_->id))
+        if (!node_id_equal(&chunks[i].signer_id, author))
             return print_failure("task %u was submitted by %s, and only that key can retry it; `katydid "
                                  "batches %s --failed` lists the tasks",
                                  chunk->batch.items[0].number, chunks[i].signer,
-                                 name_short_job(submission->batch));
+                                 name_short_job(submission->ref.batch));
         chunk->batch.round = round;
         chunk->batch.total_count = (uint32_t)task_count;
         RETURN_IF_ERROR(sign_chunk(submission, chunk, expires_ms));
@@ -355,47 +412,123 @@ static int retry_submission(struct submission *submission, struct trust_definiti
     return COMMAND_DONE;
 }
 
+// Submits the tasks of the view again. All must have been signed by `author`.
+static int resubmit(struct submission *submission, const struct node_id *author)
+{
+    const struct batch_view *view = &submission->view;
+    for (size_t first = 0, end = 0; first < view->chunk_count; first = end) {
+        const struct definition *chunk = &view->chunks[first].definition;
+        RETURN_IF_ERROR(sign_check(&submission->session.signer, SCOPE_TRIGGER, chunk->namespace_name, NULL));
+        while (end < view->chunk_count &&
+               view->chunks[end].definition.batch.submission == chunk->batch.submission)
+            end++;
+        RETURN_IF_ERROR(retry_submission(submission, view->chunks + first, end - first, author));
+    }
+    return session_put(&submission->session);
+}
+
+// Drops the cancelled tasks of all submissions but the latest from the view, since that may have replaced
+// them.
+static void drop_replaced(struct submission *submission)
+{
+    struct batch_view *view = &submission->view;
+    struct batch_ref named = submission->ref;
+    uint32_t latest = 0, number = 0;
+    size_t kept = 0;
+    for (size_t i = 0; i < view->chunk_count; i++) {
+        const struct task_list *list = &view->chunks[i].definition.batch;
+        latest = list->items->number > number ? (uint32_t)list->submission : latest;
+        number = MAX_OF(number, list->items->number);
+    }
+    for (size_t i = 0; i < view->task_count; i++) {
+        const struct control_batch_task task = view->tasks[i];
+        if (!task.is_cancelled || task.submission == latest) {
+            view->tasks[kept++] = task;
+        } else if (named.submission != task.submission) {
+            named.submission = task.submission;
+            print_notice(
+                "cancelled tasks of an earlier submission are left out; `katydid retry %s` repeats them",
+                batch_ref_text(&named).text);
+        }
+    }
+    view->task_count = kept;
+}
+
 int batches_retry(const struct command_line *line)
 {
     CLEANUP(submission_deinit) struct submission submission = {0};
-    const struct batch_view *view = &submission.view;
+    struct batch_ref ref = {0};
     if (command_line_has(line, "chain") || command_line_has(line, "on"))
         return print_usage(
             "--failed repeats the tasks of a batch, and cannot be combined with --chain or --on");
-    RETURN_IF_ERROR(open_batch(&submission, line, (struct control_request){.failed = true}));
-    if (!view->task_count)
+    RETURN_IF_ERROR(batch_ref_read(line, 0, &ref));
+    RETURN_IF_ERROR(submission_init(&submission, line, ref.batch));
+    submission.ref = ref;
+    RETURN_IF_ERROR(session_open_signing(line, &submission.session));
+    RETURN_IF_ERROR(fetch_batch(&submission, (struct control_request){.failed = true}));
+    if (!ref.submission && !ref.last)
+        drop_replaced(&submission);
+    if (!submission.view.task_count)
         return print_failure("no task of %s has failed; `katydid batches` shows its progress",
-                             name_short_job(submission.batch));
-    for (size_t first = 0, end = 0; first < view->chunk_count; first = end) {
-        while (end < view->chunk_count && view->chunks[end].definition.batch.submission ==
-                                              view->chunks[first].definition.batch.submission)
-            end++;
-        RETURN_IF_ERROR(retry_submission(&submission, view->chunks + first, end - first));
-    }
-    RETURN_IF_ERROR(session_put(&submission.session));
-    return report_submitted(&submission, view->task_count);
+                             batch_ref_text(&ref).text);
+    RETURN_IF_ERROR(resubmit(&submission, &submission.session.signer.operator_->id));
+    return report_submitted(&submission, submission.view.task_count, 0);
 }
 
-int batches_cancel(const struct command_line *line)
+// Reduces the view to the key's tasks that have not ended, or have ended by its revocation. Returns one that
+// is paused or running, or NULL.
+static const struct control_batch_task *keep_orphans(struct batch_view *view, const struct node_id *key)
+{
+    const struct control_batch_task *busy = NULL;
+    size_t kept = 0;
+    for (size_t i = 0; i < view->task_count; i++) {
+        const struct control_batch_task task = view->tasks[i];
+        const bool is_open = task.status == LEDGER_OPEN;
+        const bool is_stopped =
+            task.status != LEDGER_OK && (reason_find(task.reason, REASON_STOPPED_KEY_REVOKED) ||
+                                         reason_find(task.reason, REASON_STOPPED_KEY_EXPIRED));
+        const struct trust_definition *chunk =
+            is_open || is_stopped || task.status == LEDGER_DENIED ? find_chunk(view, &task) : NULL;
+        if (!chunk || !node_id_equal(&chunk->signer_id, key) || task.is_cancelled)
+            continue;
+        if (is_stopped && chunk->definition.on_lost == DEFINITION_ON_LOST_REPORT)
+            continue;
+        if (task.is_paused || (is_open && task.started_ms && !task.ended_ms))
+            busy = &view->tasks[kept];
+        view->tasks[kept++] = task;
+    }
+    view->task_count = kept;
+    return busy;
+}
+
+// A revocation voids the run requests of the old chunks, so a new signature could not keep those going.
+int batches_adopt(const struct command_line *line, const char *batch, struct batches_orphans *orphans)
 {
     CLEANUP(submission_deinit) struct submission submission = {0};
-    const struct batch_view *view = &submission.view;
-    RETURN_IF_ERROR(open_batch(&submission, line, (struct control_request){0}));
-    const char *name = name_short_job(submission.batch);
-    const uint32_t open_count = view->batches->running_count + view->batches->waiting_count;
-    if (view->batches->status == LEDGER_OK)
-        return print_failure("batch %s has already ended", name);
-    for (size_t i = 0; i < view->chunk_count; i++) {
-        char job[NAME_JOB_SIZE];
-        name_join_job(view->chunks[i].definition.namespace_name, view->chunks[i].definition.name, job);
-        transient_run_cancel(&submission.session, job);
+    struct batch_view *view = &submission.view;
+    RETURN_IF_ERROR(submission_init(&submission, line, batch));
+    RETURN_IF_ERROR((orphans->adopts ? session_open_signing : session_open)(line, &submission.session));
+    for (;; (void)poll(NULL, 0, STOP_POLL_MS)) {
+        RETURN_IF_ERROR(fetch_batch(&submission, (struct control_request){.tasks = true}));
+        const struct control_batch_task *busy = keep_orphans(view, &orphans->key);
+        orphans->count = view->task_count;
+        if (!orphans->adopts || !orphans->count)
+            return COMMAND_DONE;
+        if (!busy)
+            break;
+        if (busy->is_paused || clock_now_ms() > orphans->until_ms)
+            return print_failure(
+                "batch %s is not adopted while its task %u is %s; repeat this command afterwards",
+                name_short_job(batch), busy->number, batch_view_state(busy));
     }
-    RETURN_IF_ERROR(session_put(&submission.session));
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o}", "batch", name, "task_count", document_number(open_count)));
-    else if (!open_count)
-        print_line("batch %s has ended; `katydid status` no longer lists it", name);
-    else
-        print_line("requested cancellation of %s of %s", print_count(open_count, "task").text, name);
-    return COMMAND_DONE;
+    const struct scope *scope = permission_find_scope(&submission.session.trust.log, &orphans->key);
+    for (size_t i = 0; i < view->chunk_count; i++) {
+        struct permission_request request = permission_for_definition(&view->chunks[i].definition);
+        request.other_action = SCOPE_TRIGGER;
+        if (node_id_equal(&view->chunks[i].signer_id, &orphans->key) &&
+            !permission_is_in_scope(scope, &request))
+            return print_failure("batch %s is not adopted: the key's reduced permissions had stopped it",
+                                 name_short_job(batch));
+    }
+    return resubmit(&submission, &orphans->key);
 }

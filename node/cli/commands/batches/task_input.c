@@ -11,7 +11,7 @@
 #include "node/cli/output/typed_time_parser.h"
 #include "node/os/file.h"
 
-enum { INPUT_SIZE_MAX = 2 * 1024 * 1024 };
+enum { INPUT_SIZE_MAX = 16 * 1024 * 1024 };
 
 static const char PLACEHOLDER_ADVICE[] = "{} is not replaced: a task's arguments are appended to the "
                                          "command; to put them elsewhere, use \"$1\" with --shell";
@@ -126,7 +126,7 @@ static int read_text(const char *path, const char *source, struct buffer *text)
     if (r < 0)
         return print_failure("cannot read %s: %s", source, strerror(-r));
     if (text->size > INPUT_SIZE_MAX)
-        return print_failure("%s is larger than 2 MiB; split it into several batches", source);
+        return print_failure("%s is larger than 16 MiB; split it into several batches", source);
     if (text->size && memchr(text->data, 0, text->size))
         return print_failure("%s contains a NUL byte; give one task per line of text", source);
     buffer_add_u8(text, 0);

@@ -7,6 +7,7 @@
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_secrets.h"
+#include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/fleet/key.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
@@ -121,6 +122,8 @@ struct revoking {
     json_t *not_adopted; // names of the jobs that --adopt leaves stopped; they are not in `jobs`
     json_t *secrets;     // names of the secrets whose current record this key signed
     json_t *rotate;      // names of the secrets that the key could read
+    json_t *batches;     // names of the batches in which the key has unfinished tasks
+    json_t *execs;       // names of the key's `exec` commands that have not expired
     struct revocation revocation;
     struct adoption *adoptions; // owned; one for each record of the session
     size_t adoption_count, adoption_capacity;
@@ -338,6 +341,49 @@ static int put_revocation(struct revoking *revoking)
     return status;
 }
 
+// ---- one-off work ----
+
+enum { TASK_STOP_MS = 30000 }; // how long --adopt waits for the revocation to stop the key's running tasks
+
+// Adds a transient job to the `exec` commands, or its batch to the keys of `batches`.
+static void list_one_off(struct revoking *revoking, struct bytes record, json_t *batches)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct definition definition;
+    char name[NAME_JOB_SIZE];
+    if (envelope_parse(record, &envelope) || definition_decode(envelope.body, &arena, &definition))
+        return;
+    name_join_job(definition.namespace_name, definition.batch.count ? definition.batch.name : definition.name,
+                  name);
+    if (definition.batch.count)
+        json_object_set_new(batches, name, json_null());
+    else
+        json_array_append_new(revoking->execs, document_text(name_short_job(name)));
+}
+
+// Lists the revoked key's one-off work and, with --adopt, takes over its batches. Returns false if the
+// listing failed.
+static bool collect_one_off(const struct command_line *line, struct revoking *revoking)
+{
+    struct client *client = &revoking->session.client;
+    json_auto_t *batches = json_object();
+    const struct print_text id = print_hex(&revoking->id, sizeof revoking->id);
+    client_send(client, &(struct control_request){.kind = CONTROL_SIGNED, .run = id.text, .chunks = true});
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_RECORD, &reply);)
+        list_one_off(revoking, reply.is.record, batches);
+    struct batches_orphans orphans = {
+        .key = revoking->id, .adopts = revoking->adopts, .until_ms = clock_now_ms() + TASK_STOP_MS};
+    for (void *at = json_object_iter(batches); at; at = json_object_iter_next(batches, at)) {
+        const char *batch = json_object_iter_key(at);
+        const bool has_failed = batches_adopt(line, batch, &orphans) != COMMAND_DONE;
+        if (has_failed || orphans.count)
+            json_array_append_new(has_failed && revoking->adopts ? revoking->not_adopted : revoking->batches,
+                                  document_text(name_short_job(batch)));
+    }
+    return client_end(client) == COMMAND_DONE;
+}
+
 // ---- output ----
 
 static void print_names(const char *title, const json_t *names, const char *after)
@@ -364,10 +410,11 @@ static void print_revoked(const struct command_line *line, const struct revoking
     json_t *nodes = revoking->revocation.nodes;
     const struct print_text id = print_hex(&revoking->id, sizeof revoking->id);
     if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:s, s:s, s:O, s:b, s:O, s:O, s:O, s:O}", "name", revoking->name, "id",
-                                 id.text, "jobs", revoking->jobs, "adopted", revoking->adopts, "not_adopted",
-                                 revoking->not_adopted, "secrets", revoking->secrets, "rotate",
-                                 revoking->rotate, "nodes", nodes));
+        document_print(json_pack("{s:s, s:s, s:O, s:b, s:O, s:O, s:O, s:O, s:O, s:O}", "name", revoking->name,
+                                 "id", id.text, "jobs", revoking->jobs, "adopted", revoking->adopts,
+                                 "not_adopted", revoking->not_adopted, "secrets", revoking->secrets, "rotate",
+                                 revoking->rotate, "nodes", nodes, "batches", revoking->batches, "execs",
+                                 revoking->execs));
         return;
     }
     print_line("the key of %s (%.8s) is revoked: its signatures are no longer accepted, whatever their date",
@@ -380,6 +427,12 @@ static void print_revoked(const struct command_line *line, const struct revoking
         print_line("          review each job with `katydid show JOB`; `katydid key revoke %.8s --adopt` "
                    "re-signs them all with your key, so they run again",
                    id.text);
+    print_names("batches", revoking->batches,
+                revoking->adopts
+                    ? ": the unfinished tasks are now yours, and those that were running start again"
+                    : ": no more of the key's tasks start, unless you adopt them");
+    print_names("exec", revoking->execs,
+                ": these start on no further node; review each with `katydid show` and `katydid runs`");
     print_names("skipped", revoking->not_adopted,
                 ": already stopped by the key's reduced permissions, or for the reason above; `katydid "
                 "edit JOB` signs one again");
@@ -424,6 +477,7 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
         is_complete = collect_jobs(revoking);
         put_adopted(revoking);
     }
+    is_complete &= collect_one_off(line, revoking);
     print_revoked(line, revoking);
     if (is_complete)
         return COMMAND_DONE;
@@ -438,12 +492,16 @@ int key_revoke(const struct command_line *line)
                                 .not_adopted = json_array(),
                                 .secrets = json_array(),
                                 .rotate = json_array(),
+                                .batches = json_array(),
+                                .execs = json_array(),
                                 .revocation.nodes = json_array()};
     int status = revoke(line, &revoking);
     json_decref(revoking.jobs);
     json_decref(revoking.not_adopted);
     json_decref(revoking.secrets);
     json_decref(revoking.rotate);
+    json_decref(revoking.batches);
+    json_decref(revoking.execs);
     json_decref(revoking.revocation.nodes);
     free(revoking.revocation.keep);
     free(revoking.adoptions);

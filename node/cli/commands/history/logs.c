@@ -220,34 +220,34 @@ static int show_task(const struct command_line *line, struct client *client, con
     return is_silent ? COMMAND_DONE : follow(line, client, &ref, filter, NULL);
 }
 
-// Implements --task. Submissions that were made at the same moment can share numbers, so several tasks may
-// match.
+// Prints the output of the named tasks of a batch in turn. Of several, leaves out those that still wait.
 static int show_batch_task(const struct command_line *line, struct client *client, struct line_filter *filter)
 {
     CLEANUP(batch_view_deinit) struct batch_view view = {0};
-    char batch[NAME_JOB_SIZE];
-    struct control_request request = {.job = batch};
-    RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), batch));
-    RETURN_IF_ERROR(option_count(line, "task", INT32_MAX, &request.task));
-    RETURN_IF_ERROR(batch_view_fetch(client, request, &view));
-    if (!view.task_count)
-        return print_status(COMMAND_NOT_FOUND, "there is no task %u; `katydid batches %s` lists the tasks",
-                            request.task, name_short_job(batch));
+    struct batch_ref batch = {0};
+    const bool is_failed = command_line_has(line, "failed");
+    const struct control_request request = {.tasks = !is_failed, .failed = is_failed};
+    const char *node = command_line_find(line, "node");
+    int worst = COMMAND_DONE;
+    RETURN_IF_ERROR(batch_ref_read(line, 0, &batch));
+    RETURN_IF_ERROR(batch_view_fetch(client, batch_ref_select(&batch, request), &view));
+    if (view.task_count != 1)
+        print_notice("%s: %s", batch_ref_text(&batch).text, batch_view_describe(view.batches).text);
     for (size_t i = 0; i < view.task_count; i++) {
         const struct control_batch_task *task = &view.tasks[i];
+        const bool waits = task->status == LEDGER_OPEN && !task->started_ms;
+        if ((waits && view.task_count > 1) || (node && strcmp(node, task->node) != 0))
+            continue;
         struct run_ref ref = {0};
         hex_encode(task->run.b, RUN_ID_SIZE, ref.run);
         snprintf(ref.job, sizeof ref.job, "%s", task->job);
         print_notice("task %u%s%s: %s%s%s", task->number, task->node[0] ? " on " : "", task->node,
-                     task->status != LEDGER_OPEN ? ledger_status_text(task->status)
-                     : task->started_ms          ? "running"
-                                                 : "waiting",
-                     task->argument_count ? "; arguments: " : "",
+                     batch_view_state(task), task->argument_count ? "; arguments: " : "",
                      batch_view_quote(&view, task->arguments, task->argument_count));
-        if (task->attempt)
-            RETURN_IF_ERROR(follow(line, client, &ref, filter, NULL));
+        const int status = task->attempt ? follow(line, client, &ref, filter, NULL) : COMMAND_DONE;
+        worst = MAX_OF(worst, status);
     }
-    return COMMAND_DONE;
+    return worst;
 }
 
 int commands_logs(const struct command_line *line)
@@ -261,7 +261,7 @@ int commands_logs(const struct command_line *line)
     if (pattern)
         RETURN_IF_ERROR(line_filter_init(&filter, pattern));
     RETURN_IF_ERROR(client_open(line, &client));
-    const bool is_batch = command_line_has(line, "task");
+    const bool is_batch = batch_ref_is_meant(line);
     if (!is_batch)
         RETURN_IF_ERROR(run_ref_resolve(&client, command_line_argument(line, 0), &ref));
     CLEANUP(task_rows_deinit) struct task_rows tasks = {0};

@@ -27,7 +27,7 @@ static void print_head(const struct control_queue *queue)
 
 static void add_entry(struct grid *grid, const struct control_queue_entry *entry, int64_t now_ms)
 {
-    grid_add_format(grid, "  %s", name_short_job(entry->job));
+    grid_add_format(grid, "  %s", queue_row_name(entry).text);
     grid_add_colour(grid, queue_row_state(entry), queue_row_colour(entry));
     grid_add_format(grid, "%u", entry->priority);
     grid_add(grid, queue_row_span(entry->waited_ms).text);

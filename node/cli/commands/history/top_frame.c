@@ -145,7 +145,7 @@ static void add_entry(const struct control_queue_entry *entry, int64_t now_ms, s
 {
     bool is_waiting = entry->state == CONTROL_WAITING;
     uint64_t span_ms = is_waiting ? entry->waited_ms : entry->ran_ms;
-    grid_add(grid, name_short_job(entry->job));
+    grid_add(grid, queue_row_name(entry).text);
     grid_add(grid, entry->node);
     grid_add_colour(grid, queue_row_state(entry), queue_row_colour(entry));
     grid_add_format(grid, "%u", entry->priority);

@@ -13,6 +13,7 @@
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/batches/batches.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/diff.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -278,5 +279,5 @@ int commands_set(const struct command_line *line)
     if (!has_change)
         return print_usage(
             "specify what to change, like --daily 04:00; `katydid help set` lists the options");
-    return change(line, set);
+    return batch_ref_is_meant(line) ? batches_change(line, TASK_CHANGE_PRIORITY, 0) : change(line, set);
 }

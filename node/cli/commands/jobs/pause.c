@@ -9,6 +9,7 @@
 #include "node/cli/client/job_selection.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/batches/batches.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time_parser.h"
@@ -122,6 +123,8 @@ int commands_pause(const struct command_line *line)
     CLEANUP(change_deinit) struct change change = {.line = line, .done = "paused"};
     change.pause.note = command_line_find(line, "note");
     RETURN_IF_ERROR(read_end(line, &change.pause.until_ms));
+    if (batch_ref_is_meant(line))
+        return batches_change(line, TASK_CHANGE_PAUSE, change.pause.until_ms);
     RETURN_IF_ERROR(sign_selected(&change, SCOPE_PAUSE, pause_job));
     return put_and_print(&change);
 }
@@ -165,6 +168,8 @@ static int resume_job(struct change *change)
 int commands_resume(const struct command_line *line)
 {
     CLEANUP(change_deinit) struct change change = {.line = line, .done = "resumed"};
+    if (batch_ref_is_meant(line))
+        return batches_change(line, TASK_CHANGE_RESUME, 0);
     RETURN_IF_ERROR(sign_selected(&change, SCOPE_PAUSE, resume_job));
     return put_and_print(&change);
 }

@@ -493,7 +493,7 @@ static void print_request(const struct repeat *repeat)
 
 int commands_retry(const struct command_line *line)
 {
-    if (command_line_has(line, "failed"))
+    if (command_line_has(line, "failed") || batch_ref_is_meant(line))
         return batches_retry(line);
     CLEANUP(repeat_deinit) struct repeat repeat = {.arena.ceiling = SIZE_MAX};
     struct session *session = &repeat.session;

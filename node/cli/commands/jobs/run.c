@@ -465,8 +465,10 @@ static int open_job(struct session *session, const char *job)
 
 int commands_cancel(const struct command_line *line)
 {
-    if (command_line_has(line, "batch"))
-        return batches_cancel(line);
+    if (batch_ref_is_meant(line))
+        return batches_change(line, TASK_CHANGE_CANCEL, 0);
+    if (line->argument_count > 1)
+        return print_usage("cancel takes one run or job, or several batches and tasks");
     CLEANUP(session_close) struct session session = {0};
     struct run_ref ref = {0};
     struct control_run row = {0};

@@ -227,6 +227,67 @@ static void serial_batch_runs_in_order(void **state)
     }
 }
 
+static void change(struct sim *sim, size_t chunk, struct task_change tasks, int64_t until_ms)
+{
+    const struct sim_record record = sim_job_change_tasks(sim, names[chunk], tasks, until_ms);
+    assert_int_equal(sim_client_put(sim, scenario_other(sim, NULL), record), SIM_PUT_ADDED);
+}
+
+static void change_all(struct sim *sim, enum task_change_kind kind, int64_t until_ms)
+{
+    for (size_t i = 0; i < CHUNK_COUNT; i++)
+        change(sim, i, (struct task_change){kind, 1, CHUNK_TASK_COUNT, 0}, until_ms);
+}
+
+static void changes_of_tasks_hold_under_random_faults(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        struct sim *sim = scenario_begin(seed, 4, BEGIN);
+        sim_run(sim, SECONDS(20));
+        submit(sim, (struct sim_job){.work = {"for=5000"}}, CHUNK_COUNT);
+        sim_run(sim, SECONDS(3));
+        change_all(sim, TASK_CHANGE_PAUSE, 0);
+        sim_run(sim, SECONDS(10));
+        const size_t start_count = sim->check->start_count;
+        disturb(sim);
+        sim_run(sim, SECONDS(5));
+        change(sim, 0, (struct task_change){TASK_CHANGE_CANCEL, 3, 5, 0}, 0);
+        change(sim, 0, (struct task_change){TASK_CHANGE_PRIORITY, 9, 9, 90}, 0);
+        disturb(sim);
+        sim_run(sim, SECONDS(40));
+        assert_int_equal(sim->check->start_count, start_count);
+        assert_int_equal(progress(sim).paused_count, TASK_COUNT - start_count - 3);
+        change_all(sim, TASK_CHANGE_RESUME, 0);
+        sim_run(sim, SECONDS(8));
+        assert_true(scenario_starts(sim, names[0]) >= 1 && scenario_starts(sim, names[1]) < CHUNK_TASK_COUNT);
+        sim_run(sim, SECONDS(60));
+        assert_int_equal(progress(sim).cancelled_count, 3);
+        assert_int_equal(progress(sim).ok_count, TASK_COUNT - 3);
+        assert_int_equal(sim->check->start_count, TASK_COUNT - 3);
+        scenario_end(sim);
+    }
+}
+
+static void claimed_tasks_and_retries_outlast_a_pause_of_a_day(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(8, 1, BEGIN);
+    submit(sim, (struct sim_job){.work = {"for=1000", "fails=1"}, .retry_times = 1, .retry_delay_ms = 5000},
+           CHUNK_COUNT);
+    sim_run(sim, SECONDS(4));
+    change_all(sim, TASK_CHANGE_PAUSE, sim_wall_ms(sim) + (int64_t)HOURS(30));
+    sim_run(sim, SECONDS(10));
+    const size_t start_count = sim->check->start_count;
+    sim_node_sleep(sim->nodes[0]);
+    sim_run(sim, HOURS(30) - MINUTES(1));
+    sim_node_wake(sim->nodes[0]);
+    sim_run(sim, SECONDS(40));
+    assert_int_equal(sim->check->start_count, start_count);
+    sim_run(sim, MINUTES(2));
+    end_with_all_ok(sim, TASK_COUNT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -239,6 +300,8 @@ int main(void)
         cmocka_unit_test(peer_feeds_workers_and_waits_for_their_return),
         cmocka_unit_test(missing_chunk_keeps_the_batch_open),
         cmocka_unit_test(serial_batch_runs_in_order),
+        cmocka_unit_test(changes_of_tasks_hold_under_random_faults),
+        cmocka_unit_test(claimed_tasks_and_retries_outlast_a_pause_of_a_day),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

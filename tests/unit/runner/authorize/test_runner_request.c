@@ -118,6 +118,21 @@ static void expired_transient_job_is_denied(void **state)
     support_attack_denied(runner, &start, 1, "deleted");
 }
 
+static void trigger_only_key_cannot_start_a_transient_job(void **state)
+{
+    static const char *const trigger[] = {SCOPE_TRIGGER};
+    struct support_runner *runner = *state;
+    const struct scope scope = only_action(trigger);
+    grant_carol(runner, &scope);
+    struct run_request request = plain_request(runner);
+    transient_name(TRANSIENT_EXEC, 1, clock_wall_ms() + TRANSIENT_KEEP_MS, request.name);
+    struct definition definition = support_runner_definition(runner, request.name, "true");
+    definition.trigger_count = 0;
+    struct frame_start start = support_attack_define(runner, &definition);
+    assert_true(submit(runner, SUPPORT_CAROL, request, &start));
+    support_attack_denied(runner, &start, 2, "permissions do not allow");
+}
+
 static void user_and_node_have_to_be_in_scope(void **state)
 {
     static const char *const www[] = {"www"};
@@ -204,9 +219,10 @@ int main(int argc, char **argv)
         return 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(trigger_only_key_cannot_override_the_command), TEST(user_and_node_have_to_be_in_scope),
-        TEST(the_policy_sees_the_command_as_it_will_run),   TEST(invalid_overrides_are_malformed),
-        TEST(override_is_encoded_as_a_separate_action),     TEST(expired_transient_job_is_denied),
+        TEST(trigger_only_key_cannot_override_the_command),  TEST(user_and_node_have_to_be_in_scope),
+        TEST(the_policy_sees_the_command_as_it_will_run),    TEST(invalid_overrides_are_malformed),
+        TEST(override_is_encoded_as_a_separate_action),      TEST(expired_transient_job_is_denied),
+        TEST(trigger_only_key_cannot_start_a_transient_job),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
