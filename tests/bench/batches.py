@@ -9,10 +9,11 @@ import time
 
 import fleet
 import processes
+import released
 import tables
 
 TASK_COUNT = 2000
-BATCH_TASK_COUNT_MAX = 10000
+ENDURANCE_BATCH_COUNT = 10000
 LINES = "".join(f"{number}\n" for number in range(TASK_COUNT))
 
 
@@ -45,6 +46,29 @@ def measure(table, rounds):
                 table.add(f"{TASK_COUNT} tasks on {slots} slots, beside GNU parallel", ours, theirs, "s", "<= 1.0")
 
 
+def cost_of(binary, count):
+    """Returns the wall time and the agent's CPU time per task in ms, for one `submit --wait` on a new node."""
+    with tables.Agents(binary=binary) as agents:
+        node = agents.first_node()
+        node.run("submit", "--wait", *fleet.USER, "--", "/bin/true")
+        pids = (node.runner, node.network_process())
+        before = sum(map(processes.cpu_seconds_of, pids))
+        seconds = tables.seconds_of(lambda: node.run("submit", "--wait", "--each-line", "-", *fleet.USER, "--", "/bin/true",
+                                                     stdin="x\n" * count, timeout=3600))
+        return 1000 * seconds / count, 1000 * (sum(map(processes.cpu_seconds_of, pids)) - before) / count
+
+
+def measure_size(table, rounds, against):
+    """Compares a small batch with the same in another version, and once with the largest."""
+    baseline, small = released.resolve(against, is_optimized=True), []
+    for _ in range(rounds):
+        small.append(cost_of(fleet.BINARY, TASK_COUNT))
+        for what, ours, theirs in zip(("time", "CPU"), small[-1], cost_of(baseline, TASK_COUNT)):
+            table.add(f"{what} per task of 2,000, beside the baseline", ours, theirs, "ms", "<= 1.0")
+    for what, large, costs in zip(("time", "CPU"), cost_of(fleet.BINARY, 100000), zip(*small)):
+        table.add(f"{what} per task of 100,000, beside 2,000", large, statistics.median(costs), "ms", "<= 1.2")
+
+
 def read_marks(path):
     """Returns the (due time, delay) of each start that bench_mark recorded, in ms."""
     with open(path, "a+b") as file:
@@ -64,8 +88,8 @@ def measure_endurance(table, _rounds, build, task_count):
         node.add("beat", "--every", "1s", "--", os.path.join(build, "tests", "bench", "bench_mark"), path)
         await_marks(path)
         pids, ok_count, costs_ms = (node.runner, node.network_process()), 0, []
-        for first in range(0, task_count, BATCH_TASK_COUNT_MAX):
-            count, seen = min(BATCH_TASK_COUNT_MAX, task_count - first), len(read_marks(path))
+        for first in range(0, task_count, ENDURANCE_BATCH_COUNT):
+            count, seen = min(ENDURANCE_BATCH_COUNT, task_count - first), len(read_marks(path))
             before = sum(map(processes.cpu_seconds_of, pids))
             node.run("submit", "--batch", f"b{first}", "--each-line", "-", *fleet.USER, "--", "/bin/true",
                      stdin="x\n" * count)

@@ -310,6 +310,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
          "history": queries.measure_history,
          "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure, "endurance": batches.measure_endurance,
+         "batch": batches.measure_size,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle, "jobs": tables.measure_idle_jobs,
          "steady": tables.measure_steady,
@@ -327,7 +328,7 @@ def main():
     parser.add_argument("--nodes", type=int, default=300, help="for fleet: the number of agents")
     parser.add_argument("--tasks", type=int, default=500000, help="for endurance: the number of tasks")
     parser.add_argument("--runs", type=int, default=20000, help="for history: the number of runs")
-    parser.add_argument("--against", default="1.0.0", metavar="VERSION|PROGRAM", help="for regression: the baseline")
+    parser.add_argument("--against", default="1.0.0", metavar="VERSION|PROGRAM", help="for regression and batch: the baseline")
     parser.add_argument("--only", choices=["timings", "counts"], help="for regression: only timings need a quiet machine")
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"one of: {' '.join(PARTS)} (default all)")
     options = parser.parse_args()
@@ -337,6 +338,7 @@ def main():
     table, begun = Table(), time.monotonic()
     parts = {**PARTS, "drain": functools.partial(PARTS["drain"], soak_minutes=options.soak_minutes)}
     parts["regression"] = functools.partial(PARTS["regression"], build=BUILD, against=options.against, only=options.only)
+    parts["batch"] = functools.partial(PARTS["batch"], against=options.against)
     parts["fleet"] = functools.partial(PARTS["fleet"], node_count=options.nodes)
     parts["history"] = functools.partial(PARTS["history"], run_count=options.runs, build=BUILD)
     parts["endurance"] = functools.partial(PARTS["endurance"], build=BUILD, task_count=options.tasks)
