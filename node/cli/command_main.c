@@ -6,6 +6,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
 #include "node/io/daemon.h"
+#include "node/runner/exec/supervisor.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/watch/watch_and_debounce.h"
 
@@ -28,6 +29,8 @@ int command_main(int argc, char **argv)
         return daemon_main(argc, argv);
     if (argc == 2 + WATCH_ARGUMENT_COUNT && strcmp(argv[1], WATCH_ARGUMENT) == 0)
         return watch_main((const char *const *)&argv[2]);
+    if (argc == 2 && strcmp(argv[1], SUPERVISOR_ARGUMENT) == 0)
+        supervisor_main();
     if (sodium_init() < 0)
         return print_failure("cannot initialize libsodium: is a source of entropy available?");
     int status = command_line_parse(&command_table, argc, argv, &line);

@@ -281,6 +281,8 @@
     ROW(TIME_LIMIT_KILLED, OTHER, "time limit; killed after the grace period") \
     ROW(STOPPED_KEY_REVOKED, OTHER, "stopped because the key of {operator} was revoked") \
     ROW(STOPPED_KEY_EXPIRED, OTHER, "stopped because the key of {operator} expired") \
+    ROW(STOPPED_DENIED, OTHER, "stopped because it may no longer run here: {cause:reason}") \
+    ROW(SUPERVISOR_DIED, OTHER, "killed because its supervisor, the process katydid-run, died") \
     ROW(SERVICE_EDITED, OTHER, "stopped because the job was edited") \
     ROW(SERVICE_PAUSED, OTHER, "stopped because the job was paused") \
     ROW(SERVICE_REMOVED, OTHER, "stopped because the job was removed") \

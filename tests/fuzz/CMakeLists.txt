@@ -60,7 +60,7 @@ target_sources(fuzz_dispatch PRIVATE fake_machine.c)
 target_link_options(fuzz_edits PRIVATE
     LINKER:--wrap=sim_check_stepped,--wrap=sim_check_requested,--wrap=sim_check_denied,--wrap=sim_group_started)
 set(faked clock_now_ms clock_boottime_ns clock_wall_ms process_log kill fork clone execve run_limits_freeze
-          spawn_pool_add spawn_pool_prepare spawn_pool_submit spawn_pool_cancel spawn_pool_await spawn_pool_pop)
+          process_set_signal supervisor_launch)
 list(TRANSFORM faked PREPEND "LINKER:--wrap=")
 target_link_options(fuzz_dispatch PRIVATE ${faked})
 target_link_options(fuzz_stream_command PRIVATE LINKER:--wrap=process_log)

@@ -2,11 +2,12 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "node/os/process_log.h"
+#include "node/runner/exec/children.h"
 #include "node/runner/exec/resource_limits_and_freeze.h"
-#include "node/runner/exec/spawn_pool.h"
 #include "tests/fuzz/script.h"
 #include "tests/unit/support/support_records.h"
 
@@ -17,21 +18,20 @@
 
 enum { UPTIME_MS = 1000 };
 
-struct spawn_pool_item {
-    enum { ITEM_PREPARED, ITEM_SUBMITTED, ITEM_COLLECTED } state;
-    struct run_id run;
-    struct spawn_pipes pipes;
-    bool is_executed;
+struct fake_supervisor {
+    int socket;
+    uint64_t end_ms; // of its command
+    enum supervisor_phase phase;
 };
 
 static _Atomic uint32_t elapsed_ms;                         // sensor threads read the clocks too
-static struct spawn_pool_item items[SCRIPT_STEP_COUNT_MAX]; // a step causes at most one spawn
+static struct fake_supervisor items[SCRIPT_STEP_COUNT_MAX]; // a step causes at most one spawn
 static int item_count;
 
 void fake_machine_reset(void)
 {
     for (int i = 0; i < item_count; i++)
-        assert(items[i].state == ITEM_COLLECTED);
+        close(items[i].socket);
     item_count = 0;
     elapsed_ms = 0;
 }
@@ -69,8 +69,7 @@ REPLACE(void __wrap_process_log(enum effect_level level, const char *format, ...
 REPLACE(int __wrap_kill(pid_t pid, int signal))
 {
     (void)signal;
-    assert(pid == FAKE_MACHINE_NETWORK_PID ||
-           (-pid > FAKE_MACHINE_NETWORK_PID && -pid <= FAKE_MACHINE_NETWORK_PID + item_count));
+    assert(pid >= FAKE_MACHINE_NETWORK_PID && pid <= FAKE_MACHINE_NETWORK_PID + item_count);
     return 0;
 }
 
@@ -92,73 +91,62 @@ REPLACE(int __wrap_execve(void))
 
 // The real one searches /proc for the run's processes.
 REPLACE(void __wrap_run_limits_freeze(struct run_limits *limits, struct run_limits_shared *shared,
-                                      const struct descendants_family *family))
+                                      const struct process_set *set))
 {
     (void)limits;
     (void)shared;
-    __wrap_kill(-family->leader, 0);
+    __wrap_kill(set->supervisor, 0);
 }
 
-// --- the spawn pool ---
-
-static struct spawn_pool_item *add_item(const struct run_id *run, const struct spawn_request *request,
-                                        const struct spawn_pipes *pipes)
+REPLACE(void __wrap_process_set_signal(const struct process_set *set, int signal))
 {
-    assert(item_count < SCRIPT_STEP_COUNT_MAX && (request->is_dry_run || request->argv[0]));
-    items[item_count] =
-        (struct spawn_pool_item){.run = *run, .pipes = *pipes, .is_executed = !request->is_dry_run};
-    return &items[item_count++];
+    __wrap_kill(set->supervisor, signal);
 }
 
-REPLACE(struct spawn_pool_item *__wrap_spawn_pool_prepare(struct spawn_pool *pool, const struct run_id *run,
-                                                          const struct spawn_request *request,
-                                                          const struct spawn_pipes *pipes))
+// --- supervisors ---
+
+REPLACE(bool __wrap_supervisor_launch(pid_t *ret_pid, int *ret_socket))
 {
-    (void)pool;
-    return add_item(run, request, pipes);
+    int ends[2];
+    if (item_count == SCRIPT_STEP_COUNT_MAX || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, ends))
+        abort();
+    items[item_count++] = (struct fake_supervisor){.socket = ends[0], .phase = SUPERVISOR_DONE};
+    *ret_pid = FAKE_MACHINE_NETWORK_PID + item_count;
+    *ret_socket = ends[1];
+    return true;
 }
 
-REPLACE(void __wrap_spawn_pool_submit(struct spawn_pool_item *item))
+static void send_report(struct fake_supervisor *item, enum supervisor_phase phase)
 {
-    assert(item->state == ITEM_PREPARED);
-    item->state = ITEM_SUBMITTED;
+    CLEANUP(buffer_deinit) struct buffer message = {0};
+    struct wire wire = wire_writing(&message);
+    item->phase = phase;
+    supervisor_wire_report(&wire, &(struct supervisor_report){.phase = phase,
+                                                              .pid = FAKE_MACHINE_NETWORK_PID,
+                                                              .is_idle = phase == SUPERVISOR_DONE});
+    (void)!send(item->socket, message.data, message.size, MSG_NOSIGNAL);
 }
 
-REPLACE(struct spawn_pool_item *__wrap_spawn_pool_add(struct spawn_pool *pool, const struct run_id *run,
-                                                      const struct spawn_request *request,
-                                                      const struct spawn_pipes *pipes))
+static void start(struct fake_supervisor *item, const int *files, uint64_t command_ms)
 {
-    struct spawn_pool_item *item = add_item(run, request, pipes);
-    (void)pool;
-    item->state = ITEM_SUBMITTED;
-    return item;
+    CLEANUP(buffer_deinit) struct buffer memory = {0};
+    const struct spawn_request *request = supervisor_read_request(files[SUPERVISOR_REQUEST], &memory);
+    assert(item->phase == SUPERVISOR_DONE && (request->is_dry_run || request->argv[0]));
+    (void)!write(files[SUPERVISOR_OUTPUT], "output\n", 7);
+    for (int i = 0; i < SUPERVISOR_FILE_COUNT && files[i]; i++)
+        close(files[i]);
+    item->end_ms = elapsed_ms + command_ms;
+    send_report(item, request->is_dry_run ? SUPERVISOR_DONE : SUPERVISOR_RUNNING);
 }
 
-REPLACE(void __wrap_spawn_pool_cancel(struct spawn_pool_item *item))
+void fake_machine_supervise(uint64_t command_ms)
 {
-    assert(item->state != ITEM_COLLECTED);
-    item->is_executed = false;
-}
-
-REPLACE(void __wrap_spawn_pool_await(struct spawn_pool_item *item))
-{
-    assert(item->state != ITEM_COLLECTED);
-}
-
-REPLACE(bool __wrap_spawn_pool_pop(struct spawn_pool *pool, struct spawn_pool_result *ret_done))
-{
-    (void)pool;
-    for (int i = 0; i < item_count; i++) {
-        struct spawn_pool_item *item = &items[i];
-        if (item->state != ITEM_SUBMITTED)
-            continue;
-        item->state = ITEM_COLLECTED;
-        if (item->is_executed)
-            (void)!write(item->pipes.output[1], "output\n", 7);
-        spawn_close_writers(&item->pipes);
-        *ret_done = (struct spawn_pool_result){
-            .run = item->run, .is_started = item->is_executed, .pid = FAKE_MACHINE_NETWORK_PID + 1 + i};
-        return true;
+    for (struct fake_supervisor *item = items; item < items + item_count; item++) {
+        int files[SUPERVISOR_FILE_COUNT];
+        for (int command; (command = supervisor_receive(item->socket, files));)
+            if (command == SUPERVISOR_START)
+                start(item, files, command_ms);
+        if (item->phase == SUPERVISOR_RUNNING && elapsed_ms >= item->end_ms)
+            send_report(item, SUPERVISOR_DONE);
     }
-    return false;
 }

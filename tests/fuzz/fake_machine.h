@@ -7,9 +7,11 @@
 
 #include "proto/base/base.h"
 
-enum { FAKE_MACHINE_NETWORK_PID = 1 << 23 }; // above the kernel's highest id; those of commands follow
+enum { FAKE_MACHINE_NETWORK_PID = 1 << 23 }; // above the kernel's highest id; those of supervisors follow
 
-void fake_machine_reset(void); // all spawns must have been collected
+void fake_machine_reset(void);
 void fake_machine_advance(uint64_t by_ms);
+// Lets the supervisors answer the runner. Each command lasts `command_ms`.
+void fake_machine_supervise(uint64_t command_ms);
 
 #endif

@@ -180,7 +180,9 @@ static void spawn_commands(struct runner *runner)
 {
     for (durable_start_tick(runner); runner->journal.log.is_syncing; durable_start_tick(runner))
         poll(&(struct pollfd){.fd = background_sync_fd(runner->durable.sync), .events = POLLIN}, 1, -1);
-    start_collect(runner);
+    children_tick(&runner->children, clock_now_ms());
+    fake_machine_supervise(COMMAND_MS);
+    children_read(&runner->children);
 }
 
 static void pass_time(struct world *world, uint64_t for_ms)
@@ -190,17 +192,12 @@ static void pass_time(struct world *world, uint64_t for_ms)
     spawn_commands(runner);
     fake_machine_advance(for_ms);
     gap_sleep(&runner->gap, clock_boottime_ns());
-    const struct processes_end end = {.wall_ms = clock_wall_ms(), .now_ms = clock_now_ms()};
-    processes_tick(&runner->processes, end.now_ms);
-    preflight_tick(&runner->preflight, end.now_ms);
-    runner_report_new(runner, end.now_ms);
-    for (size_t i = 0; i < runner->processes.count; i++) {
-        struct processes_run *run = runner->processes.items[i];
-        if (!run->pid || end.wall_ms < run->frame.started_ms + COMMAND_MS)
-            continue;
-        processes_end(&runner->processes, run, &end);
-        start_ended(runner, run);
-    }
+    const uint64_t now_ms = clock_now_ms();
+    processes_tick(&runner->processes, now_ms);
+    preflight_tick(&runner->preflight, now_ms);
+    runner_report_new(runner, now_ms);
+    fake_machine_supervise(COMMAND_MS);
+    children_read(&runner->children);
     read_replies(world);
 }
 
@@ -240,11 +237,12 @@ static void open_runner(struct runner *runner, int directory, struct background_
     runner->start_limiter = (struct rate_limiter){0};
     runner->durable.sync = sync;
     runner->preflight.child = &runner->child;
+    runner->preflight.children = &runner->children;
     zone_files_init(&runner->zones);
     watchers_init(&runner->watchers, &runner->verified, &runner->child);
     runner->streams =
         (struct streams){.child = &runner->child, .dir = &runner->dir, .ready = runner->watchers.ready};
-    if (!verified_open(&runner->verified, directory, &reason) ||
+    if (children_open(&runner->children) || !verified_open(&runner->verified, directory, &reason) ||
         journal_open(&runner->journal, directory, clock_wall_ms(), runner_add_leftover, runner) ||
         watchers_open(&runner->watchers, directory))
         abort();
@@ -259,6 +257,8 @@ static void close_runner(struct runner *runner)
     processes_deinit(&runner->processes);
     watchers_deinit(&runner->watchers);
     link_deinit(&runner->child.link);
+    children_close(&runner->children);
+    children_deinit(&runner->children);
     journal_close(&runner->journal);
     rate_limit_deinit(&runner->rate_limit);
     ballot_box_deinit(&runner->ballots);

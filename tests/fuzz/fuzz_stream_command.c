@@ -1,5 +1,5 @@
 // fuzz_stream_command.c - writes to both pipes of a stream command. Each line of the output must be delivered
-// unchanged or counted as too long, and the secret must not reach the log.
+// unchanged or counted as too long, and no control character may reach the log.
 //
 // Input: the pieces to write, separated by form feeds. A piece that begins with + is preceded by nearly as
 // many bytes as a line may have.
@@ -15,7 +15,6 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/scratch.h"
 
-#define SECRET "hunter2"
 enum { INPUT_SIZE_MAX = 4096 };
 
 void __wrap_process_log(enum effect_level level, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -24,7 +23,7 @@ void __wrap_process_log(enum effect_level level, const char *format, ...)
     char text[2 * STREAM_COMMAND_LINE_SIZE_MAX], line[PROCESS_LOG_SIZE_MAX];
     FORMAT_TEXT(text, format);
     const size_t size = process_log_format(level, true, text, line);
-    assert(!strstr(text, SECRET) && !memchr(line, '\033', size) && !memchr(line, '\n', size - 1));
+    assert(!memchr(line, '\033', size) && !memchr(line, '\n', size - 1));
 }
 
 static void check_lines(struct stream_command *command, struct reader written)
@@ -49,7 +48,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     CLEANUP(buffer_deinit) struct buffer written = {0};
     struct reader reader = reader_of(bytes_of(data, MIN_OF(size, (size_t)INPUT_SIZE_MAX)));
-    const struct bytes secret = bytes_of_text(SECRET);
     struct stream_command command;
     int output[2], errors[2];
     if (pipe2(output, O_NONBLOCK) || pipe2(errors, O_NONBLOCK))
@@ -57,8 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     stream_command_init(&command, "main/a", -1);
     command.output.fd = output[0];
     command.errors.fd = errors[0];
-    command.masker = masker_new(&secret, 1);
-    command.forwarder = 1; // keeps the pipes open; unlike `pid`, it gets no signal
+    command.child = &(struct children_entry){0}; // keeps the pipes open
     while (reader.rest.size && written.size < 4 * (size_t)STREAM_COMMAND_LINE_SIZE_MAX) {
         const size_t begin = written.size;
         const struct bytes piece = scratch_split(&reader, '\f');
@@ -71,11 +68,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (file_write(output[1], added) || file_write(errors[1], added))
             abort();
         stream_command_read(&command);
-        assert(!strstr(command.last_error, SECRET));
     }
     close(output[1]);
     close(errors[1]);
-    command.forwarder = 0;
+    command.child = NULL;
     command.ending = reason_make(REASON_EXIT, 0, "");
     stream_command_read(&command);
     check_lines(&command, reader_of(buffer_view(&written)));

@@ -13,6 +13,7 @@ struct world {
     int control, requester;
     struct processes processes;
     struct streams streams;
+    struct children children;
 };
 
 void __wrap_file_close_fd(int *fd);
@@ -24,21 +25,20 @@ void __wrap_file_close_fd(int *fd)
 static void free_world(struct world *world)
 {
     for (size_t i = 0; i < world->processes.count; i++) {
-        output_filter_close(world->processes.items[i]->filter);
+        masker_free(world->processes.items[i]->masker);
         buffer_deinit(&world->processes.items[i]->values);
         free(world->processes.items[i]);
     }
     for (size_t i = 0; i < world->streams.count; i++) {
         struct streams_item *item = world->streams.items[i];
-        item->command.pid = item->command.forwarder = 0;
-        item->command.parent_death = (struct parent_death){0};
+        item->command.child = NULL;
         stream_command_deinit(&item->command);
         for (size_t k = 0; k < item->open_count; k++)
             buffer_deinit(&item->open[k].text);
         free(item->open);
         free(item);
     }
-    output_filter_close_set(&world->processes.filters);
+    children_deinit(&world->children);
     free(world->streams.items);
     free(world->processes.items);
     free(world->processes.shared.tree.dying);
@@ -48,9 +48,11 @@ static void free_world(struct world *world)
 static bool pass_on(struct bytes input, struct buffer *out)
 {
     struct world *world = base_alloc(1, sizeof *world);
-    const struct upgrade_state state = {&world->dir, &world->control, &world->requester, &world->processes,
-                                        &world->streams};
-    const bool is_valid = upgrade_state_decode(input, &state);
+    const struct upgrade_state state = {
+        &world->dir, &world->control, &world->requester, &world->processes, &world->streams, &world->children,
+        {0}};
+    CLEANUP(legacy_output_deinit) struct legacy_output legacy = {0};
+    const bool is_valid = upgrade_state_decode(input, &state, &legacy);
     if (is_valid)
         upgrade_state_encode(&state, out);
     free_world(world);

@@ -426,6 +426,19 @@ int check_eligibility(struct check *check, const struct check_context *context,
     return outcome ? outcome : verify_placement(check, &check->definition);
 }
 
+int check_running(struct check *check, const struct check_context *context, const struct frame_start *start)
+{
+    init_check(check, context, start);
+    if (!check->entry)
+        return check_need(check, &start->definition);
+    int outcome = verify_signer(check, check->entry, &check->definition);
+    for (size_t i = 0; outcome == 0 && i < COUNT_OF(context->policies); i++)
+        if (!policy_allows(context->policies[i], &check->definition, &check->reason) &&
+            !context->policies[i]->problem.packed[0])
+            outcome = CHECK_DENIED;
+    return outcome;
+}
+
 int check_start(struct check *check, const struct check_context *context, const struct frame_start *start)
 {
     init_check(check, context, start);

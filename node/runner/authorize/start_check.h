@@ -120,6 +120,11 @@ int check_start(struct check *check, const struct check_context *context,
 // from `start`. Returns the same values as check_start.
 int check_eligibility(struct check *check, const struct check_context *context,
                       const struct frame_start *start) WARN_UNUSED;
+// Checks only that the signer's scope and the local policy still allow a definition, which need not be
+// current. An unreadable policy denies nothing here, so that a typing error stops no service. Returns as
+// check_start does.
+int check_running(struct check *check, const struct check_context *context,
+                  const struct frame_start *start) WARN_UNUSED;
 // Returns true if the signer may run the job on this node, and only the job's choice of nodes excludes it.
 bool check_is_placed_elsewhere(const struct check *check, int outcome);
 void check_deinit(struct check *check);

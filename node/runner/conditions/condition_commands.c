@@ -1,7 +1,6 @@
 #include "node/runner/conditions/condition_commands.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -12,31 +11,22 @@
 
 struct condition_command {
     struct run_id id;
-    struct spawn_pool_item *starting; // borrowed; the pending spawn, or NULL once it is done
-    pid_t pid;                        // 0 before the command starts and after it ends
-    bool has_timed_out;               // the command exceeded its time limit
-    uint64_t until_ms;                // monotonic time to kill the command or discard its result
-    struct reason failure;            // why the condition failed, or empty
+    struct children_entry *child; // borrowed; NULL once the command has ended
+    bool has_timed_out;           // the command exceeded its time limit
+    uint64_t until_ms;            // monotonic time to kill the command or discard its result
+    struct reason failure;        // why the condition failed, or empty
     bool is_reported;
 };
 
 static bool has_finished(const struct condition_command *item)
 {
-    return !item->starting && !item->pid;
-}
-
-static void stop(const struct condition_command *item)
-{
-    if (item->starting)
-        spawn_pool_cancel(item->starting);
-    else if (item->pid)
-        kill(-item->pid, SIGKILL);
+    return !item->child;
 }
 
 void condition_commands_deinit(struct condition_commands *commands)
 {
     for (size_t i = 0; i < commands->count; i++)
-        stop(&commands->items[i]);
+        children_abandon(&commands->items[i].child);
     free(commands->items);
     *commands = (struct condition_commands){0};
 }
@@ -54,11 +44,6 @@ static struct condition_command *find(const struct condition_commands *commands,
     return FIND_BY(commands->items, commands->count, id, id);
 }
 
-static struct condition_command *find_pid(const struct condition_commands *commands, pid_t pid)
-{
-    return FIND_BY(commands->items, commands->count, pid, &pid);
-}
-
 void condition_commands_tick(struct condition_commands *commands, uint64_t now_ms)
 {
     for (size_t i = commands->count; i-- > 0;) {
@@ -71,7 +56,7 @@ void condition_commands_tick(struct condition_commands *commands, uint64_t now_m
         }
         item->has_timed_out = true;
         item->failure = reason_make(REASON_CONDITION_TIMEOUT, CONDITION_COMMANDS_LIMIT_MS);
-        stop(item);
+        children_send(item->child, SUPERVISOR_KILL);
     }
 }
 
@@ -100,7 +85,7 @@ int condition_commands_poll(struct condition_commands *commands, const struct ru
 
 static void finish(struct condition_command *item)
 {
-    item->pid = 0;
+    item->child = NULL;
     item->until_ms =
         clock_now_ms() + (item->is_reported ? CONDITION_COMMANDS_RETRY_MS : CONDITION_COMMANDS_KEEP_MS);
 }
@@ -111,49 +96,32 @@ static void fail_start(struct condition_command *item, const char *why)
     finish(item);
 }
 
-void condition_commands_start(struct condition_commands *commands, struct spawn_pool *pool,
+static void on_change(void *context, const struct children_entry *child)
+{
+    struct condition_command *item = find(context, &child->run);
+    const int status = child->report.status;
+    if (child->report.phase == SUPERVISOR_EXITED)
+        children_send(item->child, SUPERVISOR_KILL);
+    if (child->report.phase != SUPERVISOR_DONE)
+        return;
+    if (!child->report.pid)
+        item->failure = reason_make(REASON_CONDITION_NOT_STARTED, child->report.diagnosis.reason.packed);
+    else if (!item->has_timed_out && WIFSIGNALED(status))
+        item->failure = reason_make(REASON_CONDITION_SIGNAL, WTERMSIG(status));
+    else if (!item->has_timed_out && WEXITSTATUS(status))
+        item->failure = reason_make(REASON_CONDITION_EXIT, WEXITSTATUS(status));
+    finish(item);
+}
+
+void condition_commands_start(struct condition_commands *commands, struct children *children,
                               const struct run_id *id, const struct spawn_request *request)
 {
     struct condition_command *item = APPEND(commands->items, commands->count, commands->capacity);
     *item = (struct condition_command){.id = *id, .until_ms = clock_now_ms() + CONDITION_COMMANDS_LIMIT_MS};
     struct spawn_pipes pipes;
     if (spawn_open_null(&pipes))
-        item->starting = spawn_pool_add(pool, id, request, &pipes);
+        item->child = children_submit(
+            children_prepare(children, id, request, &pipes, (struct children_owner){on_change, commands}));
     else
         fail_start(item, reason_make(REASON_START_ERROR, strerror(errno)).packed);
-}
-
-bool condition_commands_spawned(struct condition_commands *commands, const struct spawn_pool_result *done)
-{
-    struct condition_command *item = find(commands, &done->run);
-    if (!item)
-        return false;
-    item->starting = NULL;
-    if (done->is_started)
-        item->pid = done->pid;
-    else
-        fail_start(item, done->reason.packed);
-    return true;
-}
-
-bool condition_commands_has(const struct condition_commands *commands, pid_t pid)
-{
-    return find_pid(commands, pid) != NULL;
-}
-
-bool condition_commands_reap(struct condition_commands *commands, pid_t pid)
-{
-    struct condition_command *item = find_pid(commands, pid);
-    int status = 0;
-    if (!item)
-        return false;
-    stop(item); // kill the group before reaping its leader, while the group id cannot be reused
-    if (waitpid(pid, &status, 0) != pid)
-        return true;
-    if (!item->has_timed_out && WIFSIGNALED(status))
-        item->failure = reason_make(REASON_CONDITION_SIGNAL, WTERMSIG(status));
-    else if (!item->has_timed_out && WEXITSTATUS(status))
-        item->failure = reason_make(REASON_CONDITION_EXIT, WEXITSTATUS(status));
-    finish(item);
-    return true;
 }

@@ -3,15 +3,15 @@
 //
 //     condition_commands_start --> starting --> running --> finished --> result queried --> (removed)
 //
-// A condition command is spawned like a job's command (exec/spawn_pool.h). Its output is discarded, and its
-// process group is killed after CONDITION_COMMANDS_LIMIT_MS. The runner does not wait for it: the next START
+// A condition command is spawned like a job's command (exec/children.h). Its output is discarded, and its
+// processes are killed after CONDITION_COMMANDS_LIMIT_MS. The runner does not wait for it: the next START
 // of the same run picks up the result. It is not an attempt, so it is not journaled.
 #ifndef NODE_RUNNER_CONDITIONS_CONDITION_COMMANDS_H
 #define NODE_RUNNER_CONDITIONS_CONDITION_COMMANDS_H
 
 #include <sys/types.h>
 
-#include "node/runner/exec/spawn_pool.h"
+#include "node/runner/exec/children.h"
 
 enum {
     CONDITION_COMMANDS_FAILED = 1,
@@ -39,14 +39,9 @@ struct run_id condition_commands_id(const struct run_id *run, const struct hash 
 // with a reason, CONDITION_COMMANDS_PENDING or CONDITION_COMMANDS_UNKNOWN.
 int condition_commands_poll(struct condition_commands *commands, const struct run_id *id, uint64_t now_ms,
                             struct reason *ret_reason) WARN_UNUSED;
-void condition_commands_start(struct condition_commands *commands, struct spawn_pool *pool,
+void condition_commands_start(struct condition_commands *commands, struct children *children,
                               const struct run_id *id, const struct spawn_request *request);
 
-// Records the outcome of starting a condition command. Returns false if `done` belongs to some other command.
-bool condition_commands_spawned(struct condition_commands *commands, const struct spawn_pool_result *done);
-bool condition_commands_has(const struct condition_commands *commands, pid_t pid);
-// Reaps an exited child. Returns false if it is not a condition command.
-bool condition_commands_reap(struct condition_commands *commands, pid_t pid);
 void condition_commands_tick(struct condition_commands *commands, uint64_t now_ms);
 
 #endif

@@ -3,56 +3,18 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "node/os/file.h"
 
-// Large enough for 65,536 messages, because the runner does not wait when the pipe is full
-enum { PIPE_SIZE = 1024 * 1024 };
-enum { LIST_GROWTH_COUNT = 4096 };
-
-struct report {
-    uint64_t start_ticks;
-    int32_t pid;
-    int32_t is_stopped;
-};
-
-// Makes room for one more process, using mmap instead of malloc. Returns false if there is no memory.
-static bool reserve_entry(struct descendants_list *list)
-{
-    if (list->count < list->capacity)
-        return true;
-    const size_t old_size = list->capacity * sizeof *list->items;
-    const size_t size = old_size + LIST_GROWTH_COUNT * sizeof *list->items;
-    void *items = old_size ? mremap(list->items, old_size, size, MREMAP_MAYMOVE)
-                           : mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (items == MAP_FAILED)
-        return false;
-    list->items = items;
-    list->capacity += LIST_GROWTH_COUNT;
-    return true;
-}
-
-static void apply_report(struct descendants_list *stopped, const struct report *report)
-{
-    for (size_t i = stopped->count; i-- > 0;)
-        if (stopped->items[i].pid == report->pid)
-            stopped->items[i] = stopped->items[--stopped->count];
-    if (report->is_stopped && reserve_entry(stopped))
-        stopped->items[stopped->count++] =
-            (struct descendants_process){.pid = report->pid, .start_ticks = report->start_ticks};
-}
-
 // Runs in a fork of the multithreaded runner, so it must not allocate: another thread may have held a lock of
 // the allocator at the fork, and not every allocator releases its locks in the child (AddressSanitizer's in
 // GCC 12 does not).
 static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
 {
-    struct descendants_list stopped = {0};
-    struct report report;
+    char byte;
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
@@ -62,12 +24,17 @@ static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
     file_close_range(STDOUT_FILENO, INT_MAX);
     setsid();
     prctl(PR_SET_NAME, "katydid-cleanup", 0, 0, 0);
-    while (read(STDIN_FILENO, &report, sizeof report) == sizeof report)
-        apply_report(&stopped, &report);
-    for (size_t i = 0; i < stopped.count; i++)
-        descendants_signal(&stopped.items[i], SIGKILL);
+    (void)!read(STDIN_FILENO, &byte, 1);
     cgroup_abandon(tree);
     _exit(0);
+}
+
+static void forget(void *context, const struct children_entry *entry)
+{
+    struct cleanup_process *cleanup = context;
+    (void)entry;
+    close(cleanup->pipe);
+    *cleanup = (struct cleanup_process){.children = cleanup->children};
 }
 
 void cleanup_process_open(struct cleanup_process *cleanup, const struct cgroup_tree *tree)
@@ -83,17 +50,9 @@ void cleanup_process_open(struct cleanup_process *cleanup, const struct cgroup_t
         close(ends[1]);
         return;
     }
-    fcntl(ends[1], F_SETFL, O_NONBLOCK);
-    fcntl(ends[1], F_SETPIPE_SZ, PIPE_SIZE);
-    *cleanup = (struct cleanup_process){.pid = pid, .pipe = ends[1]};
-}
-
-void cleanup_process_ended(struct cleanup_process *cleanup, pid_t pid)
-{
-    if (!cleanup->pid || pid != cleanup->pid)
-        return;
-    close(cleanup->pipe);
-    *cleanup = (struct cleanup_process){0};
+    cleanup->pid = pid;
+    cleanup->pipe = ends[1];
+    cleanup->child = children_add_plain(cleanup->children, pid, (struct children_owner){forget, cleanup});
 }
 
 void cleanup_process_close(struct cleanup_process *cleanup)
@@ -104,7 +63,8 @@ void cleanup_process_close(struct cleanup_process *cleanup)
     kill(pid, SIGKILL);
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
         continue;
-    cleanup_process_ended(cleanup, pid);
+    children_abandon(&cleanup->child);
+    forget(cleanup, NULL);
 }
 
 void cleanup_process_renew(struct cleanup_process *cleanup, const struct cgroup_tree *tree)
@@ -113,12 +73,4 @@ void cleanup_process_renew(struct cleanup_process *cleanup, const struct cgroup_
         return;
     cleanup_process_close(cleanup);
     cleanup_process_open(cleanup, tree);
-}
-
-void cleanup_process_track(const struct cleanup_process *cleanup, const struct descendants_process *process,
-                           bool is_stopped)
-{
-    const struct report report = {process->start_ticks, process->pid, is_stopped};
-    if (cleanup->pid)
-        (void)!write(cleanup->pipe, &report, sizeof report);
 }

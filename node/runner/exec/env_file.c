@@ -10,22 +10,6 @@
 #define BLANKS  " \t"
 #define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_"
 
-struct env_file env_file_copy(const struct env_file *file, struct arena *arena)
-{
-    if (!file->path)
-        return (struct env_file){0};
-    struct env_file_rule *rules = arena_alloc(arena, file->rule_count, sizeof *rules);
-    const char **fixed = arena_alloc(arena, file->fixed_count, sizeof *fixed);
-    for (size_t i = 0; i < file->rule_count; i++) {
-        rules[i] = file->rules[i];
-        rules[i].pattern = arena_text(arena, bytes_of_text(file->rules[i].pattern));
-    }
-    for (size_t i = 0; i < file->fixed_count; i++)
-        fixed[i] = arena_text(arena, bytes_of_text(file->fixed[i]));
-    return (struct env_file){arena_text(arena, bytes_of_text(file->path)), rules, file->rule_count, fixed,
-                             file->fixed_count};
-}
-
 struct parser {
     const char *at; // the next character of the text, which ends with its only zero byte
     char *out;      // the next character of the output, which has room for the whole text
@@ -98,10 +82,10 @@ static bool read_value(struct parser *parser)
 // Returns the path of a policy that denies the variable, or NULL.
 static const char *find_denying_policy(const struct env_file *file, const char *name)
 {
-    const char *allowing = NULL;
+    const char *allowing = "";
     for (size_t i = 0; i < file->rule_count; i++) {
         const struct env_file_rule *rule = &file->rules[i];
-        if (rule->policy == allowing || fnmatch(rule->pattern, name, FNM_NOESCAPE) != 0)
+        if (strcmp(rule->policy, allowing) == 0 || fnmatch(rule->pattern, name, FNM_NOESCAPE) != 0)
             continue;
         if (!rule->allows)
             return rule->policy;

@@ -19,7 +19,7 @@ enum {
 // A line of a machine policy about variables. Of each policy's rules, which are adjacent, the first that
 // matches a name decides.
 struct env_file_rule {
-    const char *policy; // path of the policy; the same pointer in all its rules, valid while the runner runs
+    const char *policy; // path of the policy
     const char *pattern;
     bool allows;
 };
@@ -32,8 +32,6 @@ struct env_file {
     size_t fixed_count;
 };
 
-// Returns a deep copy in `arena`, which must have no ceiling.
-struct env_file env_file_copy(const struct env_file *file, struct arena *arena);
 // Sets the variables of `text`, the content of the file, in `environment`. Returns false with a reason if the
 // text is malformed or a policy denies a variable; `environment` may then have some of them.
 bool env_file_apply(const struct env_file *file, struct bytes text, struct environment *environment,

@@ -15,14 +15,12 @@ void opened_secrets_add(struct opened_secrets *secrets, const char *variable, st
         (struct opened_secret){base_copy_text(variable), copy, value.size, is_file};
 }
 
-struct opened_secrets opened_secrets_copy(const struct opened_secrets *secrets)
+struct masker *opened_secrets_new_masker(const struct opened_secrets *secrets)
 {
-    struct opened_secrets copy = {0};
-    for (size_t i = 0; i < secrets->count; i++) {
-        const struct opened_secret *secret = &secrets->items[i];
-        opened_secrets_add(&copy, secret->variable, bytes_of(secret->value, secret->size), secret->is_file);
-    }
-    return copy;
+    struct bytes values[COUNT_OF(secrets->items)] = {0};
+    for (size_t i = 0; i < secrets->count; i++)
+        values[i] = bytes_of(secrets->items[i].value, secrets->items[i].size);
+    return secrets->count ? masker_new(values, secrets->count) : NULL;
 }
 
 void opened_secrets_deinit(struct opened_secrets *secrets)

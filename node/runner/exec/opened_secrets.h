@@ -2,6 +2,7 @@
 #ifndef NODE_RUNNER_EXEC_OPENED_SECRETS_H
 #define NODE_RUNNER_EXEC_OPENED_SECRETS_H
 
+#include "node/runner/masking/masker.h"
 #include "proto/base/bytes.h"
 #include "proto/base/limits.h"
 
@@ -20,7 +21,8 @@ struct opened_secrets { // starts zeroed
 // Adds a copy of `variable` and `value`.
 void opened_secrets_add(struct opened_secrets *secrets, const char *variable, struct bytes value,
                         bool is_file);
-struct opened_secrets opened_secrets_copy(const struct opened_secrets *secrets);
+// Returns a masker for the values, which the caller frees, or NULL if there are none.
+struct masker *opened_secrets_new_masker(const struct opened_secrets *secrets);
 void opened_secrets_deinit(struct opened_secrets *secrets); // wipes the values
 
 #endif

@@ -1,51 +1,60 @@
-// output_forwarder.h - a process that copies the output of another user's command into the runner's pipes.
+// output_forwarder.h - an unprivileged process that copies a command's output into the runner's pipes, and
+// masks its secrets.
 //
 //     command --> source pipes --> forwarder --> sink pipes --> runner, network process
 //
-// A process with one end of a pipe can make any operation on the other end wait, even a non-blocking one. The
-// runner and the network process therefore share no pipe with a less privileged user. A forwarder that is
-// held up delays only the output of its own command. It copies with read and write, so the sinks refer to no
-// memory of the command. Commands of root and of the agent's own user control the runner anyway, and get no
-// forwarder.
+// A process with one end of a pipe can make any operation on the other end wait, even a non-blocking one.
+// Only the forwarder therefore shares a pipe with a less privileged user, and it delays only its own command.
+// It copies with read and write, so the sinks refer to no memory of the command. No failure lets unmasked
+// output through, because the command never has a sink.
 //
-// The forwarder is a fork of the runner and keeps its user, so the command's user can neither trace nor
-// signal it. It also stays in the runner's session, which no process of a job can join, and is recognized by
-// that. It keeps the sources' write ends until the command has ended, so that the runner, which holds them
-// during the spawn, is never the last to close them.
+// The forwarder is a fork of the command's supervisor. If that is root, it becomes OUTPUT_FORWARDER_USER, so
+// the command's user can neither trace nor signal it. It keeps the sources' write ends until the command has
+// ended, so that the supervisor is never the last to close them.
 //
-// It exits with 0 after output_forwarder_end, or once the sinks have no reader.
+// It exits with 0 after OUTPUT_FORWARDER_END_SIGNAL or its parent's death, when it has passed on what is
+// left, or once the sinks have no reader.
 #ifndef NODE_RUNNER_EXEC_OUTPUT_FORWARDER_H
 #define NODE_RUNNER_EXEC_OUTPUT_FORWARDER_H
 
-#include "node/runner/exec/spawn.h"
+#include <signal.h>
+#include <sys/types.h>
+
+#include "node/runner/exec/opened_secrets.h"
+#include "node/runner/masking/masker.h"
 
 enum {
     // How long the output of background processes is still forwarded after the command has ended
     OUTPUT_FORWARDER_LINGER_MS = 2000,
-    // How long the result of a run waits for a forwarder that has space in its sinks but does not finish
-    OUTPUT_FORWARDER_STUCK_MS = 10000,
+    OUTPUT_FORWARDER_END_SIGNAL = SIGUSR2, // also understood by the forwarders of 1.0.0
+    OUTPUT_FORWARDER_USER = 65533,         // user and group id; Debian and systemd assign it to no account
 };
 
 struct output_forwarder_options {
-    uid_t user;            // the command's user
     size_t message_size;   // if not 0, messages of this size (at most PIPE_BUF) are forwarded atomically
-    bool keeps_background; // discard later output instead of closing the sources (background_processes.h)
+    bool keeps_background; // discard later output instead of closing the sources, so that no writer gets
+                           // SIGPIPE
+    bool is_output_data;   // mask only standard error
 };
 
-// Like spawn_open_pipes, but puts a forwarder between the write ends and the read ends if the user needs one.
-// Sets `ret_pid` to the forwarder, which the caller must reap, or to 0. Returns false and sets errno on
-// failure.
-bool output_forwarder_open_pipes(const struct output_forwarder_options *options,
-                                 struct spawn_pipes *ret_pipes, pid_t *ret_pid) WARN_UNUSED;
+struct output_forwarder_stream {
+    int source;           // non-blocking read end of the command's pipe
+    int source_writer;    // its write end, or -1
+    int sink;             // write end, or -1 once the stream is finished
+    uint64_t unread_size; // bytes still to read from the source; UINT64_MAX while that is open-ended
+    struct masker_stream masking;
+    struct buffer unwritten; // bytes for which the sink had no space
+};
 
-// Tells the forwarder that the command has ended. It passes on what is left, however long the sinks are full.
-void output_forwarder_end(pid_t pid);
+struct output_forwarder {
+    struct output_forwarder_options options;
+    struct output_forwarder_stream streams[2]; // standard output and standard error
+    const struct opened_secrets *secrets;      // borrowed; what to mask, or NULL to use `masker`
+    struct masker *masker;                     // may be NULL
+};
 
-// Returns true if the sink with the read end `reader` has no space, or if that cannot be determined.
-bool output_forwarder_is_sink_full(int reader);
-
-// Returns true if the child `pid` is in the runner's session, as forwarders are and processes of jobs are
-// not.
-bool output_forwarder_shares_session(pid_t pid);
+// Forks the forwarder from a process with one thread. The caller keeps its own descriptors and memory.
+// Returns the pid, or -1.
+pid_t output_forwarder_fork(struct output_forwarder *forwarder) WARN_UNUSED;
 
 #endif

@@ -78,7 +78,7 @@ static enum run_limits_method limit_processes(const struct cgroup *cgroup, struc
     if (user == 0)
         return RUN_LIMITS_NOT_ENFORCED;
     // RLIMIT_NPROC counts all of the user's processes and threads, so add those that already exist.
-    child_limits->task_count = descendants_count_tasks(user) + count;
+    child_limits->task_count = process_set_count_tasks(user) + count;
     return RUN_LIMITS_RLIMIT;
 }
 
@@ -93,16 +93,17 @@ static void set_cpu_weight(const struct run_limits *limits, const struct cgroup 
 void run_limits_init(struct run_limits *limits, struct run_limits_shared *shared,
                      const struct definition *definition, uid_t user, struct spawn_limits *ret_limits)
 {
-    *ret_limits =
-        (struct spawn_limits){.nice = definition->nice,
-                              .ionice = definition->ionice,
-                              .cpus = definition->cpus,
-                              .may_gain = definition->privileges == DEFINITION_PRIVILEGES_GAIN,
-                              .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP};
+    *ret_limits = (struct spawn_limits){.nice = definition->nice,
+                                        .ionice = definition->ionice,
+                                        .cpus = definition->cpus,
+                                        .may_gain = definition->privileges == DEFINITION_PRIVILEGES_GAIN};
     *limits = (struct run_limits){.memory_limit_bytes = definition->memory_limit_bytes,
                                   .process_limit = definition->process_limit,
                                   .nice = definition->nice};
-    if (!definition->memory_limit_bytes && !definition->cpu_limit_milli && !definition->process_limit)
+    ret_limits->needs_cgroup =
+        definition->memory_limit_bytes || definition->cpu_limit_milli || definition->process_limit;
+    limits->has_outsiders = !ret_limits->needs_cgroup;
+    if (!ret_limits->needs_cgroup && !definition_is_service(definition))
         return;
     add_cgroup(limits, shared);
     ret_limits->cgroup = find_cgroup(limits, shared);
@@ -118,31 +119,28 @@ void run_limits_init(struct run_limits *limits, struct run_limits_shared *shared
 
 // --- freezing ----------------------------------------------------------------
 
-static void signal_stopped(struct run_limits *limits, const struct run_limits_shared *shared, int signal)
+static void signal_stopped(struct run_limits *limits, int signal)
 {
     // Signal children first, so that a resumed parent never sees a stopped child.
-    for (size_t i = limits->stopped.count; i-- > 0;) {
-        descendants_signal(&limits->stopped.items[i], signal);
-        cleanup_process_track(&shared->cleanup, &limits->stopped.items[i], false);
-    }
+    for (size_t i = limits->stopped.count; i-- > 0;)
+        process_set_signal_member(&limits->stopped.items[i], signal);
     free(limits->stopped.items);
-    limits->stopped = (struct descendants_list){0};
+    limits->stopped = (struct process_set_list){0};
 }
 
 // Moves the run's processes into the frozen cgroup, and sends SIGSTOP to those that cannot be moved. Frozen
 // processes cannot fork, so the scan repeats until it finds no new one.
-static void freeze_processes(struct run_limits *limits, struct run_limits_shared *shared,
-                             const struct descendants_family *family, const struct cgroup *cgroup)
+static void freeze_processes(struct run_limits *limits, const struct process_set *set,
+                             const struct cgroup *cgroup)
 {
-    struct descendants_list found = {0};
+    struct process_set_list found = {0};
     size_t done = 0;
-    for (int round = 0; round < ROUND_COUNT_MAX && descendants_find_more(family, &found); round++)
+    for (int round = 0; round < ROUND_COUNT_MAX && process_set_find_more(set, &found); round++)
         for (; done < found.count; done++) {
-            const struct descendants_process *process = &found.items[done];
+            const struct process_set_member *process = &found.items[done];
             if (cgroup_write(cgroup, "cgroup.procs", "%d", (int)process->pid))
                 continue;
-            cleanup_process_track(&shared->cleanup, process, true);
-            descendants_signal(process, SIGSTOP);
+            process_set_signal_member(process, SIGSTOP);
             *APPEND(limits->stopped.items, limits->stopped.count, limits->stopped.capacity) = *process;
         }
     free(found.items);
@@ -156,9 +154,8 @@ static bool set_frozen(const struct run_limits *limits, const struct run_limits_
 }
 
 void run_limits_freeze(struct run_limits *limits, struct run_limits_shared *shared,
-                       const struct descendants_family *family)
+                       const struct process_set *set)
 {
-    cleanup_process_open(&shared->cleanup, &shared->tree);
     bool holds_all = limits->cgroup && !limits->has_outsiders;
     if (!limits->cgroup)
         add_cgroup(limits, shared);
@@ -168,19 +165,19 @@ void run_limits_freeze(struct run_limits *limits, struct run_limits_shared *shar
     const struct cgroup cgroup =
         has_freezer ? cgroup_get(&shared->tree, limits->cgroup) : (struct cgroup){""};
     set_cpu_weight(limits, &cgroup);
-    freeze_processes(limits, shared, family, &cgroup);
+    freeze_processes(limits, set, &cgroup);
     limits->has_outsiders = limits->stopped.count > 0;
 }
 
 void run_limits_thaw(struct run_limits *limits, struct run_limits_shared *shared)
 {
     (void)set_frozen(limits, shared, false);
-    signal_stopped(limits, shared, SIGCONT);
+    signal_stopped(limits, SIGCONT);
 }
 
 void run_limits_kill(struct run_limits *limits, struct run_limits_shared *shared)
 {
-    signal_stopped(limits, shared, SIGKILL);
+    signal_stopped(limits, SIGKILL);
     if (limits->cgroup) {
         const struct cgroup cgroup = cgroup_get(&shared->tree, limits->cgroup);
         cgroup_kill(&cgroup);
@@ -195,7 +192,7 @@ void run_limits_release(const struct run_limits *limits, const struct run_limits
 
 void run_limits_deinit(struct run_limits *limits, struct run_limits_shared *shared)
 {
-    signal_stopped(limits, shared, SIGKILL);
+    signal_stopped(limits, SIGKILL);
     if (limits->cgroup)
         cgroup_remove(&shared->tree, limits->cgroup);
     *limits = (struct run_limits){0};

@@ -1,9 +1,9 @@
 // resource_limits_and_freeze.h - resource limits, freezing and resource accounting for all processes of one
 // run.
 //
-// A run without limits needs no setup. A run with limits starts in its own cgroup (cgroup.h); any other run
-// is moved into one when it is first frozen. Without cgroups, its processes are found through /proc
-// (process_descendants.h) and get SIGSTOP.
+// A service or a run with limits starts in its own cgroup (cgroup.h). That would add 0.3 ms or more to every
+// other start, so those runs are moved into one when they are first frozen. Without cgroups, its processes
+// are found through /proc (process_set.h) and get SIGSTOP.
 //
 //     limit       with the cgroup controller           without it
 //     memory      memory.max, no swap; OOM kills all   RLIMIT_DATA, per process
@@ -31,8 +31,8 @@ struct run_limits {
     enum run_limits_method memory, cpu, processes;
     uint64_t memory_limit_bytes;
     uint32_t process_limit, nice;
-    bool has_outsiders;              // some processes could not be moved into the cgroup
-    struct descendants_list stopped; // processes stopped with SIGSTOP
+    bool has_outsiders;              // some processes may be outside the cgroup
+    struct process_set_list stopped; // processes stopped with SIGSTOP
 };
 
 // Sets up cgroups and logs which mechanisms are available. `directory` is the agent's locked state directory.
@@ -49,7 +49,7 @@ void run_limits_deinit(struct run_limits *limits, struct run_limits_shared *shar
 // Moves the run's processes out of its cgroup, so that they keep running without limits.
 void run_limits_release(const struct run_limits *limits, const struct run_limits_shared *shared);
 void run_limits_freeze(struct run_limits *limits, struct run_limits_shared *shared,
-                       const struct descendants_family *family);
+                       const struct process_set *set);
 void run_limits_thaw(struct run_limits *limits, struct run_limits_shared *shared);
 void run_limits_kill(struct run_limits *limits,
                      struct run_limits_shared *shared); // Kills all processes known to belong to the run.

@@ -28,17 +28,17 @@ static struct script_name name_of(const struct run_id *run)
     return name;
 }
 
-// Does the same as `setfacl -m u:USER:r`.
+// Does the same as `setfacl -m u:USER:rx`.
 static bool allow_reading(int file, uid_t user)
 {
     const struct {
         struct posix_acl_xattr_header header;
         struct posix_acl_xattr_entry entries[5];
     } acl = {{htole32(POSIX_ACL_XATTR_VERSION)},
-             {{htole16(ACL_USER_OBJ), htole16(ACL_READ), 0},
-              {htole16(ACL_USER), htole16(ACL_READ), htole32(user)},
+             {{htole16(ACL_USER_OBJ), htole16(ACL_READ | ACL_EXECUTE), 0},
+              {htole16(ACL_USER), htole16(ACL_READ | ACL_EXECUTE), htole32(user)},
               {htole16(ACL_GROUP_OBJ), 0, 0},
-              {htole16(ACL_MASK), htole16(ACL_READ), 0},
+              {htole16(ACL_MASK), htole16(ACL_READ | ACL_EXECUTE), 0},
               {htole16(ACL_OTHER), 0, 0}}};
     return user == geteuid() || fsetxattr(file, "system.posix_acl_access", &acl, sizeof acl, 0) == 0;
 }
@@ -65,7 +65,7 @@ char *script_file_create(int directory, const struct run_id *run, const char *sc
     (void)mkdirat(directory, FOLDER, 0711);
     (void)!fchmodat(directory, FOLDER, 0711, 0); // whatever the umask is
     CLEANUP(file_close_fd)
-    int file = openat(directory, name_of(run).text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0400);
+    int file = openat(directory, name_of(run).text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0500);
     snprintf(link, sizeof link, "/proc/self/fd/%d", file);
     if (file >= 0 && file_write(file, bytes_of_text(script)) == 0 && allow_reading(file, user) &&
         readlink(link, path, sizeof path - 1) > 0 && has_trusted_parents(path))

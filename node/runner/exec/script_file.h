@@ -3,7 +3,7 @@
 // A file in memory does not suit every interpreter: Node.js resolves its path, and Python's
 // multiprocessing opens it again in another process. Nor does /tmp, because interpreters look for modules in
 // the directories above a script. The file belongs to the runner, and an ACL lets only the job's user read
-// it.
+// and execute it.
 #ifndef NODE_RUNNER_EXEC_SCRIPT_FILE_H
 #define NODE_RUNNER_EXEC_SCRIPT_FILE_H
 

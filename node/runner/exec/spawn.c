@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/magic.h>
-#include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <sodium.h>
@@ -21,14 +20,12 @@
 #include <unistd.h>
 
 #include "node/os/file.h"
-#include "node/runner/exec/background_processes.h"
 #include "node/runner/exec/set_id_check.h"
 #include "proto/base/number_list.h"
 
 enum {
     STACK_SIZE = 64 * 1024, // size of the stack that the child uses until exec
     FILE_COUNT = 1024,      // soft limit on a job's file descriptors
-    UNSHARE = 1 << 1,       // CLOSE_RANGE_UNSHARE, which some C libraries lack
     IO_OF_PROCESS = 1,      // this and the next two are ioprio_set constants, which C libraries lack
     IO_LOW = 2 << 13 | 7,
     IO_IDLE = 3 << 13,
@@ -51,7 +48,7 @@ enum stage {
 };
 
 // Reserves room for the path of a secret file in its variable, until the child knows its process id.
-static const char SECRET_PATH_PLACEHOLDER[] = "/proc/2147483647/fd/999";
+#define SECRET_PATH_PLACEHOLDER "/proc/2147483647/fd/999"
 
 struct env_text {
     uint8_t *data; // has room for ENV_FILE_SIZE_MAX + 1 bytes
@@ -62,13 +59,13 @@ struct env_text {
 // parent's stack.
 struct child_state {
     const struct spawn_request *request;
-    int input, output, errors;                      // the child's descriptors; input is -1 for /dev/null
-    int values;                                     // 0 for none
-    int cgroup;                                     // descriptor of cgroup.procs, or -1 if none
-    struct env_text *env_text;                      // if set, the child only reads the env file into it
-    char *secret_paths[LIMIT_JOB_SECRET_COUNT_MAX]; // for each secret file, the value of its variable
+    int input, output, errors; // the child's descriptors; input is -1 for /dev/null
+    int values;                // 0 for none
+    int cgroup;                // descriptor of cgroup.procs, or -1 if none
+    struct env_text *env_text; // if set, the child only reads the env file into it
+    char
+        *secret_paths[LIMIT_JOB_SECRET_COUNT_MAX]; // for each secret that needs a memfd, its variable's value
     const char *home;
-    struct parent_death parent_death;
     cpu_set_t cpus;
     pid_t parent;
     bool is_root;
@@ -101,19 +98,8 @@ IN_CHILD static bool fail(struct child_state *child, enum stage stage)
 
 IN_CHILD static bool enter_cgroup(struct child_state *child)
 {
-    return child->cgroup < 0 || syscall(SYS_write, child->cgroup, "0", 1) == 1 || fail(child, STAGE_CGROUP);
-}
-
-// Registers the child to receive SIGKILL when the runner dies (parent_death_signal.h). Call this before
-// switching users, because the kernel later sends the signal with the credentials that the child holds now.
-IN_CHILD static bool arm_death_signal(struct child_state *child)
-{
-    const int *ends = child->parent_death.ends;
-    long self = syscall(SYS_getpid);
-    return !ends[0] ||
-           (syscall(SYS_fcntl, ends[0], F_SETOWN, self) == 0 &&
-            syscall(SYS_fcntl, ends[1], F_SETOWN, self) == 0) ||
-           fail(child, STAGE_SETUP);
+    return child->cgroup < 0 || syscall(SYS_write, child->cgroup, "0", 1) == 1 ||
+           !child->request->limits.needs_cgroup || fail(child, STAGE_CGROUP);
 }
 
 // Sets the supplementary groups. If the job runs as root, EPERM is ignored, because root may lack CAP_SETGID
@@ -132,15 +118,14 @@ IN_CHILD static bool switch_user(struct child_state *child)
          syscall(SET_USER, account->user, account->user, account->user) != 0))
         return fail(child, STAGE_USER);
     // Set the parent-death signal after the user switch, which would clear it.
-    if ((!child->parent_death.ends[0] && prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0) ||
-        getppid() != child->parent)
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0 || getppid() != child->parent)
         return fail(child, STAGE_SETUP);
     if (!child->request->limits.may_gain && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
         return fail(child, STAGE_SETUP);
     return true;
 }
 
-// Disables core dumps and lowers the descriptor limit. Call after closing the runner's descriptors, or later
+// Disables core dumps and lowers the descriptor limit. Call after closing the parent's descriptors, or later
 // opens could exceed the new limit.
 IN_CHILD static bool set_limits(struct child_state *child)
 {
@@ -176,23 +161,9 @@ IN_CHILD static bool set_own_limits(struct child_state *child)
     int nice = (int)limits->nice, io = limits->ionice == DEFINITION_IONICE_IDLE ? IO_IDLE : IO_LOW;
     if (limits->cpus && sched_setaffinity(0, sizeof child->cpus, &child->cpus) != 0)
         return fail(child, STAGE_CPUS);
-    if (!lower_limit(RLIMIT_LOCKS, limits->keeps_background ? BACKGROUND_MARK : 0) ||
-        !lower_limit(RLIMIT_DATA, limits->data_bytes) || !lower_limit(RLIMIT_NPROC, limits->task_count) ||
+    if (!lower_limit(RLIMIT_DATA, limits->data_bytes) || !lower_limit(RLIMIT_NPROC, limits->task_count) ||
         (limits->ionice && syscall(SYS_ioprio_set, IO_OF_PROCESS, 0, io) != 0) ||
         (nice && getpriority(PRIO_PROCESS, 0) < nice && setpriority(PRIO_PROCESS, 0, nice) != 0))
-        return fail(child, STAGE_SETUP);
-    return true;
-}
-
-// Unshares the descriptor table from the runner, copying only descriptors up to the highest one that the
-// command needs. A full copy would slow down each start as more commands run.
-IN_CHILD static bool unshare_files(struct child_state *child)
-{
-    int last = child->input;
-    last = child->output > last ? child->output : last;
-    last = child->errors > last ? child->errors : last;
-    last = child->values > last ? child->values : last;
-    if (syscall(SYS_close_range, (unsigned)last + 1, ~0u, UNSHARE) != 0 && unshare(CLONE_FILES) != 0)
         return fail(child, STAGE_SETUP);
     return true;
 }
@@ -217,7 +188,7 @@ IN_CHILD static bool open_files(struct child_state *child)
 }
 
 // Reads the env file, up to one byte more than the limit. Always returns false, so that the child exits.
-// Files in /proc are refused, because those of this process describe the runner's memory.
+// Files in /proc are refused, because those of this process describe the supervisor's memory.
 IN_CHILD static bool read_env_file(struct child_state *child)
 {
     struct env_text *text = child->env_text;
@@ -254,8 +225,8 @@ IN_CHILD static bool write_secret_path(char *path, int fd)
 IN_CHILD static bool open_sealed_file(const char *name, const char *data, size_t size, int fd)
 {
     const int file = (int)syscall(SYS_memfd_create, name, MFD_ALLOW_SEALING);
-    return file >= 0 && fchmod(file, S_IRUSR) == 0 && syscall(SYS_write, file, data, size) == (long)size &&
-           lseek(file, 0, SEEK_SET) == 0 &&
+    return file >= 0 && fchmod(file, fd == SPAWN_SCRIPT_FD ? 0500 : 0400) == 0 &&
+           syscall(SYS_write, file, data, size) == (long)size && lseek(file, 0, SEEK_SET) == 0 &&
            syscall(SYS_fcntl, file, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) ==
                0 &&
            (file == fd || (dup2(file, fd) == fd && close(file) == 0));
@@ -265,9 +236,9 @@ IN_CHILD static bool open_secret_files(struct child_state *child)
 {
     const struct opened_secrets *secrets = &child->request->secrets;
     for (int i = 0; i < (int)secrets->count; i++)
-        if (secrets->items[i].is_file && (!open_sealed_file("katydid-secret", secrets->items[i].value,
-                                                            secrets->items[i].size, SPAWN_SECRET_FD + i) ||
-                                          !write_secret_path(child->secret_paths[i], SPAWN_SECRET_FD + i)))
+        if (child->secret_paths[i] && (!open_sealed_file("katydid-secret", secrets->items[i].value,
+                                                         secrets->items[i].size, SPAWN_SECRET_FD + i) ||
+                                       !write_secret_path(child->secret_paths[i], SPAWN_SECRET_FD + i)))
             return fail(child, STAGE_SECRET_FILE);
     return true;
 }
@@ -368,10 +339,9 @@ IN_CHILD static int child_main(void *argument)
     umask(022);
     if (setsid() < 0)
         fail(child, STAGE_SETUP);
-    else if (arm_death_signal(child) && enter_cgroup(child) && switch_user(child) && unshare_files(child) &&
-             open_files(child) && (child->env_text ? read_env_file(child) : open_secret_files(child)) &&
-             open_script(child) && enter_directory(child) && set_limits(child) && set_own_limits(child) &&
-             check_program(child)) {
+    else if (enter_cgroup(child) && switch_user(child) && open_files(child) &&
+             (child->env_text ? read_env_file(child) : open_secret_files(child)) && open_script(child) &&
+             enter_directory(child) && set_limits(child) && set_own_limits(child) && check_program(child)) {
         sigaction(SIGPIPE, &standard, NULL);
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
@@ -469,15 +439,15 @@ static bool prepare_limits(struct child_state *child)
         return true;
     snprintf(path, sizeof path, "%s/cgroup.procs", limits->cgroup.path);
     child->cgroup = open(path, O_WRONLY | O_CLOEXEC);
-    return child->cgroup >= 0 || fail(child, STAGE_CGROUP);
+    return child->cgroup >= 0 || !limits->needs_cgroup || fail(child, STAGE_CGROUP);
 }
 
-// Returns the top of the stack for this thread's children, or NULL with errno set. It is never freed. As a
-// local array, it would take its full size in every thread, because the probes against stack clashes touch
+// Returns the top of the stack for children, or NULL with errno set. It is never freed. As a
+// local array, it would take its full size in memory, because the probes against stack clashes touch
 // each page.
 static char *child_stack(void)
 {
-    static _Thread_local char *top;
+    static char *top;
     if (top)
         return top;
     char *guard =
@@ -489,23 +459,12 @@ static char *child_stack(void)
     return top;
 }
 
-static pid_t clone_child(struct child_state *child, pid_t *ret_pid)
+static pid_t clone_child(struct child_state *child)
 {
     char *stack = child_stack();
     if (!stack)
         return -1;
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    const int flags = CLONE_VM | CLONE_VFORK | CLONE_PARENT_SETTID | SIGCHLD;
-    pid_t pid = clone(child_main, stack, flags | CLONE_FILES, child, ret_pid);
-    // Try again without CLONE_FILES, which qemu's user-mode emulation rejects.
-    if (pid < 0 && errno == EINVAL)
-        pid = clone(child_main, stack, flags, child, ret_pid);
-    int error = errno;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    errno = error;
-    return pid;
+    return clone(child_main, stack, CLONE_VM | CLONE_VFORK | SIGCHLD, child);
 }
 
 bool spawn_open_pipes(struct spawn_pipes *ret_pipes)
@@ -550,7 +509,7 @@ static struct child_state new_child(const struct spawn_request *request, const s
                                 .output = pipes->output[1],
                                 .errors = pipes->errors[1],
                                 .values = pipes->values,
-                                .parent_death = pipes->parent_death,
+
                                 .parent = getpid(),
                                 .is_root = geteuid() == 0};
 }
@@ -562,18 +521,15 @@ static bool run_child(struct child_state *child, pid_t *ret_pid, struct spawn_di
     pid_t pid = -1;
     if (prepare_limits(child) && (!request->standard_input.size ||
                                   (child->input = file_open_memfd(request->standard_input, false)) >= 0))
-        pid = clone_child(child, ret_pid);
+        pid = clone_child(child);
     if (pid < 0 && !child->has_failed)
         fail(child, STAGE_SETUP);
     file_close_fd(&child->cgroup);
     if (child->input >= 0)
         close(child->input);
-    if (child->has_failed && pid > 0) {
-        // Clear the pid before reaping the child, so that no other thread signals a reused pid.
-        __atomic_store_n(ret_pid, 0, __ATOMIC_RELEASE);
-        while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-            continue;
-    }
+    if (child->has_failed && pid > 0)
+        (void)waitpid(pid, NULL, 0);
+    *ret_pid = child->has_failed ? 0 : pid;
     ret_result->reason = explain(child);
     ret_result->exec_problem = explain_program(child);
     memcpy(ret_result->set_id_program, child->set_id_program, sizeof child->set_id_program);
@@ -613,9 +569,12 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
     }
     for (size_t i = 0; i < request->secrets.count; i++) {
         const struct opened_secret *secret = &request->secrets.items[i];
-        environment_set(&environment, secret->variable,
-                        secret->is_file ? SECRET_PATH_PLACEHOLDER : secret->value);
-        child.secret_paths[i] = (char *)(uintptr_t)environment_find(&environment, secret->variable);
+        char path[SECRET_FILES_PATH_SIZE] = SECRET_PATH_PLACEHOLDER;
+        const bool needs_memfd = secret->is_file && !secret_files_add(pipes->secret_files, &request->secrets,
+                                                                      i, request->account->user, path);
+        environment_set(&environment, secret->variable, secret->is_file ? path : secret->value);
+        if (needs_memfd)
+            child.secret_paths[i] = (char *)(uintptr_t)environment_find(&environment, secret->variable);
     }
     struct spawn_request complete = *request;
     complete.environment = environment.entries;
@@ -638,6 +597,7 @@ void spawn_prepare(void)
 {
     struct rlimit limit;
     open_standard_files();
+    prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
     for (int number = 1; number < NSIG; number++)
         signal(number, SIG_DFL);
     signal(SIGPIPE, SIG_IGN);

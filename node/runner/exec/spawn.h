@@ -1,24 +1,22 @@
 // spawn.h - spawns a job's command: sets up user, working directory, environment and pipes, then calls exec.
 //
-// The child shares our memory until exec (clone with CLONE_VM and CLONE_VFORK). The cost of a start is
-// therefore independent of the runner's size, and exec errors are returned through that memory. Between clone
-// and exec the child makes only system calls, in this order: session, parent-death signal, cgroup, user and
+// The child shares our memory until exec (clone with CLONE_VM and CLONE_VFORK), and returns errors through
+// that memory. Between clone and exec it makes only system calls, in this order: session, cgroup, user and
 // groups, no_new_privs; then, with the job's permissions, the standard files; then closing all other
-// descriptors (most are never copied), so that a hung child holds none of ours; then the working directory,
-// and finally the limits. Signals are blocked meanwhile; the command starts with them unblocked and at their
-// defaults.
+// descriptors, so that a hung child holds none of ours; then the working directory, and finally the limits.
+// The command starts with all signals unblocked and at their defaults.
 //
-// The calling thread blocks until exec, which can hang on a slow file system, or because the job's user has
-// stopped the child with a signal. All processes are therefore started by spawn threads (spawn_pool.h).
+// The caller blocks until exec, which can hang on a slow file system, or because the job's user has stopped
+// the child with a signal. Only a supervisor (supervisor.h) therefore spawns commands.
 //
 // A job's env file is read first, by a child of its own that has the job's permissions and can be killed like
-// the command. The spawn thread parses the text.
+// the command. The caller parses the text.
 //
-// The child creates each secret file as a sealed memfd that only the job's user can open. Its path is
-// /proc/PID/fd/N with the command's process id, because /proc/self would fail in descendants that do not
-// inherit descriptors, such as those of Python's subprocess module.
+// If a secret file cannot be put in a folder (secret_files.h), the child creates it as a sealed memfd. Its
+// path is /proc/PID/fd/N with the command's process id, because /proc/self would fail in descendants that do
+// not inherit descriptors.
 //
-// The command leads its own session and process group, dies with the runner (parent_death_signal.h), gains no
+// The command leads its own session and process group, dies with its parent, gains no
 // privileges from setuid programs unless the job allows it, dumps no core, and has a soft limit of 1,024
 // descriptors.
 #ifndef NODE_RUNNER_EXEC_SPAWN_H
@@ -28,7 +26,8 @@
 #include "node/runner/exec/env_file.h"
 #include "node/runner/exec/exec_check.h"
 #include "node/runner/exec/opened_secrets.h"
-#include "node/runner/exec/parent_death_signal.h"
+#include "node/runner/exec/output_forwarder.h"
+#include "node/runner/exec/secret_files.h"
 #include "node/runner/exec/user_account_lookup.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
@@ -44,16 +43,16 @@
 
 struct spawn_limits {     // a zero field means no limit
     struct cgroup cgroup; // cgroup to start in
+    bool needs_cgroup;    // it enforces limits, so the start fails without it
     uint64_t data_bytes;  // RLIMIT_DATA
     uint64_t task_count;  // RLIMIT_NPROC
     uint32_t nice;        // minimum nice value
     enum definition_ionice ionice;
-    bool may_gain; // the command may gain privileges through setuid programs (no_new_privs is not set)
-    // Mark the command's processes so that they are not killed when the run ends (background_processes.h)
-    bool keeps_background;
+    bool may_gain;    // the command may gain privileges through setuid programs (no_new_privs is not set)
     const char *cpus; // CPU affinity as a list (proto/base/number_list.h); absent CPUs are ignored
 };
 
+// A new pointer in this struct needs a line in supervisor_protocol.c.
 struct spawn_request {
     char *const *argv;             // NULL-terminated; argv[0] without a slash is searched in `path`
     char *const *environment;      // NULL-terminated
@@ -69,6 +68,7 @@ struct spawn_request {
     struct env_file env_file;      // adds to `environment`, and may change `path`
     struct opened_secrets secrets; // borrowed; overrides `environment` and `env_file`
     struct spawn_limits limits;
+    struct output_forwarder_options forwarding; // for the supervisor
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
     bool reports_set_id;               // look for set-id programs that no_new_privs disables (set_id_check.h)
     bool is_dry_run; // the child only checks that the program could start, and exits instead of calling exec
@@ -87,7 +87,7 @@ struct spawn_pipes { // each pipe is {non-blocking read end, write end}, close-o
     int output[2];
     int errors[2];
     int values; // borrowed; the file that the command gets as SPAWN_VALUES_FD, or 0 for none
-    struct parent_death parent_death; // borrowed; if zeroed, the command dies with the spawning thread
+    struct secret_files *secret_files; // borrowed; receives the secret files, if the request has any
 };
 
 // Creates the output pipes. Returns false and sets errno on failure.
@@ -96,13 +96,13 @@ bool spawn_open_pipes(struct spawn_pipes *ret_pipes) WARN_UNUSED;
 bool spawn_open_null(struct spawn_pipes *ret_pipes) WARN_UNUSED;
 void spawn_close_writers(const struct spawn_pipes *pipes);
 
-// Starts the command with the pipes' write ends as its output. Sets `ret_pid` as soon as the process exists,
-// so that another thread can kill it if it hangs. Returns false if the command did not start.
+// Starts the command with the pipes' write ends as its output. Returns false if the command did not start.
+// The caller must have no signal handlers.
 bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *pipes, pid_t *ret_pid,
                 struct spawn_diagnosis *ret_result) WARN_UNUSED;
 
 // Call once at startup. Ensures that descriptors 0-2 are open, resets signals to their defaults, ignores
-// SIGPIPE, and raises the descriptor limit to its maximum.
+// SIGPIPE, disables core dumps, which would contain secrets, and raises the descriptor limit to its maximum.
 void spawn_prepare(void);
 
 #endif

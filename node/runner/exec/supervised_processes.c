@@ -9,122 +9,27 @@
 #include <unistd.h>
 
 #include "node/os/file.h"
-#include "node/runner/exec/background_processes.h"
-#include "node/runner/exec/output_forwarder.h"
 #include "proto/reason/reason.h"
 #include "proto/record/step_values.h"
 
-bool processes_keeps_background(const struct processes_run *run)
-{
-    return run->keeps_background && run->cause == PROCESSES_NOT_STOPPED;
-}
-
 static void close_pipes(struct processes_run *run)
 {
-    if (run->keeps_background)
-        background_drain(run->output, run->errors);
+
     file_close_fd(&run->output);
     file_close_fd(&run->errors);
 }
 
-static void close_filter(struct processes_run *run)
-{
-    if (run->filter && run->keeps_background)
-        background_drain(run->filter->streams[0].source, run->filter->streams[1].source);
-    output_filter_close(run->filter);
-    run->filter = NULL;
-}
-
-bool processes_mask(struct processes *processes, struct processes_run *run, const struct bytes *values,
-                    size_t count)
-{
-    int readers[] = {run->output, run->errors};
-    run->filter = output_filter_open(&processes->filters, &run->id, masker_new(values, count), readers);
-    run->output = readers[0];
-    run->errors = readers[1];
-    return run->filter != NULL;
-}
-
-bool processes_close_flushed(struct processes_run *run)
-{
-    if (run->state != PROCESSES_ENDED || !run->filter || !output_filter_is_flushed(run->filter))
-        return false;
-    close_filter(run);
-    return true;
-}
-
 bool processes_has_result(const struct processes_run *run)
 {
-    return run->state == PROCESSES_ENDED && !run->filter && !run->forwarder;
-}
-
-void processes_end_output(struct processes_run *run)
-{
-    if (run->forwarder)
-        output_forwarder_end(run->forwarder);
-    else if (run->filter)
-        output_filter_end(run->filter);
-}
-
-// Lets the forwarder finish without waiting for it.
-static void release_forwarder(struct processes_run *run)
-{
-    output_forwarder_end(run->forwarder);
-    run->forwarder = 0;
-}
-
-static void explain_forwarder_failure(struct processes_run *run)
-{
-    struct reason reason = {0};
-    if (!run->has_forwarder_failed)
-        return;
-    run->has_forwarder_failed = false;
-    reason_append(&reason, run->frame.reason);
-    reason_append(&reason, REASON_CONST(OUTPUT_INCOMPLETE));
-    reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
-}
-
-struct processes_run *processes_find_forwarder(const struct processes *processes, pid_t pid)
-{
-    for (size_t i = 0; i < processes->count; i++)
-        if (processes->items[i]->forwarder == pid)
-            return processes->items[i];
-    return NULL;
-}
-
-void processes_forwarder_ended(struct processes_run *run, bool has_failed)
-{
-    run->forwarder = 0;
-    run->has_forwarder_failed = has_failed;
-    if (run->state != PROCESSES_ENDED)
-        return;
-    explain_forwarder_failure(run);
-    processes_end_output(run);
-    (void)processes_close_flushed(run);
-}
-
-bool processes_give_up_forwarder(struct processes_run *run, uint64_t interval_ms)
-{
-    if (run->state != PROCESSES_ENDED || !run->forwarder)
-        return false;
-    const struct output_filter *filter = run->filter;
-    const bool waits_for_reader =
-        output_forwarder_is_sink_full(filter ? filter->streams[0].source : run->output) ||
-        output_forwarder_is_sink_full(filter ? filter->streams[1].source : run->errors);
-    run->forwarder_idle_ms = waits_for_reader ? 0 : run->forwarder_idle_ms + interval_ms;
-    if (run->forwarder_idle_ms < OUTPUT_FORWARDER_STUCK_MS)
-        return false;
-    kill(run->forwarder, SIGKILL);
-    processes_forwarder_ended(run, true);
-    return true;
+    return run->state == PROCESSES_ENDED && !run->child;
 }
 
 bool processes_is_busy(const struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++)
-        if (processes->items[i]->forwarder)
+        if (processes->items[i]->child)
             return true;
-    return processes->live_count > 0;
+    return false;
 }
 
 static void close_values_file(struct processes_run *run)
@@ -136,8 +41,8 @@ static void close_values_file(struct processes_run *run)
 
 static void run_free(struct processes_run *run)
 {
-    release_forwarder(run);
-    close_filter(run);
+    children_abandon(&run->child);
+    masker_free(run->masker);
     close_pipes(run);
     close_values_file(run);
     buffer_deinit(&run->values);
@@ -157,19 +62,12 @@ bool processes_close_silent(struct processes_run *run)
 void processes_deinit(struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++) {
-        parent_death_close(&processes->items[i]->parent_death);
         run_limits_deinit(&processes->items[i]->limits, &processes->shared);
         run_free(processes->items[i]);
     }
     free(processes->items);
-    output_filter_close_set(&processes->filters);
     run_limits_close_shared(&processes->shared);
     *processes = (struct processes){0};
-}
-
-static size_t slot_of_pid(pid_t pid)
-{
-    return (size_t)pid % PROCESSES_SLOT_COUNT;
 }
 
 struct processes_run *processes_find(const struct processes *processes, const struct run_id *id)
@@ -180,35 +78,12 @@ struct processes_run *processes_find(const struct processes *processes, const st
     return run;
 }
 
-struct processes_run *processes_find_pid(const struct processes *processes, pid_t pid)
-{
-    struct processes_run *run = processes->by_pid[slot_of_pid(pid)];
-    while (run && run->pid != pid)
-        run = run->next_by_pid;
-    return run;
-}
-
 size_t processes_count_live(const struct processes *processes, const struct hash *job)
 {
     size_t count = 0;
     for (const struct processes_run *run = processes->by_job[job->b[0]]; run; run = run->next_by_job)
         count += hash_equal(&run->job, job);
     return count;
-}
-
-static void add_pid(struct processes *processes, struct processes_run *run)
-{
-    struct processes_run **by_pid = &processes->by_pid[slot_of_pid(run->pid)];
-    run->next_by_pid = *by_pid;
-    *by_pid = run;
-}
-
-static void remove_pid(struct processes *processes, const struct processes_run *run)
-{
-    struct processes_run **link = &processes->by_pid[slot_of_pid(run->pid)];
-    while (*link != run)
-        link = &(*link)->next_by_pid;
-    *link = run->next_by_pid;
 }
 
 static void add_live(struct processes *processes, struct processes_run *run)
@@ -228,7 +103,8 @@ static void remove_live(struct processes *processes, struct processes_run *run)
     *link = run->next_by_job;
     processes->live_count--;
     close_values_file(run);
-    parent_death_close(&run->parent_death);
+    masker_free(run->masker);
+    run->masker = NULL;
 }
 
 struct processes_run *processes_add(struct processes *processes, const struct processes_run *run)
@@ -243,8 +119,6 @@ struct processes_run *processes_add(struct processes *processes, const struct pr
     processes->items[processes->count++] = copy;
     if (copy->state != PROCESSES_ENDED)
         add_live(processes, copy);
-    if (copy->pid)
-        add_pid(processes, copy);
     return copy;
 }
 
@@ -279,21 +153,38 @@ void processes_consume(struct processes_run *run, const uint64_t until[2])
     discard_from(run->errors, until[1], &run->consumed[1]);
 }
 
-void processes_started(struct processes *processes, struct processes_run *run,
-                       const struct spawn_pool_result *done, uint64_t now_ms)
+// Returns true if the processes that outlive the main one are to go on. A service's do only if it has
+// daemonized successfully.
+static bool keeps_leftovers(const struct processes_run *run)
 {
-    run->starting = NULL;
-    run->pid = run->frame.pid = done->pid;
-    run->script_error = done->exec_problem;
-    memcpy(run->set_id_program, done->set_id_program, sizeof run->set_id_program);
-    add_pid(processes, run);
-    if (run->is_frozen)
+    return run->keeps_background && run->state == PROCESSES_RUNNING &&
+           (run->kind != PROCESSES_SERVICE || run->child->report.status == 0);
+}
+
+bool processes_update(struct processes *processes, struct processes_run *run, uint64_t now_ms)
+{
+    const struct supervisor_report *report = &run->child->report;
+    if (run->state == PROCESSES_ENDED)
+        return false;
+    const bool is_first = !run->frame.pid;
+    const bool has_not_started = !report->pid || (is_first && run->state == PROCESSES_KILLED);
+    if ((has_not_started || run->child->is_lost) && !run->frame.reason[0])
+        reason_copy(run->frame.reason, sizeof run->frame.reason, report->diagnosis.reason.packed);
+    run->frame.pid = report->pid;
+    if (is_first && report->pid && run->is_frozen)
         processes_freeze_now(processes, run, now_ms);
-    // If the run was told to stop before its process existed, send the signal now.
-    if (run->state != PROCESSES_RUNNING)
-        processes_kill_group(run, run->state == PROCESSES_KILLED ? SIGKILL : SIGTERM);
-    if (run->state == PROCESSES_KILLED)
-        reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
+    if (report->phase != SUPERVISOR_EXITED)
+        return report->phase > SUPERVISOR_EXITED;
+    if (!keeps_leftovers(run)) {
+        processes_signal(processes, run, FRAME_TERM, PROCESSES_NOT_STOPPED, now_ms);
+        return false;
+    }
+    if (run->kind == PROCESSES_SERVICE)
+        return false;
+    processes_thaw(processes, run, now_ms);
+    run_limits_release(&run->limits, &processes->shared);
+    children_send(run->child, SUPERVISOR_RELEASE);
+    return true;
 }
 
 static const enum ledger_status STATUS_OF[] = {
@@ -316,7 +207,8 @@ static bool is_success(const struct processes_run *run, int32_t exit_code)
 static struct reason explain_exit(const struct processes_run *run, int32_t exit_code)
 {
     bool is_shell_code = exit_code == 2 || exit_code == 126 || exit_code == 127;
-    return reason_make(REASON_EXIT, exit_code, is_shell_code ? run->script_error.packed : "");
+    return reason_make(REASON_EXIT, exit_code,
+                       is_shell_code ? run->child->report.diagnosis.exec_problem.packed : "");
 }
 
 // Sets the outcome and reason of a run from its wait status. A run that was asked to stop never counts as a
@@ -344,7 +236,7 @@ static void set_outcome(const struct processes_run *run, int status, struct fram
 // Masks the run's secrets in `text`, if it has any, and returns the new size.
 static size_t mask(const struct processes_run *run, void *text, size_t size)
 {
-    return run->filter ? masker_apply(run->filter->masker, text, size) : size;
+    return run->masker ? masker_apply(run->masker, text, size) : size;
 }
 
 // Avoids lseek, which would wait for the lock on the file position that the command shares with us.
@@ -379,72 +271,57 @@ static void collect_values(struct processes_run *run)
 
 // Adds to the reason of a command that ended by itself what the job's options kept it from doing. It may well
 // have succeeded: sendmail exits with 0 before the mail is delivered.
-static void explain_restrictions(struct processes_run *run, const struct processes_end *end)
+static void explain_restrictions(struct processes_run *run)
 {
     struct reason reason = {0};
-    char leftover[sizeof end->leftover];
+    struct supervisor_report report = run->child->report;
+    char *leftover = report.leftover, *program = report.diagnosis.set_id_program;
     if (run->cause != PROCESSES_NOT_STOPPED)
         return;
     // The command can choose the names of its processes, and a secret may be its PATH.
-    memcpy(leftover, end->leftover, sizeof leftover);
     leftover[mask(run, leftover, strlen(leftover))] = '\0';
-    run->set_id_program[mask(run, run->set_id_program, strlen(run->set_id_program))] = '\0';
+    program[mask(run, program, strlen(program))] = '\0';
     reason_append(&reason, run->frame.reason);
-    if (run->set_id_program[0])
-        reason_append(&reason, reason_make(REASON_SET_ID_IGNORED, run->set_id_program).packed);
-    if (leftover[0])
+    if (program[0])
+        reason_append(&reason, reason_make(REASON_SET_ID_IGNORED, program).packed);
+    if (run->state != PROCESSES_RUNNING && leftover[0])
         reason_append(&reason, reason_make(REASON_LEFTOVER_KILLED, leftover).packed);
     reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
 }
 
-static uint64_t milliseconds(struct timeval time)
+void processes_end(struct processes *processes, struct processes_run *run, int64_t wall_ms, uint64_t now_ms)
 {
-    return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_usec / 1000;
-}
-
-void processes_add_usage(struct processes_run *run, const struct rusage *usage)
-{
-    run->frame.user_ms += milliseconds(usage->ru_utime);
-    run->frame.system_ms += milliseconds(usage->ru_stime);
-    run->frame.memory_bytes = MAX_OF(run->frame.memory_bytes, (uint64_t)usage->ru_maxrss * 1024);
-    run->frame.written_bytes += (uint64_t)usage->ru_oublock * 512;
-}
-
-void processes_end(struct processes *processes, struct processes_run *run, const struct processes_end *end)
-{
-    run->frame.kind = FRAME_ENDED;
-    run->frame.ended_ms = end->wall_ms;
-    if (processes_keeps_background(run))
-        processes_thaw(processes, run, end->now_ms);
-    processes_end_frozen_time(run, end->now_ms);
-    processes_add_usage(run, &end->usage);
-    set_outcome(run, end->status, &run->frame);
-    collect_values(run);
-    run_limits_report(&run->limits, &processes->shared, &run->frame);
-    explain_restrictions(run, end);
-    explain_forwarder_failure(run);
-    if (processes_keeps_background(run))
-        run_limits_release(&run->limits, &processes->shared);
+    const struct supervisor_report *report = &run->child->report;
+    struct frame *frame = &run->frame;
+    frame->kind = FRAME_ENDED;
+    frame->ended_ms = wall_ms;
+    frame->status = STATUS_OF[run->cause];
+    frame->user_ms += report->user_us / 1000;
+    frame->system_ms += report->system_us / 1000;
+    frame->memory_bytes = MAX_OF(frame->memory_bytes, report->memory_bytes);
+    frame->written_bytes += report->written_bytes;
+    processes_end_frozen_time(run, now_ms);
+    if (report->pid) {
+        const bool is_daemon = run->kind == PROCESSES_SERVICE && keeps_leftovers(run);
+        set_outcome(run, is_daemon ? report->last_status : report->status, frame);
+        collect_values(run);
+        run_limits_report(&run->limits, &processes->shared, frame);
+        explain_restrictions(run);
+    }
     run_limits_deinit(&run->limits, &processes->shared);
     processes_set_state(run, PROCESSES_ENDED);
     remove_live(processes, run);
-    remove_pid(processes, run);
-    run->pid = 0;
-    (void)processes_close_flushed(run);
 }
 
-void processes_not_started(struct processes *processes, struct processes_run *run,
-                           const struct spawn_pool_result *done, int64_t wall_ms)
+void processes_end_output(struct processes_run *run)
 {
-    run->starting = NULL;
-    release_forwarder(run);
-    close_filter(run);
-    run->frame.kind = FRAME_ENDED;
-    run->frame.ended_ms = wall_ms;
-    run->frame.status = STATUS_OF[run->cause];
-    if (!run->frame.reason[0])
-        reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
-    run_limits_deinit(&run->limits, &processes->shared);
-    processes_set_state(run, PROCESSES_ENDED);
-    remove_live(processes, run);
+    if (run->child->report.phase != SUPERVISOR_DONE)
+        return;
+    if (run->child->report.is_output_incomplete) {
+        struct reason reason = {0};
+        reason_append(&reason, run->frame.reason);
+        reason_append(&reason, REASON_CONST(OUTPUT_INCOMPLETE));
+        reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
+    }
+    run->child = NULL;
 }

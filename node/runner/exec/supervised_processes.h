@@ -3,33 +3,34 @@
 //                TERM, or time limit reached             grace period over, or KILL
 //     RUNNING ------------------------------> STOPPING ------------------------------> KILLED
 //        |                                       |                                        |
-//        +------------------ the command ends ---+----------------------------------------+
+//        +------------------ no process is left -+----------------------------------------+
 //                                                v
 //                                              ENDED ----- acknowledged ----> (removed)
 //
-// A run is RUNNING as soon as it is queued for a spawn thread (spawn_pool.h). Until its command has started,
-// TERM is not delivered and KILL aborts the spawn.
+// A run is its whole process set (process_set.h), as with systemd's KillMode=control-group. It is RUNNING as
+// soon as it is in the table of children. If the main process exits and leaves others, the run is STOPPING
+// too, but keeps that exit status. With `background: keep` it ends at once instead, unless it is a service,
+// which lasts as long as its daemon.
 //
 // Only a RUNNING run can be frozen (resource_limits_and_freeze.h): from STOP, or from when it has a process,
 // until CONTINUE, TERM or KILL. Its time limit is paused meanwhile.
 //
 // The read ends of the output pipes stay open until the result is acknowledged, so that a restarted network
 // process can read the output that is not yet on disk. Pipes of a command without output are closed when it
-// exits, because every open descriptor slows down the next spawn. Durations use the monotonic clock;
+// exits, to save descriptors. Durations use the monotonic clock;
 // timestamps are wall times.
 //
-// For a run with secrets, those pipes carry the output of a filter (output_filter.h), and the result is not
-// reported until the filter has passed on everything that the command wrote. The same holds for the
-// forwarder (output_forwarder.h) of a run of another user, which comes before the filter.
+// The result is not reported until the forwarder (output_forwarder.h), if there is one, has passed on all
+// output.
 #ifndef NODE_RUNNER_EXEC_SUPERVISED_PROCESSES_H
 #define NODE_RUNNER_EXEC_SUPERVISED_PROCESSES_H
 
 #include <sys/resource.h>
 #include <sys/types.h>
 
+#include "node/runner/exec/children.h"
 #include "node/runner/exec/resource_limits_and_freeze.h"
-#include "node/runner/exec/spawn_pool.h"
-#include "node/runner/masking/output_filter.h"
+#include "node/runner/masking/masker.h"
 #include "proto/base/number_list.h"
 #include "proto/local/runner_frame.h"
 
@@ -54,6 +55,12 @@ enum processes_cause { // why a run is being stopped
     PROCESSES_SHUTDOWN,
 };
 
+enum processes_kind {
+    PROCESSES_KIND_UNKNOWN, // inherited from 1.0.0, and its definition has not arrived yet
+    PROCESSES_FINITE,
+    PROCESSES_SERVICE,
+};
+
 // The keys on whose authority a run executes (loop/run_revocation.c).
 struct processes_authority {
     char job[NAME_JOB_SIZE];
@@ -69,21 +76,15 @@ struct processes_run {
     struct processes_authority authority;
     enum processes_state state;
     enum processes_cause cause;
-    struct spawn_pool_item *starting; // borrowed; the pending spawn, or NULL once the command runs
-    bool is_held;                     // the spawn waits until the start is durable in the journal
-    bool is_reported;                 // the network process was notified that the run is starting
-    pid_t pid;                        // 0 before the command starts and after it ends
+    struct children_entry *child; // borrowed; NULL once the processes have ended and their output is complete
+    bool is_held;                 // the spawn waits until the start is durable in the journal
+    bool is_reported;             // the network process was notified that the run is starting
     // Owned; read ends of the stdout and stderr pipes, or -1 for a run of an earlier runner
     int output, errors;
-    // Owned; masks the run's secrets, until the run has ended and its output is flushed. Otherwise NULL.
-    struct output_filter *filter;
-    pid_t forwarder;            // the run's output forwarder until it has exited or is given up, otherwise 0
-    bool has_forwarder_failed;  // it was killed or given up, which the result does not say yet
-    uint64_t forwarder_idle_ms; // how long the ended run has waited for it while its sinks had space
-    int values_file;      // owned; the memfd behind $KATYDID_OUTPUT until the run has ended, otherwise 0
-    struct buffer values; // owned; what `frame.data` points to
-    struct parent_death parent_death; // owned; closed once the run has ended
-    uint64_t consumed[2];             // bytes consumed from the stdout and stderr pipes
+    struct masker *masker; // owned; for step values and reasons; NULL without secrets and after the end
+    int values_file;       // owned; the memfd behind $KATYDID_OUTPUT until the run has ended, otherwise 0
+    struct buffer values;  // owned; what `frame.data` points to
+    uint64_t consumed[2];  // bytes consumed from the stdout and stderr pipes
     uint64_t grace_ms;
     uint64_t deadline_ms; // monotonic end of the time limit (RUNNING) or grace period (STOPPING)
     // Monotonic time at which the result was last sent or, if the run has not ended, at which its start was
@@ -96,14 +97,12 @@ struct processes_run {
     uint64_t gpus;            // bit set (gpu_assignment.h)
     struct hash receipt;      // of an at-most-once run (proto/record/ballot.h), otherwise zero
     bool has_output_patterns; // the network process decides whether the command has succeeded
-    bool keeps_background;    // the job has `background: keep` (background_processes.h)
-    // Why the script that the job's shell command names cannot be executed, or empty
-    struct reason script_error;
-    char set_id_program[EXEC_CHECK_SIZE]; // a set-id program that the command uses in vain, or ""
+    bool keeps_background;    // the job has `background: keep`
+    enum processes_kind kind;
     // Private to supervised_processes.c and time_limit_kill_and_signals.c:
     bool is_frozen;        // the run is suspended, or will be as soon as its process exists
     uint64_t frozen_at_ms; // monotonic
-    struct processes_run *next_by_id, *next_by_pid, *next_by_job;
+    struct processes_run *next_by_id, *next_by_job;
     size_t index; // index in `items`
 };
 
@@ -113,17 +112,14 @@ struct processes {
     size_t live_count;               // number of runs that have not ended
     uint64_t next_check_ms;          // monotonic time before which no time limit or grace period expires
     struct run_limits_shared shared; // cgroup state; the caller opens it to enable cgroups
-    struct output_filter_set filters;
-    // Hash tables with chaining, keyed by the first byte of the run id, the low bits of the pid, and the
-    // first byte of the job hash. `by_pid` and `by_job` hold only runs that have not ended.
-    struct processes_run *by_id[PROCESSES_SLOT_COUNT], *by_pid[PROCESSES_SLOT_COUNT],
-        *by_job[PROCESSES_SLOT_COUNT];
+    // Hash tables with chaining, keyed by the first byte of the run id and of the job hash. `by_job` holds
+    // only runs that have not ended.
+    struct processes_run *by_id[PROCESSES_SLOT_COUNT], *by_job[PROCESSES_SLOT_COUNT];
 };
 
 void processes_deinit(struct processes *processes); // closes pipes and cgroups; safe on a zeroed struct
 
 struct processes_run *processes_find(const struct processes *processes, const struct run_id *id);
-struct processes_run *processes_find_pid(const struct processes *processes, pid_t pid);
 size_t processes_count_live(const struct processes *processes, const struct hash *job);
 
 // Adds a copy of `run` to the table, takes ownership of its descriptors, and returns the copy. The data of
@@ -131,21 +127,6 @@ size_t processes_count_live(const struct processes *processes, const struct hash
 struct processes_run *processes_add(struct processes *processes, const struct processes_run *run);
 // Removes and frees an ended run. Call once its result is acknowledged.
 void processes_remove(struct processes *processes, struct processes_run *run);
-// Returns true if the run's background processes may outlive it. Always false for a run that was stopped.
-bool processes_keeps_background(const struct processes_run *run);
-// Masks `values` in everything that the network process learns from the run. Call after setting `output` and
-// `errors`, and before the command starts. Returns false and sets errno on failure.
-bool processes_mask(struct processes *processes, struct processes_run *run, const struct bytes *values,
-                    size_t count) WARN_UNUSED;
-// Closes the filter of an ended run if its output is flushed. Returns true if it did.
-bool processes_close_flushed(struct processes_run *run);
-// Returns the run whose forwarder is `pid`, or NULL.
-struct processes_run *processes_find_forwarder(const struct processes *processes, pid_t pid);
-// Records that the run's forwarder has exited or was given up. The run may have its result afterwards.
-void processes_forwarder_ended(struct processes_run *run, bool has_failed);
-// Kills the forwarder of an ended run once it has been stuck for OUTPUT_FORWARDER_STUCK_MS, and returns true.
-// Call every `interval_ms`. Counting calls excuses the time for which the whole machine stood still.
-bool processes_give_up_forwarder(struct processes_run *run, uint64_t interval_ms);
 // Returns true if a run has not ended, or its forwarder has not finished.
 bool processes_is_busy(const struct processes *processes);
 // Returns true if the run has ended and all of its output is available to the network process.
@@ -168,32 +149,16 @@ void processes_tick(struct processes *processes, uint64_t now_ms);
 // Returns the time at which processes_tick must run next, or UINT64_MAX.
 uint64_t processes_deadline_ms(const struct processes *processes);
 
-// These two functions record the outcome of starting a command. Call processes_started if the command is
-// running or was killed before exec. Otherwise call processes_not_started, which ends the run as failed.
-void processes_started(struct processes *processes, struct processes_run *run,
-                       const struct spawn_pool_result *done, uint64_t now_ms);
-void processes_not_started(struct processes *processes, struct processes_run *run,
-                           const struct spawn_pool_result *done, int64_t wall_ms);
-
-// Wait status and resource usage of a reaped command. processes_end moves the run to ENDED and fills in its
-// frame. Call processes_end_output first.
-struct processes_end {
-    int status;
-    struct rusage usage;
-    int64_t wall_ms;
-    uint64_t now_ms;
-    char
-        leftover[DESCENDANTS_NAME_SIZE]; // name of a process that the command left behind to be killed, or ""
-};
-// Tells the run's forwarder, or else its filter, that the command has exited.
+// Acts on a new report of the run's child. Returns true if the run is over now, and processes_end must
+// follow.
+bool processes_update(struct processes *processes, struct processes_run *run, uint64_t now_ms) WARN_UNUSED;
+// Moves the run to ENDED and fills in its frame.
+void processes_end(struct processes *processes, struct processes_run *run, int64_t wall_ms, uint64_t now_ms);
+// Lets an ended run forget its child if that is DONE.
 void processes_end_output(struct processes_run *run);
-void processes_end(struct processes *processes, struct processes_run *run, const struct processes_end *end);
-// Adds the resource usage of a reaped orphan process to its run.
-void processes_add_usage(struct processes_run *run, const struct rusage *usage);
 
 // Shared only by supervised_processes.c and time_limit_kill_and_signals.c.
 void processes_set_state(struct processes_run *run, enum processes_state state);
-void processes_kill_group(const struct processes_run *run, int signal);
 void processes_freeze_now(struct processes *processes, struct processes_run *run, uint64_t now_ms);
 void processes_end_frozen_time(struct processes_run *run, uint64_t now_ms);
 void processes_thaw(struct processes *processes, struct processes_run *run, uint64_t now_ms);

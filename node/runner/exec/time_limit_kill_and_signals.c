@@ -1,7 +1,6 @@
 // time_limit_kill_and_signals.c - stops a run at its time limit or on request: SIGTERM, then SIGKILL.
 #include "node/runner/exec/supervised_processes.h"
 
-#include <signal.h>
 #include <unistd.h>
 
 static const bool ALLOWED[4][4] = {
@@ -17,27 +16,11 @@ void processes_set_state(struct processes_run *run, enum processes_state state)
     run->state = state;
 }
 
-// Signals the run's process group, or aborts its pending spawn on SIGKILL. The leader is not yet reaped, so
-// the group id cannot have been reused.
-void processes_kill_group(const struct processes_run *run, int signal)
-{
-    if (run->pid)
-        kill(-run->pid, signal);
-    else if (signal == SIGKILL)
-        spawn_pool_cancel(run->starting);
-}
-
-static bool is_leader(const void *processes, pid_t pid)
-{
-    return processes_find_pid(processes, pid) != NULL;
-}
-
 void processes_freeze_now(struct processes *processes, struct processes_run *run, uint64_t now_ms)
 {
-    const struct descendants_filter filter = {.is_tracked = is_leader, .context = processes};
-    const struct descendants_family family = {.leader = run->pid, .run = &run->id, .filter = &filter};
+    const struct process_set set = children_set_of(run->child);
     run->frozen_at_ms = now_ms;
-    run_limits_freeze(&run->limits, &processes->shared, &family);
+    run_limits_freeze(&run->limits, &processes->shared, &set);
 }
 
 static void freeze(struct processes *processes, struct processes_run *run, uint64_t now_ms)
@@ -45,15 +28,13 @@ static void freeze(struct processes *processes, struct processes_run *run, uint6
     if (run->state != PROCESSES_RUNNING || run->is_frozen)
         return;
     run->is_frozen = true;
-    if (run->pid)
+    if (run->frame.pid)
         processes_freeze_now(processes, run, now_ms);
-    else
-        spawn_pool_await(run->starting);
 }
 
 static bool is_frozen_now(const struct processes_run *run)
 {
-    return run->is_frozen && run->pid;
+    return run->is_frozen && run->frame.pid;
 }
 
 void processes_end_frozen_time(struct processes_run *run, uint64_t now_ms)
@@ -76,10 +57,8 @@ static void stop(struct processes *processes, struct processes_run *run, enum pr
 {
     if (run->state != PROCESSES_RUNNING)
         return;
-    processes_kill_group(run, SIGTERM);
+    children_send(run->child, SUPERVISOR_TERM);
     processes_thaw(processes, run, now_ms);
-    processes_kill_group(run,
-                         SIGCONT); // Resume the processes, because a stopped process cannot handle SIGTERM.
     run->cause = cause;
     run->deadline_ms = now_ms + run->grace_ms;
     processes_set_state(run, PROCESSES_STOPPING);
@@ -93,7 +72,7 @@ static void kill_now(struct processes *processes, struct processes_run *run, enu
     if (run->state == PROCESSES_RUNNING)
         run->cause = cause;
     processes_set_state(run, PROCESSES_KILLED);
-    processes_kill_group(run, SIGKILL);
+    children_send(run->child, SUPERVISOR_KILL);
     run_limits_kill(&run->limits, &processes->shared);
     processes_thaw(processes, run, now_ms);
 }

@@ -21,7 +21,7 @@ static void submit(struct runner *runner, struct processes_run *run, uint64_t no
     run->is_held = false;
     run->reported_ms = now_ms;
     runner->report_at_ms = MIN_OF(runner->report_at_ms, now_ms + RUNNER_REPORT_MS);
-    spawn_pool_submit(run->starting);
+    children_submit(run->child);
 }
 
 void durable_start_add(struct runner *runner, const struct check *check, struct processes_run *run)
@@ -79,7 +79,7 @@ static void give_up(struct runner *runner, struct processes_run *run, const char
         reason_copy(run->frame.reason, sizeof run->frame.reason, reason);
     run->frame.started_ms = 0;
     processes_signal(&runner->processes, run, FRAME_KILL, PROCESSES_SHUTDOWN, now_ms);
-    spawn_pool_submit(run->starting);
+    children_submit(run->child);
 }
 
 // Starts the command or gives it up. Returns false if the run has to wait longer.

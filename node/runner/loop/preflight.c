@@ -16,9 +16,25 @@ static void send_reply(struct preflight *preflight, const struct frame_preflight
 static struct preflight_item *find_free_slot(struct preflight *preflight)
 {
     for (size_t i = 0; preflight->started_count < PREFLIGHT_PER_BEAT_MAX && i < PREFLIGHT_COUNT_MAX; i++)
-        if (!preflight->items[i].starting)
+        if (!preflight->items[i].dry_run)
             return &preflight->items[i];
     return NULL;
+}
+
+static void on_change(void *context, const struct children_entry *child)
+{
+    struct preflight *preflight = context;
+    struct preflight_item *item = preflight->items;
+    const struct spawn_diagnosis *diagnosis = &child->report.diagnosis;
+    if (child->report.phase != SUPERVISOR_DONE)
+        return;
+    while (item->dry_run != child)
+        item++;
+    struct reason problem = diagnosis->exec_problem;
+    if (diagnosis->reason.packed[0])
+        problem = reason_make(REASON_PREFLIGHT_FAILED, item->node, diagnosis->reason.packed);
+    item->dry_run = NULL;
+    send_reply(preflight, &item->query, &problem);
 }
 
 // Starts a dry run of the job's command. Returns false if no slot or descriptor is available.
@@ -40,8 +56,8 @@ static bool start_dry_run(struct preflight *preflight, const struct check *check
     request.subject.is_as_user = true;
     *item = (struct preflight_item){.query = *query, .until_ms = clock_now_ms() + PREFLIGHT_LIMIT_MS};
     memcpy(item->node, request.subject.node, sizeof item->node);
-    clock_entropy(item->id.b, sizeof item->id.b);
-    item->starting = spawn_pool_add(preflight->spawn_pool, &item->id, &request, &pipes);
+    item->dry_run = children_submit(children_prepare(preflight->children, NULL, &request, &pipes,
+                                                     (struct children_owner){on_change, preflight}));
     preflight->started_count++;
     return true;
 }
@@ -62,26 +78,10 @@ void preflight_start(struct preflight *preflight, const struct check_context *co
     check_deinit(&check);
 }
 
-bool preflight_finish(struct preflight *preflight, const struct spawn_pool_result *done)
-{
-    for (struct preflight_item *item = preflight->items; item < preflight->items + PREFLIGHT_COUNT_MAX;
-         item++) {
-        if (!item->starting || !run_id_equal(&item->id, &done->run))
-            continue;
-        struct reason problem = done->exec_problem;
-        if (done->reason.packed[0])
-            problem = reason_make(REASON_PREFLIGHT_FAILED, item->node, done->reason.packed);
-        item->starting = NULL;
-        send_reply(preflight, &item->query, &problem);
-        return true;
-    }
-    return false;
-}
-
 void preflight_tick(struct preflight *preflight, uint64_t now_ms)
 {
     preflight->started_count = 0;
     for (size_t i = 0; i < PREFLIGHT_COUNT_MAX; i++)
-        if (preflight->items[i].starting && now_ms >= preflight->items[i].until_ms)
-            spawn_pool_cancel(preflight->items[i].starting);
+        if (preflight->items[i].dry_run && now_ms >= preflight->items[i].until_ms)
+            children_send(preflight->items[i].dry_run, SUPERVISOR_KILL);
 }

@@ -10,7 +10,7 @@
 #define NODE_RUNNER_LOOP_PREFLIGHT_H
 
 #include "node/runner/authorize/start_check.h"
-#include "node/runner/exec/spawn_pool.h"
+#include "node/runner/exec/children.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 
 enum {
@@ -20,16 +20,15 @@ enum {
 };
 
 struct preflight_item {
-    struct spawn_pool_item *starting; // borrowed; the pending dry run, or NULL if the slot is free
-    struct run_id id;                 // random id that identifies the dry run in the spawn pool
+    struct children_entry *dry_run; // borrowed; the pending dry run, or NULL if the slot is free
     struct frame_preflight query;
     char node[NAME_SIZE];
     uint64_t until_ms; // monotonic deadline
 };
 
-struct preflight {                 // To initialize, set `child` and `spawn_pool` and zero the other fields.
-    struct child *child;           // borrowed; the network process, to which replies are sent
-    struct spawn_pool *spawn_pool; // borrowed
+struct preflight {             // To initialize, set `child` and `children` and zero the other fields.
+    struct child *child;       // borrowed; the network process, to which replies are sent
+    struct children *children; // borrowed
     struct preflight_item items[PREFLIGHT_COUNT_MAX];
     unsigned started_count; // checks started since the last heartbeat
 };
@@ -38,9 +37,6 @@ struct preflight {                 // To initialize, set `child` and `spawn_pool
 // checks are running, or the runner is stopping.
 void preflight_start(struct preflight *preflight, const struct check_context *context,
                      const struct frame_preflight *query, bool is_stopping);
-// Sends the result of a finished dry run, which tested whether a job could start, to the network process.
-// Returns false if `done` is not such a dry run.
-bool preflight_finish(struct preflight *preflight, const struct spawn_pool_result *done);
 void preflight_tick(struct preflight *preflight, uint64_t now_ms); // call on each heartbeat
 
 #endif

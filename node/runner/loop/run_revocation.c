@@ -1,5 +1,6 @@
 // run_revocation.c - stops the runs whose definition or run request was signed by a key that has since been
-// revoked or has expired.
+// revoked or has expired. A service never ends by itself, so it is also stopped when its key is narrowed or
+// the local policy denies it.
 //
 // A run continues if its job was adopted: the current definition may run here and has the same command. A
 // definition with another command does not count, because its signer has not seen what is running.
@@ -8,6 +9,7 @@
 
 // Time for an adopting definition to arrive. A node may receive the revocation first.
 enum { ADOPTION_WAIT_MS = 5000 };
+enum { GRACE_MS_MAX = 8000 };
 
 // Returns true, with the reason, if the operator's key is revoked or has expired.
 static bool is_invalid(const struct check_context *context, const struct node_id *signer,
@@ -22,14 +24,43 @@ static bool is_invalid(const struct check_context *context, const struct node_id
     return true;
 }
 
+static const struct rollback_entry *find_job(const struct check_context *context,
+                                             const struct processes_run *run)
+{
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    return name_split_job(run->authority.job, namespace_name, name)
+               ? rollback_find(&context->verified->rollback, namespace_name, name)
+               : NULL;
+}
+
+// Returns true, with the reason, if the run is a service that could not start now. After a hot upgrade, the
+// runner may get only the job's current definition, and goes by that.
+static bool is_denied(struct runner *runner, const struct check_context *context, struct processes_run *run,
+                      struct reason *ret_reason)
+{
+    if (run->kind == PROCESSES_FINITE)
+        return false;
+    CLEANUP(check_deinit) struct check check = {0};
+    const struct rollback_entry *latest = find_job(context, run);
+    struct frame_start start = {.definition = run->frame.start.definition};
+    if (!definition_cache_find(&context->verified->definitions, &start.definition) && latest &&
+        latest->definition.incarnation)
+        start.definition = latest->definition.by.id;
+    const int outcome = check_running(&check, context, &start);
+    if (outcome == CHECK_NEED)
+        child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = start.definition});
+    else if (run->kind == PROCESSES_KIND_UNKNOWN)
+        run->kind = definition_is_service(&check.definition) ? PROCESSES_SERVICE : PROCESSES_FINITE;
+    if (outcome != CHECK_DENIED || run->kind != PROCESSES_SERVICE)
+        return false;
+    *ret_reason = reason_make(REASON_STOPPED_DENIED, check.reason.packed);
+    return true;
+}
+
 // If the job was adopted, makes the adopting key the run's `definer` and returns true.
 static bool adopt(const struct check_context *context, struct processes_run *run)
 {
-    char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    const struct rollback_entry *latest =
-        name_split_job(run->authority.job, namespace_name, name)
-            ? rollback_find(&context->verified->rollback, namespace_name, name)
-            : NULL;
+    const struct rollback_entry *latest = find_job(context, run);
     if (!latest)
         return false;
     struct check check;
@@ -50,7 +81,7 @@ static void stop(struct runner *runner, struct processes_run *run, const struct 
     if (run->state == PROCESSES_RUNNING)
         reason_copy(run->frame.reason, sizeof run->frame.reason, reason->packed);
     processes_signal(&runner->processes, run, FRAME_TERM, PROCESSES_CANCELLED, now_ms);
-    run->deadline_ms = MIN_OF(run->deadline_ms, now_ms + RUNNER_STOP_GRACE_MS);
+    run->deadline_ms = MIN_OF(run->deadline_ms, now_ms + GRACE_MS_MAX);
 }
 
 static void check_run(struct runner *runner, const struct check_context *context, struct processes_run *run)
@@ -61,7 +92,9 @@ static void check_run(struct runner *runner, const struct check_context *context
         stop(runner, run, &reason, context->now_ms);
         return;
     }
-    if (!is_invalid(context, &authority->definer, &reason) || adopt(context, run)) {
+    const bool is_valid =
+        !is_invalid(context, &authority->definer, &reason) && !is_denied(runner, context, run, &reason);
+    if (is_valid || adopt(context, run)) {
         authority->stop_at_ms = 0;
         return;
     }
@@ -74,8 +107,19 @@ static void check_run(struct runner *runner, const struct check_context *context
                    &(struct frame){.kind = FRAME_NEED, .record = run->frame.start.definition});
 }
 
+// Kills what runs with `background: keep` have left behind, if the local policy now denies that.
+static void check_released(struct runner *runner)
+{
+    for (size_t i = 0; i < runner->children.count; i++)
+        if (runner->children.items[i]->command == SUPERVISOR_RELEASE &&
+            (policy_denies_background(&runner->policies[0]) ||
+             policy_denies_background(&runner->policies[1])))
+            children_send(runner->children.items[i], SUPERVISOR_KILL);
+}
+
 void run_revocation_tick(struct runner *runner)
 {
+    check_released(runner);
     if (!runner->processes.live_count)
         return;
     struct check_context context = runner_context(runner);

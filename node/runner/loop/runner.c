@@ -18,7 +18,6 @@
 #include "node/os/file.h"
 #include "node/os/idle_memory.h"
 #include "node/os/process_log.h"
-#include "node/runner/exec/process_descendants.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/loop/runner_state.h"
 #include "node/runner/loop/stop_watchdog.h"
@@ -159,8 +158,6 @@ static int inherit(struct runner *runner)
     runner->is_ready = true;
     // Tell the service manager that we are ready, in case the previous runner had not yet done so.
     process_log_notify("READY=1");
-    // Look for leftover processes, because the commands that test job conditions may have left some.
-    runner->wants_sweep = true;
     return 0;
 }
 
@@ -178,17 +175,14 @@ static int open_all(struct runner *runner)
     int r = stop_watchdog_open(RUNNER_EXIT_S);
     if (r != 0)
         return fail("cannot start the stop watchdog", strerror(-r));
-    runner->spawn_pool = spawn_pool_open();
-    if (!runner->spawn_pool)
-        return fail("cannot create spawn threads", strerror(errno));
     runner->durable.sync = background_sync_open();
     if (!runner->durable.sync)
         return fail("eventfd", strerror(errno));
     runner->preflight.child = &runner->child;
-    runner->preflight.spawn_pool = runner->watchers.spawn_pool = runner->spawn_pool;
-    r = descendants_adopt();
+    runner->preflight.children = runner->watchers.children = &runner->children;
+    r = children_open(&runner->children);
     if (r != 0)
-        return fail("child subreaper", strerror(-r));
+        return fail("cannot supervise child processes", strerror(-r));
     status = open_state(runner);
     return status != 0 ? status : open_sockets(runner, is_upgrade);
 }
@@ -204,14 +198,19 @@ static void init(struct runner *runner, const struct runner_options *options)
     runner->verified =
         (struct verified_records){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
     runner->journal.log.fd = -1;
-    runner->upgrade =
-        (struct hot_upgrade){.state = {&runner->dir, &runner->control, &runner->upgrade.requester,
-                                       &runner->processes, &runner->streams},
-                             .journal = &runner->journal,
-                             .build = options->build,
-                             .store_version = options->store_version,
-                             .listener = -1,
-                             .requester = -1};
+    runner->processes.shared.cleanup.children = &runner->children;
+    runner->upgrade = (struct hot_upgrade){.state = {&runner->dir,
+                                                     &runner->control,
+                                                     &runner->upgrade.requester,
+                                                     &runner->processes,
+                                                     &runner->streams,
+                                                     &runner->children,
+                                                     {start_on_change, runner}},
+                                           .journal = &runner->journal,
+                                           .build = options->build,
+                                           .store_version = options->store_version,
+                                           .listener = -1,
+                                           .requester = -1};
     zone_files_init(&runner->zones);
     watchers_init(&runner->watchers, &runner->verified, &runner->child);
     runner->streams =
@@ -239,7 +238,7 @@ static void close_all(struct runner *runner)
     streams_deinit(&runner->streams);
     condition_commands_deinit(&runner->conditions);
     sensor_cache_free(runner->sensors);
-    spawn_pool_close(runner->spawn_pool);
+    children_close(&runner->children);
     background_sync_close(runner->durable.sync);
     free(runner->durable.held);
     resolver_close(runner->resolver);
@@ -248,6 +247,7 @@ static void close_all(struct runner *runner)
     processes_deinit(&runner->processes);
     stop_watchdog_step("stopping its file watchers and closing its files");
     watchers_deinit(&runner->watchers);
+    children_deinit(&runner->children);
     journal_close(&runner->journal);
     rate_limit_deinit(&runner->rate_limit);
     ballot_box_deinit(&runner->ballots);
@@ -263,13 +263,38 @@ static void close_all(struct runner *runner)
 
 // --- running -----------------------------------------------------------------
 
-static void stop_runs(struct runner *runner, enum frame_signal signal)
+// Signals all runs, and returns the time in ms until the last grace period ends.
+static uint64_t stop_runs(struct runner *runner, enum frame_signal signal)
 {
+    const uint64_t now_ms = clock_now_ms();
+    uint64_t last_ms = now_ms;
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
-        run->grace_ms = MIN_OF(run->grace_ms, (uint64_t)RUNNER_STOP_GRACE_MS);
-        processes_signal(&runner->processes, run, signal, PROCESSES_SHUTDOWN, clock_now_ms());
+        processes_signal(&runner->processes, run, signal, PROCESSES_SHUTDOWN, now_ms);
+        if (run->state != PROCESSES_STOPPING)
+            continue;
+        run->deadline_ms = MIN_OF(run->deadline_ms, now_ms + RUNNER_GRACE_MS_MAX);
+        last_ms = MAX_OF(last_ms, run->deadline_ms);
     }
+    return last_ms - now_ms;
+}
+
+// Asks systemd to allow `wait_ms` for the runs, on top of the time that the agent itself needs to stop.
+static void extend_stop_timeout(uint64_t wait_ms)
+{
+    char message[64];
+    snprintf(message, sizeof message, "EXTEND_TIMEOUT_USEC=%llu000",
+             (unsigned long long)wait_ms + RUNNER_EXIT_S * 1000ULL);
+    process_log_notify(message);
+}
+
+// Returns true if a run is in progress that will end by itself, as a service does not.
+static bool has_finite_run(const struct processes *processes)
+{
+    for (size_t i = 0; i < processes->count; i++)
+        if (processes->items[i]->state != PROCESSES_ENDED && processes->items[i]->kind != PROCESSES_SERVICE)
+            return true;
+    return false;
 }
 
 // Stops the network process shortly after the last run. Until then it reports the runs as ended by an orderly
@@ -301,28 +326,28 @@ static void stop(struct runner *runner)
                     runner->processes.live_count == 1 ? " is" : "s are");
     runner->is_stopping = true;
     stop_watchdog_step("stopping its runs and its network process");
-    runner->stop_at_ms = clock_now_ms() + RUNNER_STOP_MS;
     reason_copy(runner->refusal, sizeof runner->refusal, REASON_CONST(AGENT_STOPPING));
     process_log_notify("STOPPING=1");
     runner_heartbeat(runner);
-    stop_runs(runner, FRAME_TERM);
+    const uint64_t grace_ms = stop_runs(runner, FRAME_TERM);
+    runner->stop_at_ms = clock_now_ms() + grace_ms + RUNNER_STOP_MS;
+    stop_watchdog_extend((unsigned)(grace_ms / 1000));
+    extend_stop_timeout(grace_ms);
     runner->linger_until_ms = clock_now_ms();
     stop_network_process(runner, clock_now_ms());
 }
 
 static void stop_when_idle(struct runner *runner)
 {
-    char message[64];
     if (runner->is_stopping || runner->idle_by_ms)
         return;
     runner->idle_by_ms = clock_now_ms() + RUNNER_IDLE_MS;
-    if (runner->processes.live_count)
+    if (has_finite_run(&runner->processes))
         process_log(
             EFFECT_INFO,
             "stopping once no job is running, in at most %d minutes; `katydid restart` avoids this wait",
             RUNNER_IDLE_MS / 60000);
-    snprintf(message, sizeof message, "EXTEND_TIMEOUT_USEC=%d000", RUNNER_IDLE_MS + 2 * RUNNER_STOP_MS);
-    process_log_notify(message);
+    extend_stop_timeout(RUNNER_IDLE_MS);
 }
 
 static void forget_ahead(struct runner *runner)
@@ -385,6 +410,14 @@ static void stop_if_unable_to_work(struct runner *runner)
     stop(runner);
 }
 
+static void on_network_exit(void *context, const struct children_entry *entry)
+{
+    struct runner *runner = context;
+    runner_listen(runner); // its last frames may acknowledge results
+    child_ended(&runner->child, entry->report.status, clock_now_ms());
+    processes_thaw_all(&runner->processes, clock_now_ms());
+}
+
 static void read_signals(struct runner *runner)
 {
     struct signalfd_siginfo infos[8]; // larger than the number of handled signals, so one read gets them all
@@ -397,7 +430,7 @@ static void read_signals(struct runner *runner)
             stop_when_idle(runner);
         else if (infos[i].ssi_signo != SIGCHLD)
             stop(runner);
-    runner_reap(runner); // one SIGCHLD may stand for several children
+    children_reap(&runner->children); // one SIGCHLD may stand for several children
     handle_child_exit(runner);
 }
 
@@ -443,69 +476,6 @@ static void update_addresses(struct runner *runner)
     child_kill(&runner->child, "a configured host name resolves to a new address");
 }
 
-// Starts or stops the watcher of a file trigger. It runs only while the job is authorized on this node and
-// the job's user exists.
-static void authorize_watch(struct runner *runner, struct watchers_item *item, uint64_t now_ms)
-{
-    struct check check;
-    struct check_context context = runner_context(runner);
-    const struct frame_start start = {.definition = item->definition, .trigger = item->trigger};
-    context.allows_pause = true; // an edit during the pause must know which changes it drops
-    int outcome = check_eligibility(&check, &context, &start);
-    item->is_paused = check.is_paused;
-    if (outcome == CHECK_NEED)
-        child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
-    else if (check_is_placed_elsewhere(&check, outcome) && item->state.log.fd >= 0)
-        watchers_drop(item, &item->definition);
-    else if (outcome != 0 || check.user_error)
-        watchers_disable(item, outcome ? REASON_NONE : check.user_error, check.user.name);
-    else
-        watchers_enable(&runner->watchers, item, &check.definition, &check.user, now_ms);
-    check_deinit(&check);
-}
-
-// Scans the path of a dropped trigger once more, as the user that the job's current definition authorizes.
-static void authorize_last_scan(struct runner *runner, struct watchers_item *item, uint64_t now_ms)
-{
-    struct check check;
-    struct check_context context = runner_context(runner);
-    const struct frame_start start = {.definition = item->dropped_by};
-    context.allows_pause = true;
-    int outcome = check_eligibility(&check, &context, &start);
-    if (check_is_placed_elsewhere(&check, outcome))
-        outcome = 0;
-    if (now_ms >= item->last_scan_until_ms || outcome == CHECK_DENIED)
-        watchers_scan_dropped(&runner->watchers, item, NULL, now_ms);
-    else if (outcome == 0 && !check.user_error)
-        watchers_scan_dropped(&runner->watchers, item, &check.user, now_ms);
-    check_deinit(&check);
-}
-
-// Asks for the definition of a state that was loaded from disk. The network process sends it unasked only if
-// the job still has a file trigger on this node.
-static void request_definition(struct runner *runner, const struct watchers_item *item)
-{
-    const struct hash *latest = watchers_latest_definition(&runner->watchers, item);
-    if (latest)
-        child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = *latest});
-}
-
-static void update_watches(struct runner *runner, uint64_t now_ms)
-{
-    watchers_cancel_overdue(&runner->watchers, now_ms);
-    watchers_prune(&runner->watchers, runner->is_stopping);
-    for (size_t i = 0; i < runner->watchers.count; i++) {
-        struct watchers_item *item = runner->watchers.items[i];
-        if (!hash_is_zero(&item->definition))
-            authorize_watch(runner, item, now_ms);
-        else if (item->last_scan_until_ms && !runner->is_stopping)
-            authorize_last_scan(runner, item, now_ms);
-        else if (hash_is_zero(&item->dropped_by) && !runner->is_stopping)
-            request_definition(runner, item);
-    }
-    watchers_tick(&runner->watchers);
-}
-
 static bool is_exiting(const struct runner *runner)
 {
     return runner->is_stopping || runner->idle_by_ms;
@@ -518,14 +488,16 @@ static void tick(struct runner *runner)
     runner_check_gap(
         runner); // or the watchdog would blame the network process for a suspension since the poll
     processes_tick(&runner->processes, now_ms);
-    spawn_pool_tick(runner->spawn_pool, now_ms);
+    children_tick(&runner->children, now_ms);
     runner_report_new(runner, now_ms);
-    runner_sweep(runner, now_ms);
     watchers_advance(&runner->watchers, now_ms);
     streams_advance(&runner->streams, now_ms);
     stop_network_process(runner, now_ms);
-    if (child_tick(&runner->child, now_ms))
+    if (child_tick(&runner->child, now_ms)) {
+        children_add_plain(&runner->children, runner->child.pid,
+                           (struct children_owner){on_network_exit, runner});
         runner_greet(runner);
+    }
     if (now_ms >= runner->beat_at_ms) {
         runner->beat_at_ms = now_ms + RUNNER_BEAT_MS;
         runner_heartbeat(runner);
@@ -535,12 +507,13 @@ static void tick(struct runner *runner)
         renew_reserve_file(runner, now_ms);
         expire_starts(runner, now_ms);
         cgroup_tidy(&runner->processes.shared.tree);
-        update_watches(runner, now_ms);
+        runner_update_watches(runner, now_ms);
         runner_update_streams(runner, now_ms);
         condition_commands_tick(&runner->conditions, now_ms);
         preflight_tick(&runner->preflight, now_ms);
         if (resolver_has_changed(runner->resolver))
             update_addresses(runner);
+        children_keep_spare(&runner->children, now_ms);
         memory_tick(now_ms);
     }
     if (!runner->is_ready && runner->child.state == CHILD_UP) {
@@ -549,7 +522,7 @@ static void tick(struct runner *runner)
     }
     stop_if_unable_to_work(runner);
     if (runner->idle_by_ms && !runner->is_stopping &&
-        (!runner->processes.live_count || now_ms >= runner->idle_by_ms))
+        (!has_finite_run(&runner->processes) || now_ms >= runner->idle_by_ms))
         stop(runner);
     bool is_network_down = runner->child.state == CHILD_DOWN;
     if (hot_upgrade_tick(&runner->upgrade, is_exiting(runner), is_network_down, now_ms) &&
@@ -574,9 +547,7 @@ static uint64_t sleep_ms(const struct runner *runner)
     wake_ms = MIN_OF(wake_ms, beat_deadline_ms(runner));
     wake_ms = MIN_OF(wake_ms, runner->report_at_ms);
     wake_ms = MIN_OF(wake_ms, processes_deadline_ms(&runner->processes));
-    if (runner->wants_sweep)
-        wake_ms = MIN_OF(wake_ms, runner->swept_ms + RUNNER_SWEEP_MS);
-    wake_ms = MIN_OF(wake_ms, spawn_pool_deadline_ms(runner->spawn_pool));
+    wake_ms = MIN_OF(wake_ms, children_deadline_ms(&runner->children));
     wake_ms = MIN_OF(wake_ms, child_deadline_ms(&runner->child));
     if (runner->linger_until_ms)
         wake_ms = MIN_OF(wake_ms, runner->linger_until_ms);
@@ -592,18 +563,17 @@ static void poll_once(struct runner *runner)
     short wanted = POLLIN;
     if (is_connected && link_wants_write(&runner->child.link))
         wanted |= POLLOUT;
-    const int filters = runner->processes.filters.ready;
-    struct pollfd ready[7] = {{.fd = runner->signals, .events = POLLIN},
-                              {.fd = is_connected ? runner->child.link.fd : -1, .events = wanted},
-                              {.fd = runner->watchers.ready, .events = POLLIN},
-                              {.fd = spawn_pool_fd(runner->spawn_pool), .events = POLLIN},
-                              {.fd = hot_upgrade_descriptor(&runner->upgrade), .events = POLLIN},
-                              {.fd = background_sync_fd(runner->durable.sync), .events = POLLIN},
-                              {.fd = filters ? filters : -1, .events = POLLIN}};
+    struct pollfd ready[] = {{.fd = runner->signals, .events = POLLIN},
+                             {.fd = is_connected ? runner->child.link.fd : -1, .events = wanted},
+                             {.fd = runner->watchers.ready, .events = POLLIN},
+                             {.fd = runner->children.ready, .events = POLLIN},
+                             {.fd = hot_upgrade_descriptor(&runner->upgrade), .events = POLLIN},
+                             {.fd = background_sync_fd(runner->durable.sync), .events = POLLIN}};
     gap_sleep(&runner->gap, now_ns + timeout_ms * UINT64_C(1000000));
     poll(ready, COUNT_OF(ready), (int)timeout_ms);
     runner_check_gap(runner);
-    start_collect(runner);
+    if (ready[3].revents)
+        children_read(&runner->children);
     detect_clock_jump(runner);
     if (ready[0].revents || ready[2].revents || ready[4].revents)
         runner->active_ms = clock_now_ms();
@@ -617,19 +587,14 @@ static void poll_once(struct runner *runner)
         watchers_read(&runner->watchers);
         streams_read(&runner->streams);
     }
-    if (ready[6].revents)
-        runner_pump_filters(runner);
     if (ready[4].revents && hot_upgrade_read(&runner->upgrade, is_exiting(runner)))
         child_stop(&runner->child, clock_now_ms());
-    if (runner->has_unreaped)
-        runner_reap(runner);
     tick(runner);
 }
 
 static bool has_stopped(const struct runner *runner)
 {
-    return runner->is_stopping && runner->processes.live_count == 0 && !runner->wants_sweep &&
-           runner->child.state == CHILD_DOWN;
+    return runner->is_stopping && runner->processes.live_count == 0 && runner->child.state == CHILD_DOWN;
 }
 
 // Logs the processes that have outlasted SIGKILL, usually because they are blocked on a file system.
@@ -663,7 +628,7 @@ static void run(struct runner *runner)
 {
     child_init(&runner->child, &runner->dir, runner->control, runner->recovery);
     update_addresses(runner);
-    runner_reap(runner); // Reap any commands that exited during a hot upgrade.
+    children_reap(&runner->children); // Reap any commands that exited during a hot upgrade.
     while (!has_stopped(runner) && !(runner->is_stopping && clock_now_ms() >= runner->stop_at_ms))
         poll_once(runner);
     if (!has_stopped(runner))

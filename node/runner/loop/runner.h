@@ -3,12 +3,12 @@
 // It keeps verified records (verified_records.h), authorizes every START (start_check.h), starts and stops
 // commands, and supervises a network process (network_child_supervisor.h) that does everything else. One
 // thread makes all decisions, in a poll(2) loop over signals, the network process's socket, file watchers
-// (watchers_supervisor.h) and spawn threads (spawn_pool.h). Commands keep running while the network process
+// (watchers_supervisor.h) and supervisors (children.h). Commands keep running while the network process
 // restarts. If the runner dies, all commands die with it, and the next runner records them as lost.
 //
-// On SIGTERM or SIGINT, commands get TERM and a grace period of at most RUNNER_STOP_GRACE_MS, the network
-// process reports their results and stops, and the runner exits with 0 within RUNNER_STOP_MS. A second signal
-// stops it at once. SIGHUP is ignored. SIGUSR1 stops it as soon as no job is running, or after
+// On SIGTERM or SIGINT, commands get TERM and their grace period, the network
+// process reports their results and stops, and the runner exits with 0 within RUNNER_STOP_MS more. A second
+// signal stops it at once. SIGHUP is ignored. SIGUSR1 stops it as soon as only services are running, or after
 // RUNNER_IDLE_MS; this is for restarts by a service manager. A hot upgrade (hot_upgrade.h) avoids the wait.
 #ifndef NODE_RUNNER_LOOP_RUNNER_H
 #define NODE_RUNNER_LOOP_RUNNER_H
@@ -19,7 +19,7 @@
 #include "node/runner/dns/resolver.h"
 
 enum {
-    RUNNER_STOP_GRACE_MS = 8000,
+    RUNNER_GRACE_MS_MAX = 30 * 60000, // during a stop, so that no job can prevent a reboot
     RUNNER_STOP_MS = 14000,
     RUNNER_EXIT_S = 30, // limit of a stop that is blocked in a system call (stop_watchdog.h)
     RUNNER_IDLE_MS = 300000,

@@ -26,17 +26,6 @@ void runner_report_result(struct runner *runner, struct processes_run *run)
     child_send(&runner->child, &run->frame);
 }
 
-void runner_pump_filters(struct runner *runner)
-{
-    struct run_id flushed[OUTPUT_FILTER_BATCH_COUNT];
-    const size_t count = output_filter_pump(&runner->processes.filters, flushed);
-    for (size_t i = 0; i < count; i++) {
-        struct processes_run *run = processes_find(&runner->processes, &flushed[i]);
-        if (processes_close_flushed(run))
-            runner_report_result(runner, run);
-    }
-}
-
 static void send_run(struct runner *runner, struct processes_run *run)
 {
     if (run->output >= 0) {
@@ -49,9 +38,8 @@ static void send_run(struct runner *runner, struct processes_run *run)
     runner_report_result(runner, run);
 }
 
-// Returns how many runs the descriptor limit allows, or 0 if the journal has failed. A run needs five
-// descriptors in the runner, plus two while it is being spawned. A run with secrets needs four more, and
-// fails to start if they are not available.
+// Returns how many runs the descriptor limit allows, or 0 if the journal has failed. A run needs four
+// descriptors in the runner, plus three while it is being spawned.
 static uint16_t count_slots(const struct runner *runner)
 {
     struct rlimit limit;
@@ -125,8 +113,7 @@ void runner_resend_results(struct runner *runner, uint64_t now_ms)
 {
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
-        if (processes_give_up_forwarder(run, RUNNER_BEAT_MS) ||
-            (run->state == PROCESSES_ENDED && now_ms >= run->reported_ms + PROCESSES_RESEND_MS))
+        if (run->state == PROCESSES_ENDED && now_ms >= run->reported_ms + PROCESSES_RESEND_MS)
             runner_report_result(runner, run);
     }
 }

@@ -1,7 +1,7 @@
 // runner_state.h - the state of the runner's main loop, private to runner*.c and start*.c.
 //
 // Calls between these files go one way:
-//    runner -> runner_reap, run_revocation -> runner_listen -> start, start_conditions -> durable_start
+//    runner -> lost_runs, run_revocation -> runner_listen -> start, start_conditions -> durable_start
 //           -> runner_send
 #ifndef NODE_RUNNER_LOOP_RUNNER_STATE_H
 #define NODE_RUNNER_LOOP_RUNNER_STATE_H
@@ -36,10 +36,7 @@ enum {
     RUNNER_LINGER_MS = 500, // during a stop, the time for the last results to reach the replicas
     RUNNER_RESERVE_MS = 60000,
     RUNNER_EXPIRE_MS = 3600 * 1000,
-    // Minimum interval between sweeps for leftover processes; hundreds of runs may end at once
-    RUNNER_SWEEP_MS = 20,
-    RUNNER_SWEEP_LOG_MS = 60000, // minimum interval between log messages about killing leftover processes
-    RUNNER_FRAME_BATCH = 256,    // frames handled per loop iteration
+    RUNNER_FRAME_BATCH = 256, // frames handled per loop iteration
 };
 
 struct durable_held {          // a run whose command waits for the journal
@@ -68,7 +65,7 @@ struct runner {
     struct rate_limit rate_limit;
     struct ballot_box ballots;
     struct processes processes;
-    struct spawn_pool *spawn_pool; // owned
+    struct children children;
     struct watchers watchers;
     struct streams streams;
     struct sensor_cache *sensors; // owned; NULL until a job needs a sensor
@@ -92,16 +89,12 @@ struct runner {
     struct parked_starts parked;
 
     uint64_t beat_at_ms;
-    uint64_t active_ms;     // time of the last signal, watcher report or frame other than a heartbeat
-    int64_t clock_ms;       // wall time minus time since boot, or 0 if not yet sampled
-    uint64_t expire_at_ms;  // when to drop expired entries from the replay guard
-    uint64_t reserve_at_ms; // when to check that the file which reserves disk space still exists
-    uint64_t report_at_ms;  // when to report new runs, or UINT64_MAX if all are reported
-    uint64_t sync_at_ms;    // when to sync the journal, or UINT64_MAX if it is clean
-    uint64_t swept_ms;      // time of the last sweep for leftover processes
-    uint64_t sweep_logged_ms;
-    bool wants_sweep;
-    bool has_unreaped;       // a child could not be reaped yet, and no further SIGCHLD will come for it
+    uint64_t active_ms;      // time of the last signal, watcher report or frame other than a heartbeat
+    int64_t clock_ms;        // wall time minus time since boot, or 0 if not yet sampled
+    uint64_t expire_at_ms;   // when to drop expired entries from the replay guard
+    uint64_t reserve_at_ms;  // when to check that the file which reserves disk space still exists
+    uint64_t report_at_ms;   // when to report new runs, or UINT64_MAX if all are reported
+    uint64_t sync_at_ms;     // when to sync the journal, or UINT64_MAX if it is clean
     bool has_journal_failed; // the journal failed, and the network process has been notified
     bool is_ready;           // readiness was reported to the service manager
     // After SIGUSR1, the time at which to stop even if jobs are still running; otherwise 0
@@ -123,10 +116,8 @@ void runner_heartbeat(struct runner *runner);
 void runner_report_started(struct runner *runner, struct processes_run *run);
 // Reports the start of each unreported run that has been running for RUNNER_REPORT_MS.
 void runner_report_new(struct runner *runner, uint64_t now_ms);
-// Sends the run's result, unless the run has not ended or its filter still holds output.
+// Sends the run's result, unless the run has not ended or its forwarder still holds output.
 void runner_report_result(struct runner *runner, struct processes_run *run);
-// Passes on the output of runs with secrets, and sends the results that waited for it.
-void runner_pump_filters(struct runner *runner);
 // Resends results that are still unacknowledged after PROCESSES_RESEND_MS.
 void runner_resend_results(struct runner *runner, uint64_t now_ms);
 
@@ -138,19 +129,18 @@ struct check_context runner_context(struct runner *runner);
 // Returns the time since boot that it sampled, so that the caller can measure from the same instant.
 uint64_t runner_check_gap(struct runner *runner);
 
-// Reaps all child processes that have exited, and ends the runs whose commands they were (runner_reap.c).
-void runner_reap(struct runner *runner);
-// Kills the leftover processes of runs that have ended, at most once per RUNNER_SWEEP_MS.
-void runner_sweep(struct runner *runner, uint64_t now_ms);
-// Callback for journal_open: adds an unacknowledged run of an earlier runner to the run table.
+// Callback for journal_open: adds an unacknowledged run of an earlier runner to the run table (lost_runs.c).
 void runner_add_leftover(void *context, const struct journal_leftover *leftover);
 // Kills the remaining processes of an earlier runner's unfinished runs, and records the runs as lost.
 void runner_end_leftovers(struct runner *runner);
 
+// Starts and stops file watchers as their jobs allow (runner_watches.c). Call once a second.
+void runner_update_watches(struct runner *runner, uint64_t now_ms);
 // Starts and stops stream commands as their jobs allow (runner_streams.c). Call once a second.
 void runner_update_streams(struct runner *runner, uint64_t now_ms);
 
-// Stops the runs of revoked and expired keys (run_revocation.c). Call once a second.
+// Stops the runs of revoked and expired keys, and what is no longer permitted (run_revocation.c). Call once a
+// second.
 void run_revocation_tick(struct runner *runner);
 
 // Records an authorized start in the journal, then spawns its command (start.c; runner rule 8 in
@@ -159,7 +149,8 @@ void start_run(struct runner *runner, const struct check *check);
 // Tells the network process that the runner refused a start. `rule` is the number of the runner rule
 // (docs/protocol.md) that forbids it.
 void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason);
-void start_collect(struct runner *runner); // collects finished spawns (spawn_pool.h)
+// The owner of every run's child (children.h). `context` is the runner.
+void start_on_change(void *context, const struct children_entry *child);
 // Writes a run's result to the journal and sends it to the network process.
 void start_ended(struct runner *runner, struct processes_run *run);
 

@@ -43,9 +43,10 @@ static void spawn_command(struct runner *runner, struct streams_item *item, cons
                                           .directory = check->definition.directory,
                                           .env_file = check->env_file,
                                           .secrets = check->secrets,
+                                          .forwarding.is_output_data = true,
                                           .limits.may_gain =
                                               check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
-    stream_command_start(&item->command, runner->spawn_pool, &run.run, &request);
+    stream_command_start(&item->command, &runner->children, &run.run, &request);
 }
 
 // Keeps the command of an authorized job running. Returns 0, CHECK_DENIED or CHECK_NEED.

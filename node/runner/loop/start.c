@@ -10,7 +10,6 @@
 #include "node/os/file.h"
 #include "node/os/process_log.h"
 #include "node/runner/exec/gpu_assignment.h"
-#include "node/runner/exec/output_forwarder.h"
 #include "node/runner/exec/script_file.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/loop/runner_state.h"
@@ -91,12 +90,15 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
                                     .script_index = shebang.argument[0] ? 2 : 1,
                                     .env_file = check->env_file,
                                     .secrets = check->secrets,
+                                    .forwarding.keeps_background =
+                                        run->keeps_background && run->kind != PROCESSES_SERVICE,
                                     .gets_own_program = is_channel,
                                     .reports_set_id = true};
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);
     run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
-    run->starting = spawn_pool_prepare(runner->spawn_pool, &run->id, &request, pipes);
+    run->child = children_prepare(&runner->children, &run->id, &request, pipes,
+                                  (struct children_owner){start_on_change, runner});
     durable_start_add(runner, check, run);
     environment_deinit(&environment);
 }
@@ -127,6 +129,7 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
         .receipt = check->receipt,
         .has_output_patterns = definition->success_pattern || definition->failure_pattern,
         .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP,
+        .kind = definition_is_service(definition) ? PROCESSES_SERVICE : PROCESSES_FINITE,
         .deadline_ms = now_ms + limit_ms,
         .grace_ms = definition->grace_ms ? definition->grace_ms : (uint64_t)DEFINITION_GRACE_MS_DEFAULT};
     run.frame = (struct frame){.kind = FRAME_STARTED,
@@ -180,66 +183,37 @@ static bool open_values_file(struct processes_run *run)
     return file >= 0;
 }
 
-// Opens the run's output pipes, behind a forwarder if its user needs one and a filter if it has secrets.
-// Returns false and sets errno on failure.
-static bool open_output(struct runner *runner, const struct check *check, struct processes_run *run,
-                        struct spawn_pipes *ret_pipes)
-{
-    const struct opened_secrets *secrets = &check->secrets;
-    struct bytes values[COUNT_OF(secrets->items)] = {0};
-    const struct output_forwarder_options options = {.user = check->user.user,
-                                                     .keeps_background = run->keeps_background};
-    if (!output_forwarder_open_pipes(&options, ret_pipes, &run->forwarder))
-        return false;
-    run->output = ret_pipes->output[0];
-    run->errors = ret_pipes->errors[0];
-    for (size_t i = 0; i < secrets->count; i++)
-        values[i] = bytes_of(secrets->items[i].value, secrets->items[i].size);
-    if (!secrets->count || processes_mask(&runner->processes, run, values, secrets->count))
-        return true;
-    const int error = errno;
-    spawn_close_writers(ret_pipes);
-    file_close_fd(&run->output);
-    file_close_fd(&run->errors);
-    run->forwarder = 0; // it exits, because its sinks have no reader
-    errno = error;
-    return false;
-}
-
 static void spawn_run(struct runner *runner, const struct check *check, struct processes_run *run)
 {
     struct spawn_pipes pipes;
     if (check->user_error) {
         fail_run(runner, run, reason_make(check->user_error, check->user.name).packed);
-    } else if (!parent_death_open(&run->parent_death) || !open_values_file(run) ||
-               !open_output(runner, check, run, &pipes)) {
-        const char *why = strerror(errno);
-        parent_death_close(&run->parent_death);
-        fail_run(runner, run, reason_make(REASON_START_ERROR, why).packed);
+    } else if (!open_values_file(run) || !spawn_open_pipes(&pipes)) {
+        fail_run(runner, run, reason_make(REASON_START_ERROR, strerror(errno)).packed);
     } else {
         pipes.values = run->values_file;
-        pipes.parent_death = run->parent_death;
+        run->output = pipes.output[0];
+        run->errors = pipes.errors[0];
+        run->masker = opened_secrets_new_masker(&check->secrets);
         queue_spawn(runner, check, &pipes, processes_add(&runner->processes, run));
     }
 }
 
-void start_collect(struct runner *runner)
+void start_on_change(void *context, const struct children_entry *child)
 {
-    struct spawn_pool_result done;
-    while (spawn_pool_pop(runner->spawn_pool, &done)) {
-        if (condition_commands_spawned(&runner->conditions, &done) ||
-            preflight_finish(&runner->preflight, &done) || watchers_spawned(&runner->watchers, &done) ||
-            streams_spawned(&runner->streams, &done))
-            continue;
-        struct processes_run *run = processes_find(&runner->processes, &done.run);
-        assert(run && run->starting);
-        if (done.is_started) {
-            processes_started(&runner->processes, run, &done, clock_now_ms());
-        } else {
-            processes_not_started(&runner->processes, run, &done, clock_wall_ms());
-            start_ended(runner, run);
-        }
-    }
+    struct runner *runner = context;
+    struct processes_run *run = processes_find(&runner->processes, &child->run);
+    const bool is_over = processes_update(&runner->processes, run, clock_now_ms());
+    // Report the start first, because that message carries the output pipes.
+    if (is_over && child->report.pid && !processes_close_silent(run))
+        runner_report_started(runner, run);
+    if (is_over)
+        processes_end(&runner->processes, run, clock_wall_ms(), clock_now_ms());
+    processes_end_output(run);
+    if (is_over)
+        start_ended(runner, run);
+    else
+        runner_report_result(runner, run);
 }
 
 void start_run(struct runner *runner, const struct check *check)

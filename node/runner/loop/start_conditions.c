@@ -29,7 +29,7 @@ static void start_command(struct runner *runner, const struct check *check, cons
                                           .secrets = check->secrets,
                                           .limits.may_gain =
                                               check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
-    condition_commands_start(&runner->conditions, runner->spawn_pool, id, &request);
+    condition_commands_start(&runner->conditions, &runner->children, id, &request);
     environment_deinit(&environment);
 }
 

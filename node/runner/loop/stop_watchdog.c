@@ -19,7 +19,7 @@ enum {
 
 static struct {
     struct worker worker;
-    unsigned limit_s;
+    _Atomic unsigned limit_s;
     int signals; // signalfd that is polled but never read, so that the runner still receives the signal
     int begun;   // eventfd, written by stop_watchdog_step
     _Atomic(const char *) step;
@@ -41,7 +41,7 @@ static void *watchdog_thread(void *unused)
     const char *step = watchdog.step;
     process_log(EFFECT_ERROR,
                 "cannot stop within %u s: the agent is still %s (kernel wait channel: %s); exiting now",
-                watchdog.limit_s, step, channel[0] ? channel : "unknown");
+                (unsigned)watchdog.limit_s, step, channel[0] ? channel : "unknown");
     _exit(1);
 }
 
@@ -68,4 +68,9 @@ void stop_watchdog_step(const char *step)
     watchdog.step = step;
     if (watchdog.begun >= 0)
         (void)!write(watchdog.begun, &one, sizeof one);
+}
+
+void stop_watchdog_extend(unsigned by_s)
+{
+    watchdog.limit_s += by_s;
 }

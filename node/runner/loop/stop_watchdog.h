@@ -15,5 +15,6 @@ int stop_watchdog_open(unsigned limit_s) WARN_UNUSED;
 // Begins the countdown unless it is running, and records the current step of the stop. `step` is a string
 // literal that completes "the agent is still ...".
 void stop_watchdog_step(const char *step);
+void stop_watchdog_extend(unsigned by_s); // lengthens the countdown
 
 #endif

@@ -69,10 +69,16 @@ static bool has_capabilities(void)
     return data[0].permitted || data[1].permitted || data[0].effective || data[1].effective;
 }
 
-static bool drop_capabilities(void)
+bool confine_clear_capabilities(void)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct none[2] = {{0}};
+    syscall(SYS_capset, &header, none);
+    return !has_capabilities();
+}
+
+static bool drop_capabilities(void)
+{
     for (unsigned long capability = 0; prctl(PR_CAPBSET_READ, capability, 0, 0, 0) >= 0; capability++)
         prctl(PR_CAPBSET_DROP, capability, 0, 0, 0); // fails harmlessly in an unprivileged process
     prctl(PR_SET_SECUREBITS,
@@ -80,8 +86,7 @@ static bool drop_capabilities(void)
               SECBIT_KEEP_CAPS_LOCKED | SECBIT_NO_CAP_AMBIENT_RAISE | SECBIT_NO_CAP_AMBIENT_RAISE_LOCKED,
           0, 0, 0);
     prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0);
-    syscall(SYS_capset, &header, none);
-    return !has_capabilities();
+    return confine_clear_capabilities();
 }
 
 // Returns the mask of file rights that a Landlock ABI supports: 13 in ABI 1, and one more each in ABI 2, 3

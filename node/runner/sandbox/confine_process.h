@@ -28,6 +28,9 @@ struct confine_report {
 
 // Enters the sandbox irreversibly. `net_directory` is DIR/net. The process must still be single-threaded.
 void confine_self(int net_directory, struct confine_report *ret_report);
+// Gives up only the capabilities that the process holds. Returns false if any remains.
+bool confine_clear_capabilities(void) WARN_UNUSED;
+
 // Installs only the seccomp filter; requires no_new_privs. Returns 0 or -errno, and -ENOSYS on architectures
 // other than x86_64, aarch64, arm and riscv64.
 int confine_filter_install(void) WARN_UNUSED;

@@ -1,6 +1,7 @@
 #include "node/runner/upgrade/hot_upgrade.h"
 
 #include <errno.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -101,10 +102,9 @@ PRINTF_LIKE(2, 3) static void refuse(struct hot_upgrade *upgrade, const char *fo
 
 static void send_offer(struct hot_upgrade *upgrade)
 {
-    const struct number oldest = number_of(UPGRADE_STATE_FORMAT_MIN),
-                        newest = number_of(UPGRADE_STATE_FORMAT_MAX),
+    const struct number format = number_of(UPGRADE_STATE_FORMAT_MAX),
                         store = number_of(upgrade->store_version);
-    const char *const head[] = {oldest.text, newest.text, store.text, upgrade->build, ""};
+    const char *const head[] = {format.text, format.text, store.text, upgrade->build, ""};
     struct hot_upgrade_message line = load_command_line();
     AUTO_FREE const char **words = base_alloc(COUNT_OF(head) + line.count, sizeof *words);
     memcpy(words, head, sizeof head);
@@ -113,19 +113,11 @@ static void send_offer(struct hot_upgrade *upgrade)
     hot_upgrade_deinit_message(&line);
 }
 
-static bool has_unprotected_run(const struct processes *processes)
-{
-    for (size_t i = 0; i < processes->count; i++)
-        if (processes->items[i]->state != PROCESSES_ENDED && !processes->items[i]->parent_death.ends[0])
-            return true;
-    return false;
-}
-
 static void accept_request(struct hot_upgrade *upgrade, const char *format, const char *program,
                            bool is_exiting)
 {
     struct stat status;
-    if (atoi(format) < UPGRADE_STATE_FORMAT_MIN || atoi(format) > UPGRADE_STATE_FORMAT_MAX) {
+    if (atoi(format) != UPGRADE_STATE_FORMAT_MAX) {
         refuse(upgrade, "the agent cannot save its runs in state format %.20s", format);
     } else if (is_exiting) {
         refuse(upgrade, "the agent is stopping");
@@ -202,25 +194,18 @@ static void try_upgrade(struct hot_upgrade *upgrade)
     int error = journal_sync(upgrade->journal, clock_wall_ms());
     if (error && upgrade->state.processes->live_count)
         refuse(upgrade, "cannot write the agent's journal: %s", strerror(-error));
-    else if (has_unprotected_run(upgrade->state.processes))
-        refuse(upgrade, "running jobs would be killed on this system; try again when no job is running");
     else
         refuse(upgrade, "cannot execute %.500s: %s", upgrade->program, strerror(exec_program(upgrade)));
 }
 
-// Returns true if a spawn thread is still starting a command. The runner must not exec the new program then,
-// because that would interrupt the start. Also arranges for the runner to be woken when the start finishes.
+// Returns true if a run or stream command is still starting. The upgrade state cannot hold its request.
 static bool awaits_start(const struct upgrade_state *state)
 {
-    const struct processes *processes = state->processes;
     bool awaits = false;
     for (size_t i = 0; i < state->streams->count; i++)
-        awaits |= state->streams->items[i]->command.starting != NULL;
-    for (size_t i = 0; i < processes->count; i++)
-        if (processes->items[i]->starting) {
-            spawn_pool_await(processes->items[i]->starting);
-            awaits = true;
-        }
+        awaits |= children_is_starting(state->streams->items[i]->command.child);
+    for (size_t i = 0; i < state->processes->count; i++)
+        awaits |= children_is_starting(state->processes->items[i]->child);
     return awaits;
 }
 
@@ -255,17 +240,20 @@ bool hot_upgrade_is_resuming(void)
 bool hot_upgrade_inherit(struct hot_upgrade *upgrade)
 {
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
+    CLEANUP(legacy_output_deinit) struct legacy_output legacy = {0};
     const char *number = getenv(VARIABLE);
     int file = number ? atoi(number) : -1;
     unsetenv(VARIABLE);
     bool is_read = file > STDERR_FILENO && file_read(file, SIZE_MAX - 1, &encoded) == 0 &&
-                   upgrade_state_decode(buffer_view(&encoded), &upgrade->state);
+                   upgrade_state_decode(buffer_view(&encoded), &upgrade->state, &legacy);
     if (!is_read) {
         process_log(EFFECT_ERROR, "cannot read the previous runner's state from $%s", VARIABLE);
         return false;
     }
     close(file);
     upgrade_state_keep_open(&upgrade->state, false);
+    sodium_memzero(encoded.data, encoded.size);
+    legacy_output_resume(&legacy);
     cleanup_process_renew(&upgrade->state.processes->shared.cleanup, &upgrade->state.processes->shared.tree);
     return true;
 }

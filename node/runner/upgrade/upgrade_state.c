@@ -10,21 +10,12 @@ enum section {
     SECTION_SHARED,
     SECTION_DYING,
     SECTION_RUN,
-    SECTION_FILTER = 6,
+    SECTION_FILTER = 6, // only in format 1
     SECTION_STREAM,
-    SECTION_GPUS = 20 // of the preceding run
+    SECTION_RELEASED, // the supervisor of an ended run's background processes
 };
 
 // ---- sections: each function both encodes and decodes ----
-
-static void text(struct wire *wire, char *member, size_t capacity)
-{
-    uint16_t size = wire->out ? (uint16_t)strlen(member) : 0;
-    WIRE_NUMBER(wire, size, 2);
-    wire_check(wire, size < capacity);
-    if (!wire->failed)
-        wire_bytes(wire, member, size);
-}
 
 static void frame(struct wire *wire, struct frame *member)
 {
@@ -44,7 +35,7 @@ static void frame(struct wire *wire, struct frame *member)
     WIRE_NUMBER(wire, member->memory_bytes, 8);
     WIRE_NUMBER(wire, member->written_bytes, 8);
     WIRE_NUMBER(wire, member->frozen_ms, 8);
-    text(wire, member->reason, sizeof member->reason);
+    supervisor_wire_text(wire, member->reason, sizeof member->reason);
 }
 
 static void limits(struct wire *wire, struct run_limits *member)
@@ -74,8 +65,8 @@ static void agent_section(struct wire *wire, const struct upgrade_state *state)
 static void shared_section(struct wire *wire, struct run_limits_shared *shared)
 {
     struct cgroup_tree *tree = &shared->tree;
-    text(wire, tree->own, sizeof tree->own);
-    text(wire, tree->prefix, sizeof tree->prefix);
+    supervisor_wire_text(wire, tree->own, sizeof tree->own);
+    supervisor_wire_text(wire, tree->prefix, sizeof tree->prefix);
     wire_bool(wire, &tree->has_memory);
     wire_bool(wire, &tree->has_cpu);
     wire_bool(wire, &tree->has_pids);
@@ -85,18 +76,46 @@ static void shared_section(struct wire *wire, struct run_limits_shared *shared)
     WIRE_NUMBER(wire, shared->cleanup.pipe, 4);
 }
 
-static void run_section(struct wire *wire, struct processes_run *run)
+static void masker(struct wire *wire, struct masker **member)
+{
+    bool is_present = *member != NULL;
+    wire_bool(wire, &is_present);
+    if (is_present && wire->out)
+        masker_encode(*member, wire->out);
+    else if (is_present)
+        *member = masker_decode(&wire->reader);
+}
+
+// The members of a child that format 1 lacks. Returns false if they are absent.
+static bool supervision(struct wire *wire, struct children_entry *child)
+{
+    if (!wire->out && !wire->reader.rest.size) {
+        child->report.phase = child->report.pid ? SUPERVISOR_RUNNING : SUPERVISOR_EMPTY;
+        return false;
+    }
+    WIRE_NUMBER(wire, child->pid, 4);
+    WIRE_NUMBER(wire, child->socket, 4);
+    WIRE_NUMBER(wire, child->command, 1);
+    wire_bool(wire, &child->is_lost);
+    WIRE_NUMBER(wire, child->legacy.forwarders[1], 4);
+    supervisor_wire_report(wire, &child->report);
+    wire_check(wire, !children_is_starting(child));
+    return true;
+}
+
+// Returns false if the section is of format 1.
+static bool run_section(struct wire *wire, struct processes_run *run, struct children_entry *child)
 {
     WIRE_BYTES(wire, run->id.b);
     WIRE_BYTES(wire, run->job.b);
     WIRE_NUMBER(wire, run->state, 1);
     WIRE_NUMBER(wire, run->cause, 1);
     wire_check(wire, run->state <= PROCESSES_ENDED && run->cause <= PROCESSES_SHUTDOWN);
-    WIRE_NUMBER(wire, run->pid, 4);
+    WIRE_NUMBER(wire, child->report.pid, 4);
     WIRE_NUMBER(wire, run->output, 4);
     WIRE_NUMBER(wire, run->errors, 4);
     for (size_t i = 0; i < 2; i++) {
-        WIRE_NUMBER(wire, run->parent_death.ends[i], 4);
+        WIRE_NUMBER(wire, child->legacy.lifeline[i], 4);
         WIRE_NUMBER(wire, run->consumed[i], 8);
     }
     WIRE_NUMBER(wire, run->grace_ms, 8);
@@ -107,14 +126,18 @@ static void run_section(struct wire *wire, struct processes_run *run)
     WIRE_BYTES(wire, run->success_codes.bits);
     wire_bool(wire, &run->keeps_background);
     WIRE_NUMBER(wire, run->values_file, 4);
-    text(wire, run->authority.job, sizeof run->authority.job);
+    supervisor_wire_text(wire, run->authority.job, sizeof run->authority.job);
     WIRE_BYTES(wire, run->authority.definer.b);
     WIRE_BYTES(wire, run->authority.requester.b);
     WIRE_BYTES(wire, run->authority.command.b);
-    WIRE_NUMBER(wire, run->forwarder, 4);
-    wire_bool(wire, &run->has_forwarder_failed);
+    WIRE_NUMBER(wire, child->legacy.forwarders[0], 4);
+    wire_bool(wire, &child->report.is_output_incomplete);
     WIRE_BYTES(wire, run->receipt.b);
     wire_bool(wire, &run->has_output_patterns);
+    WIRE_NUMBER(wire, run->kind, 1);
+    WIRE_NUMBER(wire, run->gpus, 8);
+    masker(wire, &run->masker);
+    return supervision(wire, child);
 }
 
 static void buffer(struct wire *wire, struct buffer *member)
@@ -125,39 +148,39 @@ static void buffer(struct wire *wire, struct buffer *member)
     buffer_add(wire->out ? wire->out : member, data.data, data.size);
 }
 
-static void stream_command(struct wire *wire, struct stream_command *command)
+// Only format 1 has anything for `forwarder`.
+static void stream_command(struct wire *wire, struct stream_command *command, struct children_entry *child,
+                           struct output_forwarder *forwarder)
 {
-    bool has_masker = command->masker != NULL;
-    WIRE_BYTES(wire, command->id.b);
-    WIRE_NUMBER(wire, command->pid, 4);
-    WIRE_NUMBER(wire, command->forwarder, 4);
+    struct masker_stream *masked = &forwarder->streams[1].masking;
+    WIRE_BYTES(wire, child->run.b);
+    WIRE_NUMBER(wire, child->report.pid, 4);
+    WIRE_NUMBER(wire, child->legacy.forwarders[0], 4);
     for (size_t i = 0; i < 2; i++) {
         struct stream_command_pipe *from = i ? &command->errors : &command->output;
-        WIRE_NUMBER(wire, command->parent_death.ends[i], 4);
+        WIRE_NUMBER(wire, child->legacy.lifeline[i], 4);
         WIRE_NUMBER(wire, from->fd, 4);
         buffer(wire, &from->partial);
     }
     WIRE_NUMBER(wire, command->kill_ms, 8);
-    text(wire, command->ending.packed, sizeof command->ending.packed);
+    supervisor_wire_text(wire, command->ending.packed, sizeof command->ending.packed);
     buffer(wire, &command->lines);
     WIRE_NUMBER(wire, command->line_count, 4);
     WIRE_NUMBER(wire, command->too_long_count, 4);
     WIRE_NUMBER(wire, command->lost_count, 4);
-    buffer(wire, &command->masked.held);
-    WIRE_NUMBER(wire, command->masked.hidden_size, 4);
-    wire_bool(wire, &command->masked.is_in_mark);
-    wire_bool(wire, &has_masker);
-    if (has_masker && wire->out)
-        masker_encode(command->masker, wire->out);
-    else if (has_masker)
-        command->masker = masker_decode(&wire->reader);
+    buffer(wire, &masked->held);
+    WIRE_NUMBER(wire, masked->hidden_size, 4);
+    wire_bool(wire, &masked->is_in_mark);
+    masker(wire, &forwarder->masker);
+    (void)supervision(wire, child);
 }
 
-static void stream_section(struct wire *wire, struct streams_item *item)
+static void stream_section(struct wire *wire, struct streams_item *item, struct children_entry *child,
+                           struct output_forwarder *forwarder)
 {
     uint8_t count = (uint8_t)item->open_count;
     static_assert(STREAMS_OPEN_COUNT_MAX <= UINT8_MAX, "the count must fit in one byte");
-    text(wire, item->job, sizeof item->job);
+    supervisor_wire_text(wire, item->job, sizeof item->job);
     WIRE_NUMBER(wire, item->incarnation, 8);
     WIRE_BYTES(wire, item->settings.b);
     WIRE_NUMBER(wire, item->verified_ms, 8);
@@ -167,7 +190,7 @@ static void stream_section(struct wire *wire, struct streams_item *item)
     item->limiter.paid_us = paid_ms * 1000;
     WIRE_NUMBER(wire, item->saved_count, 4);
     WIRE_BYTES(wire, item->drop_token.b);
-    text(wire, item->drop_reason, sizeof item->drop_reason);
+    supervisor_wire_text(wire, item->drop_reason, sizeof item->drop_reason);
     WIRE_NUMBER(wire, count, 1);
     for (size_t i = 0; i < count; i++) {
         if (!wire->out)
@@ -177,7 +200,7 @@ static void stream_section(struct wire *wire, struct streams_item *item)
         wire_bool(wire, &item->open[i].has_started);
         buffer(wire, &item->open[i].text);
     }
-    stream_command(wire, &item->command);
+    stream_command(wire, &item->command, child, forwarder);
 }
 
 // ---- writing ----
@@ -202,6 +225,11 @@ static size_t open_section(struct wire *wire, enum section kind)
         close_section(wire, begin);                                                                          \
     } while (0)
 
+static bool is_released(const struct children_entry *child)
+{
+    return child->socket && !child->owner.on_change && child->command == SUPERVISOR_RELEASE;
+}
+
 void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
 {
     struct wire writing = wire_writing(out), *wire = &writing;
@@ -211,42 +239,92 @@ void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
     ADD_SECTION(wire, SECTION_SHARED, shared_section(wire, &processes->shared));
     for (size_t i = 0; i < processes->shared.tree.dying_count; i++)
         ADD_SECTION(wire, SECTION_DYING, buffer_add_u64(out, processes->shared.tree.dying[i]));
-    for (size_t i = 0; i < state->streams->count; i++)
-        ADD_SECTION(wire, SECTION_STREAM, stream_section(wire, state->streams->items[i]));
-    for (size_t i = 0; i < processes->count; i++) {
-        assert(!processes->items[i]->starting && !processes->items[i]->is_frozen);
-        ADD_SECTION(wire, SECTION_RUN, run_section(wire, processes->items[i]));
-        if (processes->items[i]->gpus)
-            ADD_SECTION(wire, SECTION_GPUS, buffer_add_u64(out, processes->items[i]->gpus));
-        if (processes->items[i]->filter)
-            ADD_SECTION(wire, SECTION_FILTER, output_filter_encode(processes->items[i]->filter, out));
+    struct children_entry none = {.report.phase = SUPERVISOR_DONE};
+    for (size_t i = 0; i < state->streams->count; i++) {
+        struct streams_item *item = state->streams->items[i];
+        struct children_entry *child = item->command.child ? item->command.child : &none;
+        ADD_SECTION(wire, SECTION_STREAM, stream_section(wire, item, child, &(struct output_forwarder){0}));
     }
+    for (size_t i = 0; i < processes->count; i++) {
+        struct processes_run *run = processes->items[i];
+        assert(!children_is_starting(run->child) && !run->is_frozen);
+        ADD_SECTION(wire, SECTION_RUN, run_section(wire, run, run->child ? run->child : &none));
+    }
+    for (size_t i = 0; i < state->children->count; i++)
+        if (is_released(state->children->items[i]))
+            ADD_SECTION(wire, SECTION_RELEASED, supervision(wire, state->children->items[i]));
 }
 
 // ---- reading ----
 
-static void read_run(struct wire *wire, struct processes *processes)
+static void read_run(struct wire *wire, const struct upgrade_state *state, struct legacy_output *legacy)
 {
-    struct processes_run run = {0};
-    run_section(wire, &run);
-    if (!wire->failed)
-        processes_add(processes, &run);
+    struct processes_run saved = {0};
+    struct children_entry child = {.owner = state->run_owner};
+    const bool is_legacy = !run_section(wire, &saved, &child);
+    if (wire->failed) {
+        masker_free(saved.masker);
+        return;
+    }
+    struct processes_run *run = processes_add(state->processes, &saved);
+    child.run = run->id;
+    if (run->state == PROCESSES_KILLED)
+        child.command = SUPERVISOR_KILL;
+    if (child.report.phase != SUPERVISOR_DONE)
+        run->child = children_inherit(state->children, &child);
+    if (!is_legacy || !run->keeps_background || run->output < 0)
+        return;
+    struct legacy_output_item *item = legacy_output_get(legacy, run->child);
+    item->forwarder.options.keeps_background = true;
+    item->readers[0] = &run->output;
+    item->readers[1] = &run->errors;
 }
 
-// Restores the filter of a run whose section came earlier.
-static bool read_filter(struct reader *reader, struct processes *processes)
+static void read_stream(struct wire *wire, const struct upgrade_state *state, struct legacy_output *legacy)
 {
-    struct output_filter *filter = output_filter_decode(&processes->filters, reader);
-    struct processes_run *run = filter ? processes_find(processes, &filter->run) : NULL;
-    const bool is_valid = run && !run->filter;
-    if (is_valid)
-        run->filter = filter;
-    else
-        output_filter_close(filter);
-    return is_valid;
+    struct streams_item *stream = streams_add(state->streams);
+    struct stream_command *command = &stream->command;
+    struct children_entry child = {.owner = {stream_command_on_change, command}};
+    struct output_forwarder saved = {0};
+    stream_section(wire, stream, &child, &saved);
+    if (child.report.phase != SUPERVISOR_DONE && (child.report.pid || command->ending.packed[0]))
+        command->child = children_inherit(state->children, &child);
+    if (!command->child || !saved.masker) {
+        masker_free(saved.masker);
+        masker_deinit_stream(&saved.streams[1].masking);
+        return;
+    }
+    struct legacy_output_item *item = legacy_output_get(legacy, command->child);
+    item->forwarder.options.is_output_data = true;
+    item->forwarder.masker = saved.masker;
+    item->forwarder.streams[1].masking = saved.streams[1].masking;
+    item->readers[0] = &command->output.fd;
+    item->readers[1] = &command->errors.fd;
 }
 
-static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade_state *state)
+static void read_released(struct wire *wire, struct children *children)
+{
+    struct children_entry child = {0};
+    if (supervision(wire, &child))
+        children_inherit(children, &child);
+}
+
+// Reads the output filter of a run whose section came just before.
+static bool read_filter(struct reader *reader, struct processes *processes, struct legacy_output *legacy)
+{
+    struct run_id id;
+    reader_copy(reader, id.b, sizeof id.b);
+    struct processes_run *run = processes_find(processes, &id);
+    if (!run || !run->child || run->masker)
+        return false;
+    struct reader values = *reader;
+    run->masker = masker_decode(&values);
+    legacy_output_read_filter(legacy_output_get(legacy, run->child), reader);
+    return !reader->failed;
+}
+
+static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade_state *state,
+                         struct legacy_output *legacy)
 {
     struct wire wire = wire_reading(fields);
     struct run_limits_shared *shared = &state->processes->shared;
@@ -258,17 +336,17 @@ static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade
         *APPEND(shared->tree.dying, shared->tree.dying_count, shared->tree.dying_capacity) =
             reader_u64(&wire.reader);
     else if (kind == SECTION_RUN)
-        read_run(&wire, state->processes);
-    else if (kind == SECTION_GPUS && state->processes->count)
-        state->processes->items[state->processes->count - 1]->gpus = reader_u64(&wire.reader);
+        read_run(&wire, state, legacy);
     else if (kind == SECTION_STREAM)
-        stream_section(&wire, streams_add(state->streams));
+        read_stream(&wire, state, legacy);
+    else if (kind == SECTION_RELEASED)
+        read_released(&wire, state->children);
     else if (kind == SECTION_FILTER)
-        return read_filter(&wire.reader, state->processes);
+        return read_filter(&wire.reader, state->processes, legacy);
     return !wire.failed;
 }
 
-bool upgrade_state_decode(struct bytes input, const struct upgrade_state *state)
+bool upgrade_state_decode(struct bytes input, const struct upgrade_state *state, struct legacy_output *legacy)
 {
     struct reader reader = reader_of(input);
     uint32_t format = reader_u32(&reader);
@@ -276,7 +354,7 @@ bool upgrade_state_decode(struct bytes input, const struct upgrade_state *state)
     while (is_good && reader.rest.size) {
         uint8_t kind = reader_u8(&reader);
         struct bytes fields = reader_bytes(&reader, reader_u32(&reader));
-        is_good = !reader.failed && read_section(kind, fields, state);
+        is_good = !reader.failed && read_section(kind, fields, state, legacy);
     }
     return is_good;
 }
@@ -291,6 +369,15 @@ static void keep_open(const int *descriptors, size_t count, bool is_kept)
             (void)fcntl(descriptors[i], F_SETFD, is_kept ? 0 : FD_CLOEXEC);
 }
 
+static void keep_child(const struct children_entry *child, bool is_kept)
+{
+    if (!child)
+        return;
+    keep_open(&child->socket, 1, is_kept);
+    keep_open(child->legacy.lifeline, COUNT_OF(child->legacy.lifeline), is_kept);
+}
+
+// The sockets of all other supervisors close at exec, which ends them and their commands.
 void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept)
 {
     const struct agent_dir *dir = state->dir;
@@ -306,16 +393,15 @@ void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept)
         const struct stream_command *command = &state->streams->items[i]->command;
         keep_open(&command->output.fd, 1, is_kept);
         keep_open(&command->errors.fd, 1, is_kept);
-        keep_open(command->parent_death.ends, COUNT_OF(command->parent_death.ends), is_kept);
+        keep_child(command->child, is_kept);
     }
     for (size_t i = 0; i < state->processes->count; i++) {
         const struct processes_run *run = state->processes->items[i];
-        const int ends[] = {run->output, run->errors, run->values_file, run->parent_death.ends[0],
-                            run->parent_death.ends[1]};
+        const int ends[] = {run->output, run->errors, run->values_file};
         keep_open(ends, COUNT_OF(ends), is_kept);
-        for (size_t k = 0; run->filter && k < COUNT_OF(run->filter->streams); k++) {
-            keep_open(&run->filter->streams[k].source, 1, is_kept);
-            keep_open(&run->filter->streams[k].sink, 1, is_kept);
-        }
+        keep_child(run->child, is_kept);
     }
+    for (size_t i = 0; i < state->children->count; i++)
+        if (is_released(state->children->items[i]))
+            keep_child(state->children->items[i], is_kept);
 }

@@ -12,7 +12,6 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
-#include "node/runner/exec/output_forwarder.h"
 #include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 
@@ -34,14 +33,9 @@ void stream_command_init(struct stream_command *command, const char *job, int re
     *command = (struct stream_command){.job = job, .ready = ready, .output.fd = -1, .errors.fd = -1};
 }
 
-static bool has_process(const struct stream_command *command)
-{
-    return command->starting || command->pid || command->forwarder;
-}
-
 bool stream_command_is_active(const struct stream_command *command)
 {
-    return has_process(command) || command->output.fd >= 0 || command->errors.fd >= 0;
+    return command->child || command->output.fd >= 0 || command->errors.fd >= 0;
 }
 
 bool stream_command_is_due(const struct stream_command *command, uint64_t now_ms)
@@ -98,17 +92,6 @@ static void split(struct stream_command *command, struct stream_command_pipe *fr
     }
 }
 
-// Handles the next bytes from a pipe, or its end if `data` is empty.
-static void receive(struct stream_command *command, struct stream_command_pipe *from, struct bytes data)
-{
-    CLEANUP(buffer_deinit) struct buffer masked = {0};
-    if (from == &command->errors && command->masker) {
-        masker_feed(command->masker, &command->masked, data, !data.size, &masked);
-        data = buffer_view(&masked);
-    }
-    split(command, from, data);
-}
-
 static void set_polled(const struct stream_command *command, struct stream_command_pipe *from, bool is_polled)
 {
     if (from->is_polled != is_polled && epoll_ctl(command->ready, is_polled ? EPOLL_CTL_ADD : EPOLL_CTL_DEL,
@@ -133,9 +116,9 @@ static void read_pipe(struct stream_command *command, struct stream_command_pipe
     uint8_t data[16 * 1024];
     while (wants_input(command, from)) {
         const ssize_t size = read(from->fd, data, sizeof data);
-        if (size < 0 && has_process(command)) // afterwards, only a leftover process can hold the pipe open
+        if (size < 0 && command->child) // afterwards, only an unrelated process can hold the pipe open
             break;
-        receive(command, from, bytes_of(data, size > 0 ? (size_t)size : 0));
+        split(command, from, bytes_of(data, size > 0 ? (size_t)size : 0));
         if (size > 0)
             from->read_bytes += (size_t)size;
         else
@@ -157,8 +140,6 @@ static void finish(struct stream_command *command)
         command->lost_count += size && size <= STREAM_COMMAND_LINE_SIZE_MAX;
     buffer_clear(&command->output.partial);
     end_line(command, &command->errors);
-    masker_free(command->masker);
-    command->masker = NULL;
     if (command->exit_count > 1)
         reason_copy(command->problem, sizeof command->problem,
                     reason_make(REASON_STREAM_EXITS, ending, command->last_error).packed);
@@ -208,11 +189,7 @@ void stream_command_discard(struct stream_command *command)
 
 static void record_end(struct stream_command *command, struct reason ending)
 {
-    command->pid = 0;
     command->ending = ending;
-    parent_death_close(&command->parent_death);
-    if (command->forwarder)
-        output_forwarder_end(command->forwarder);
     if (!command->kill_ms) {
         const unsigned delay_ms = (unsigned)backoff_after_ms(&RESTART, command->exit_count);
         command->exit_count++;
@@ -223,50 +200,49 @@ static void record_end(struct stream_command *command, struct reason ending)
     stream_command_read(command);
 }
 
-void stream_command_start(struct stream_command *command, struct spawn_pool *pool, const struct run_id *id,
+void stream_command_start(struct stream_command *command, struct children *children, const struct run_id *id,
                           const struct spawn_request *request)
 {
-    const struct output_forwarder_options options = {.user = request->account->user};
-    struct bytes values[COUNT_OF(request->secrets.items)] = {0};
+
     struct spawn_pipes pipes;
-    command->id = *id;
     command->started_ms = clock_now_ms();
     command->kill_ms = 0;
-    if (!parent_death_open(&command->parent_death) ||
-        !output_forwarder_open_pipes(&options, &pipes, &command->forwarder)) {
+    if (!spawn_open_pipes(&pipes)) {
         record_end(command, reason_make(REASON_START_ERROR, strerror(errno)));
         return;
     }
-    for (size_t i = 0; i < request->secrets.count; i++)
-        values[i] = bytes_of(request->secrets.items[i].value, request->secrets.items[i].size);
-    command->masker = request->secrets.count ? masker_new(values, request->secrets.count) : NULL;
     command->output.fd = pipes.output[0];
     command->errors.fd = pipes.errors[0];
-    pipes.parent_death = command->parent_death;
-    command->starting = spawn_pool_add(pool, id, request, &pipes);
-    spawn_pool_await(command->starting);
+    command->child = children_submit(children_prepare(
+        children, id, request, &pipes, (struct children_owner){stream_command_on_change, command}));
 }
 
-void stream_command_spawned(struct stream_command *command, const struct spawn_pool_result *done)
+static struct reason explain_end(const struct supervisor_report *report)
 {
-    command->starting = NULL;
-    if (!done->is_started) {
-        record_end(command, done->reason.packed[0] ? done->reason
-                                                   : reason_make(REASON_START_ERROR, strerror(ECANCELED)));
-        return;
-    }
-    command->pid = done->pid;
-    // Let the whole process group die with the runner. No journal entry would lead the next runner to it.
-    for (size_t i = 0; command->parent_death.ends[0] && i < COUNT_OF(command->parent_death.ends); i++)
-        (void)fcntl(command->parent_death.ends[i], F_SETOWN, -command->pid);
+    const int status = report->status;
+    if (!report->pid)
+        return report->diagnosis.reason;
+    return WIFSIGNALED(status) ? reason_make(REASON_SIGNAL, WTERMSIG(status), strsignal(WTERMSIG(status)))
+                               : reason_make(REASON_EXIT, WEXITSTATUS(status), "");
 }
 
-static void send_signal(const struct stream_command *command, int number)
+void stream_command_on_change(void *context, const struct children_entry *child)
 {
-    if (command->starting)
-        spawn_pool_cancel(command->starting);
-    else if (command->pid)
-        kill(-command->pid, number);
+    struct stream_command *command = context;
+    if (child->report.is_output_incomplete || (child->report.phase == SUPERVISOR_EXITED && !command->kill_ms))
+        children_send(command->child, SUPERVISOR_KILL);
+    if (child->report.phase == SUPERVISOR_DONE)
+        command->child = NULL;
+    if (child->report.phase >= SUPERVISOR_EMPTY && !command->ending.packed[0])
+        record_end(command, explain_end(&child->report));
+    else
+        stream_command_read(command);
+}
+
+static void send_signal(const struct stream_command *command, enum supervisor_command signal)
+{
+    if (command->child)
+        children_send(command->child, signal);
 }
 
 void stream_command_stop(struct stream_command *command)
@@ -276,33 +252,16 @@ void stream_command_stop(struct stream_command *command)
     if (command->kill_ms)
         return;
     command->kill_ms = clock_now_ms() + GRACE_MS;
-    send_signal(command, SIGTERM);
-}
-
-bool stream_command_reap(struct stream_command *command, pid_t pid)
-{
-    int status = 0;
-    if (pid != command->pid && pid != command->forwarder)
-        return false;
-    send_signal(command, SIGKILL); // before reaping the leader, while the group id cannot be reused
-    (void)waitpid(pid, &status, 0);
-    if (pid == command->forwarder) {
-        command->forwarder = 0;
-        stream_command_read(command);
-    } else {
-        record_end(command, WIFSIGNALED(status)
-                                ? reason_make(REASON_SIGNAL, WTERMSIG(status), strsignal(WTERMSIG(status)))
-                                : reason_make(REASON_EXIT, WEXITSTATUS(status), ""));
-    }
-    return true;
+    send_signal(command, SUPERVISOR_TERM);
 }
 
 void stream_command_tick(struct stream_command *command, uint64_t now_ms)
 {
     if ((command->kill_ms && now_ms >= command->kill_ms) ||
-        (command->starting && now_ms >= command->started_ms + START_MS))
-        send_signal(command, SIGKILL);
-    if (command->pid && now_ms >= command->started_ms + STABLE_MS) {
+        (children_is_starting(command->child) && now_ms >= command->started_ms + START_MS))
+        send_signal(command, SUPERVISOR_KILL);
+    if (command->child && command->child->report.phase == SUPERVISOR_RUNNING &&
+        now_ms >= command->started_ms + STABLE_MS) {
         command->exit_count = 0;
         command->problem[0] = '\0';
     }
@@ -316,12 +275,9 @@ void stream_command_tick(struct stream_command *command, uint64_t now_ms)
 
 void stream_command_deinit(struct stream_command *command)
 {
-    send_signal(command, SIGKILL);
-    parent_death_close(&command->parent_death);
+    children_abandon(&command->child);
     close_pipe(command, &command->output);
     close_pipe(command, &command->errors);
-    masker_free(command->masker);
-    masker_deinit_stream(&command->masked);
     free(command->bursts);
     buffer_deinit(&command->output.partial);
     buffer_deinit(&command->errors.partial);

@@ -1,13 +1,12 @@
 // stream_command.h - supervises the command of a stream trigger, and splits its output into lines.
 //
 // The runner stops reading while STREAM_COMMAND_BUFFER_SIZE bytes wait, so a fast command blocks instead of
-// losing lines. Standard error is masked and goes to the process log. A command that ends is due again after
-// an exponential backoff, once all its output has been read.
+// losing lines. Standard error is masked by its forwarder and goes to the process log. A command that ends is
+// due again after an exponential backoff, once all its output has been read.
 #ifndef NODE_RUNNER_WATCH_STREAM_COMMAND_H
 #define NODE_RUNNER_WATCH_STREAM_COMMAND_H
 
-#include "node/runner/exec/spawn_pool.h"
-#include "node/runner/masking/masker.h"
+#include "node/runner/exec/children.h"
 
 enum {
     STREAM_COMMAND_LINE_SIZE_MAX = LIMIT_EVENT_DATA_SIZE_MAX,
@@ -27,15 +26,10 @@ struct stream_command_burst { // waiting lines that were read in the same millis
 };
 
 struct stream_command {
-    const char *job;                  // borrowed; the name for the log
-    int ready;                        // borrowed; the epoll descriptor that watches the pipes
-    struct run_id id;                 // random; the command's KATYDID_RUN
-    struct spawn_pool_item *starting; // borrowed; the pending spawn, or NULL
-    pid_t pid, forwarder;             // 0 if there is no such process
-    struct parent_death parent_death;
+    const char *job;              // borrowed; the name for the log
+    int ready;                    // borrowed; the epoll descriptor that watches the pipes
+    struct children_entry *child; // borrowed; NULL once the processes have ended and their output is complete
     struct stream_command_pipe output, errors;
-    struct masker *masker; // owned; NULL if the job has no secrets
-    struct masker_stream masked;
 
     uint64_t started_ms, restart_ms;
     uint64_t kill_ms;                   // when to send SIGKILL; 0 unless the latest command was told to stop
@@ -59,14 +53,13 @@ void stream_command_deinit(struct stream_command *command); // kills the command
 // Returns true until the command has ended and its pipes are closed.
 bool stream_command_is_active(const struct stream_command *command);
 bool stream_command_is_due(const struct stream_command *command, uint64_t now_ms);
-// Starts a command that is due. Pass the pool's result for `id` to stream_command_spawned().
-void stream_command_start(struct stream_command *command, struct spawn_pool *pool, const struct run_id *id,
+// Starts a command that is due. `id` is its KATYDID_RUN.
+void stream_command_start(struct stream_command *command, struct children *children, const struct run_id *id,
                           const struct spawn_request *request);
-void stream_command_spawned(struct stream_command *command, const struct spawn_pool_result *done);
+// The owner of `child` (children.h). `context` is the command.
+void stream_command_on_change(void *context, const struct children_entry *child);
 // Sends SIGTERM, and SIGKILL five seconds later. Resets the backoff.
 void stream_command_stop(struct stream_command *command);
-// Reaps the exited child `pid`. Returns false if it is neither the command nor its forwarder.
-bool stream_command_reap(struct stream_command *command, pid_t pid);
 void stream_command_read(struct stream_command *command);                  // never blocks
 void stream_command_tick(struct stream_command *command, uint64_t now_ms); // call once a second
 // Returns the Unix time at which the oldest line was read, or 0 if that is unknown. There must be a line.

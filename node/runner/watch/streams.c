@@ -344,10 +344,10 @@ bool streams_are_idle(const struct streams *streams)
     for (size_t i = 0; i < streams->count; i++) {
         const struct streams_item *item = streams->items[i];
         const struct stream_command *command = &item->command;
-        if (command->pid && command->kill_ms)
+        if (command->child && command->kill_ms)
             return false;
         if (item->state == STREAMS_ENABLED &&
-            (!command->pid || command->exit_count || command->line_count || item->open_count))
+            (!command->child || command->exit_count || command->line_count || item->open_count))
             return false;
     }
     return true;
@@ -367,43 +367,4 @@ size_t streams_count_running(const struct streams *streams)
     for (size_t i = 0; i < streams->count; i++)
         count += stream_command_is_active(&streams->items[i]->command);
     return count;
-}
-
-static struct stream_command *find_command(const struct streams *streams, const struct run_id *id)
-{
-    for (size_t i = 0; i < streams->count; i++) {
-        struct stream_command *command = &streams->items[i]->command;
-        if ((command->starting || command->pid) && run_id_equal(&command->id, id))
-            return command;
-    }
-    return NULL;
-}
-
-bool streams_is_live(const struct streams *streams, const struct run_id *id)
-{
-    return find_command(streams, id) != NULL;
-}
-
-bool streams_spawned(struct streams *streams, const struct spawn_pool_result *done)
-{
-    struct stream_command *command = find_command(streams, &done->run);
-    if (command)
-        stream_command_spawned(command, done);
-    return command != NULL;
-}
-
-bool streams_reap(struct streams *streams, pid_t pid)
-{
-    for (size_t i = 0; i < streams->count; i++)
-        if (stream_command_reap(&streams->items[i]->command, pid))
-            return true;
-    return false;
-}
-
-bool streams_has(const struct streams *streams, pid_t pid)
-{
-    for (size_t i = 0; i < streams->count; i++)
-        if (streams->items[i]->command.pid == pid)
-            return true;
-    return false;
 }

@@ -75,7 +75,7 @@ struct streams {
     size_t count, capacity;
 };
 
-void streams_deinit(struct streams *streams); // kills the commands; call before closing the spawn pool
+void streams_deinit(struct streams *streams);              // kills the commands; call before children_close
 struct streams_item *streams_add(struct streams *streams); // adds a held stream without a job
 // Adds the stream of a definition that was just accepted, unless its job has one. Returns false if the
 // definition has no stream trigger.
@@ -99,11 +99,6 @@ void streams_settle(struct streams *streams, const struct hash *token, bool is_h
 
 void streams_read(struct streams *streams); // call when `ready` is readable
 size_t streams_count_running(const struct streams *streams);
-// These functions return false if their argument belongs to no stream command.
-bool streams_spawned(struct streams *streams, const struct spawn_pool_result *done);
-bool streams_reap(struct streams *streams, pid_t pid);
-bool streams_has(const struct streams *streams, pid_t pid);
-bool streams_is_live(const struct streams *streams, const struct run_id *id);
 
 // Cancels the job's lines that were read by the Unix time `until_ms`. Those on offer get a record each, and
 // the others are counted in one.

@@ -14,7 +14,6 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
-#include "node/runner/exec/output_forwarder.h"
 #include "node/runner/exec/spawn.h"
 #include "node/runner/watch/watch_report_format.h"
 #include "proto/base/backoff.h"
@@ -24,17 +23,6 @@
 // definition reached this node.
 enum { NEW_TRIGGER_PAST_MS = 10000 };
 
-// A watcher that has not reached exec. The job's user can stop it with a signal from the moment it has become
-// that user, so a spawn thread waits for it instead of the runner's own.
-struct watchers_start {
-    struct watchers_start *next;
-    struct watchers_item *item;    // borrowed; NULL if the watcher is no longer wanted
-    struct spawn_pool_item *spawn; // borrowed
-    struct run_id id;              // random
-    int output;                    // owned; read end of the watcher's pipe
-    uint64_t started_ms;
-};
-
 static const struct backoff RESTART = {WATCHERS_RETRY_MS_MIN, WATCHERS_RETRY_MS_MAX};
 
 void watchers_init(struct watchers *watchers, struct verified_records *verified, struct child *child)
@@ -43,25 +31,20 @@ void watchers_init(struct watchers *watchers, struct verified_records *verified,
         .verified = verified, .child = child, .directory = -1, .ready = epoll_create1(EPOLL_CLOEXEC)};
 }
 
-// Kills the watcher and closes its pipe. Its pid stays recorded, so that its exit is treated as a crash and
+// Kills the watcher and closes its pipe. Its entry stays recorded, so that its exit is treated as a crash and
 // the restart is delayed.
 static void kill_watcher(struct watchers_item *item)
 {
-    if (item->pid)
-        kill(item->pid, SIGKILL);
+    if (item->watcher)
+        children_send(item->watcher, SUPERVISOR_KILL);
     file_close_fd(&item->output); // closing also removes it from the epoll set
     item->is_receiving = false;
 }
 
 static void stop_watcher(struct watchers_item *item)
 {
-    if (item->start) {
-        spawn_pool_cancel(item->start->spawn);
-        item->start->item = NULL;
-        item->start = NULL;
-    }
+    children_abandon(&item->watcher);
     kill_watcher(item);
-    item->pid = 0;
 }
 
 static void end_last_scan(struct watchers_item *item)
@@ -125,21 +108,8 @@ int watchers_open(struct watchers *watchers, int directory)
     return r;
 }
 
-// Unlinks and frees the start that `link` points to.
-static void remove_start(struct watchers_start **link)
-{
-    struct watchers_start *start = *link;
-    *link = start->next;
-    if (start->item)
-        start->item->start = NULL;
-    file_close_fd(&start->output);
-    free(start);
-}
-
 void watchers_deinit(struct watchers *watchers)
 {
-    while (watchers->starts) // not cancelled, because the spawn pool may be closed already
-        remove_start(&watchers->starts);
     for (size_t i = 0; i < watchers->count; i++)
         free_item(watchers->items[i]);
     background_sync_close(watchers->sync);
@@ -316,34 +286,11 @@ static void set_problem(struct watchers_item *item, const char *reason)
     reason_copy(item->problem, sizeof item->problem, reason);
 }
 
-bool watchers_has(const struct watchers *watchers, pid_t pid)
-{
-    for (size_t i = 0; i < watchers->count; i++)
-        if (watchers->items[i]->pid == pid)
-            return true;
-    return false;
-}
-
-void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms)
-{
-    for (size_t i = 0; i < watchers->count; i++) {
-        struct watchers_item *item = watchers->items[i];
-        if (item->pid != pid)
-            continue;
-        item->pid = 0;
-        stop_watcher(item);
-        item->deaths = now_ms - item->started_ms >= WATCHERS_STABLE_MS ? 1 : item->deaths + 1;
-        item->retry_ms = now_ms + backoff_after_ms(&RESTART, item->deaths);
-        if (item->deaths > 1)
-            set_problem(item, reason_make(REASON_WATCH_DIED, item->state.path).packed);
-    }
-}
-
 static size_t count_running(const struct watchers *watchers)
 {
     size_t count = 0;
     for (size_t i = 0; i < watchers->count; i++)
-        count += watchers->items[i]->pid || watchers->items[i]->start;
+        count += watchers->items[i]->watcher != NULL;
     return count;
 }
 
@@ -385,58 +332,44 @@ static void start_watcher(struct watchers *watchers, struct watchers_item *item,
                                           .path = "/",
                                           .account = user,
                                           .directory = "/",
-                                          .standard_input = buffer_view(&known)};
+                                          .standard_input = buffer_view(&known),
+                                          .forwarding.message_size = sizeof(struct watch_report)};
     struct spawn_pipes pipes;
-    const struct output_forwarder_options options = {.user = user->user,
-                                                     .message_size = sizeof(struct watch_report)};
-    pid_t forwarder; // exits when we close the pipe, and is reaped like any unknown child
-    if (!output_forwarder_open_pipes(&options, &pipes, &forwarder)) {
+    if (!spawn_open_pipes(&pipes)) {
         fail_start(item, reason_make(REASON_START_ERROR, strerror(errno)).packed, now_ms);
         return;
     }
     close(pipes.errors[0]);
-    struct watchers_start *start = base_alloc(1, sizeof *start);
-    *start = (struct watchers_start){
-        .next = watchers->starts, .item = item, .output = pipes.output[0], .started_ms = now_ms};
-    clock_entropy(start->id.b, sizeof start->id.b);
-    start->spawn = spawn_pool_add(watchers->spawn_pool, &start->id, &request, &pipes);
-    spawn_pool_await(start->spawn);
-    watchers->starts = item->start = start;
+    item->output = pipes.output[0];
+    item->started_ms = now_ms;
+    item->watcher = children_submit(children_prepare(watchers->children, NULL, &request, &pipes,
+                                                     (struct children_owner){watchers_on_change, item}));
+    (void)epoll_ctl(watchers->ready, EPOLL_CTL_ADD, item->output, &(struct epoll_event){.events = EPOLLIN});
 }
 
-bool watchers_spawned(struct watchers *watchers, const struct spawn_pool_result *done)
+void watchers_on_change(void *context, const struct children_entry *watcher)
 {
-    struct watchers_start **link = &watchers->starts;
-    while (*link && !run_id_equal(&(*link)->id, &done->run))
-        link = &(*link)->next;
-    struct watchers_start *start = *link;
-    if (!start)
-        return false;
-    struct watchers_item *item = start->item;
-    if (item && done->is_started) {
-        item->pid = done->pid;
-        item->output = start->output;
-        item->started_ms = start->started_ms;
-        start->output = -1;
-        (void)epoll_ctl(watchers->ready, EPOLL_CTL_ADD, item->output,
-                        &(struct epoll_event){.events = EPOLLIN});
-    } else if (item) {
-        fail_start(item, done->reason.packed, start->started_ms);
-    } else if (done->is_started) {
-        kill(done->pid, SIGKILL);
-    }
-    remove_start(link);
-    return true;
+    struct watchers_item *item = context;
+    const uint64_t now_ms = clock_now_ms();
+    if (watcher->report.phase < SUPERVISOR_EXITED)
+        return;
+    stop_watcher(item);
+    item->deaths = now_ms - item->started_ms >= WATCHERS_STABLE_MS ? 1 : item->deaths + 1;
+    item->retry_ms = now_ms + backoff_after_ms(&RESTART, item->deaths);
+    if (!watcher->report.pid && !watcher->is_lost)
+        fail_start(item, watcher->report.diagnosis.reason.packed, now_ms);
+    else if (item->deaths > 1)
+        set_problem(item, reason_make(REASON_WATCH_DIED, item->state.path).packed);
 }
 
 void watchers_cancel_overdue(struct watchers *watchers, uint64_t now_ms)
 {
-    for (const struct watchers_start *start = watchers->starts; start; start = start->next) {
-        if (now_ms < start->started_ms + WATCHERS_START_MS)
+    for (size_t i = 0; i < watchers->count; i++) {
+        struct watchers_item *item = watchers->items[i];
+        if (!children_is_starting(item->watcher) || now_ms < item->started_ms + WATCHERS_START_MS)
             continue;
-        spawn_pool_cancel(start->spawn);
-        if (start->item)
-            set_problem(start->item, reason_make(REASON_WATCH_DIED, start->item->state.path).packed);
+        kill_watcher(item);
+        set_problem(item, reason_make(REASON_WATCH_DIED, item->state.path).packed);
     }
 }
 
@@ -451,7 +384,7 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
     item->wanted = trigger->changes;
     item->throttle_ms = trigger->throttle_ms;
     item->is_enabled = true;
-    if (item->pid || item->start || now_ms < item->retry_ms)
+    if (item->watcher || now_ms < item->retry_ms)
         return;
     if (count_running(watchers) == WATCHERS_COUNT_MAX) {
         set_problem(item, reason_make(REASON_WATCH_TOO_MANY, trigger->path, WATCHERS_COUNT_MAX).packed);
@@ -476,7 +409,7 @@ void watchers_scan_dropped(struct watchers *watchers, struct watchers_item *item
         .path = item->state.path, .changes = item->wanted, .quiet_ms = WATCH_QUIET_NONE};
     if (!user)
         end_last_scan(item);
-    else if (!item->pid && !item->start)
+    else if (!item->watcher)
         start_watcher(watchers, item, &trigger, user, now_ms);
 }
 

@@ -15,7 +15,7 @@
 #include <sys/types.h>
 
 #include "node/runner/disk/background_sync.h"
-#include "node/runner/exec/spawn_pool.h"
+#include "node/runner/exec/children.h"
 #include "node/runner/exec/user_account_lookup.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/trust/verified_records.h"
@@ -51,10 +51,9 @@ struct watchers_item { // one file trigger of one job
     bool is_enabled; // the job may run here
     bool is_paused;  // changes are collected, but not handed out
 
-    struct watchers_start *start; // borrowed; the watcher that a spawn thread is starting, or NULL
-    pid_t pid;                    // watcher process, or 0 if none is running
-    int output;                   // read end of the watcher's pipe, or -1
-    struct hash arguments;        // hash of the arguments and user of the watcher
+    struct children_entry *watcher; // borrowed; NULL if none is running
+    int output;                     // read end of the watcher's pipe, or -1
+    struct hash arguments;          // hash of the arguments and user of the watcher
     uint64_t started_ms, retry_ms;
     unsigned deaths;
     bool is_receiving; // the watcher is in the middle of a list of changes
@@ -74,9 +73,8 @@ struct watchers {
     struct verified_records *verified; // borrowed; the source of definitions
     struct child *child; // borrowed; the network process, which receives file changes and watcher status
     int directory;       // borrowed; DIR/runner
-    struct spawn_pool *spawn_pool; // borrowed; set by the caller before the first watcher starts
-    struct watchers_start *starts; // owned; list of the starts that have not been collected
-    struct watchers_item **items;  // owned, as is each item
+    struct children *children;    // borrowed; set by the caller before the first watcher starts
+    struct watchers_item **items; // owned, as is each item
     size_t count, capacity;
     struct background_sync *sync; // owned; NULL until the first batch
     bool is_syncing;
@@ -118,13 +116,10 @@ void watchers_scan_dropped(struct watchers *watchers, struct watchers_item *item
                            uint64_t now_ms);
 // Deletes the state whose dropped changes were reported under `token`, if there is one.
 void watchers_settle_dropped(struct watchers *watchers, const struct hash *token);
-// Records the outcome of starting a watcher. Returns false if `done` belongs to some other process.
-bool watchers_spawned(struct watchers *watchers, const struct spawn_pool_result *done);
+// The owner of a watcher (children.h). `context` is its item.
+void watchers_on_change(void *context, const struct children_entry *watcher);
 // Kills the watchers that have been starting for WATCHERS_START_MS. Call once a second.
 void watchers_cancel_overdue(struct watchers *watchers, uint64_t now_ms);
-bool watchers_has(const struct watchers *watchers, pid_t pid);
-// Call for every reaped child, to detect that a watcher has exited.
-void watchers_ended(struct watchers *watchers, pid_t pid, uint64_t now_ms);
 
 // --- batches (watchers_batches.c) ---
 

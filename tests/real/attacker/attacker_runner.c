@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "node/os/clock.h"
+#include "node/runner/exec/supervisor.h"
 #include "node/runner/loop/runner.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "proto/reason/reason.h"
@@ -93,6 +94,8 @@ static void request_start(struct link *link, const char *id)
 bool attacker_is_network_process(int argc, char **argv)
 {
     struct link link;
+    if (argc == 2 && strcmp(argv[1], SUPERVISOR_ARGUMENT) == 0)
+        supervisor_main();
     if (argc < 2 || strcmp(argv[1], CHILD_ARGUMENT) != 0)
         return false;
     link_init(&link, CHILD_RUNNER_FD);

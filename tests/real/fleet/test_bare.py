@@ -53,8 +53,8 @@ class MinimalSystem(fleet_case.FleetCase):
         node.prefix = plain
         node.wait_ready()
         (first,) = processes.children_of(node.runner)
-        self.assertEqual(self.output_of(node, "who", "(true &); id -u; echo $PPID"), f"{NOBODY}\n1\n")
-        fleet.wait_until(lambda: len(processes.children_of(first)) == 1, 30, "the orphan is reaped")
+        self.assertEqual(self.output_of(node, "who", "(true &); id -u; cut -d ' ' -f 4 /proc/$PPID/stat"), f"{NOBODY}\n1\n")
+        fleet.wait_until(lambda: all(map(processes.is_running, processes.descendants_of(first))), 30, "the orphan is reaped")
         node.run("add", "other", "--at", "in 5h", "--user", "54322", "--", "true")
         self.assertEqual(node.ask("run", "other", "--wait", status=None)["outcome"], "denied")
         refusal = node.run("add", "far", "--cron", "0 3 * * *", "--zone", "Europe/Berlin", "--", "true", status=None)

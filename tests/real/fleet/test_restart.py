@@ -106,7 +106,7 @@ class Restart(fleet_case.FleetCase):
         self.one.kill_runner()  # also waits for all descendants to exit
 
     def watchers(self):
-        return [pid for pid in processes.children_of(self.one.runner) if "watch-process" in processes.command_of(pid)
+        return [pid for pid in processes.descendants_of(self.one.runner) if "watch-process" in processes.command_of(pid)
                 and any("inotify wd:" in note for note in processes.notes_on_open_files_of(pid))]
 
     def test_files_are_watched_by_the_new_program_and_no_change_is_lost(self):
@@ -159,7 +159,7 @@ class Restart(fleet_case.FleetCase):
         with open(broken, "wb") as file:
             file.write(b"no program")
         os.chmod(broken, 0o755)
-        for form, program, why in (("1", broken, b"cannot execute"), ("999", fleet.BINARY, b"format 999")):
+        for form, program, why in (("2", broken, b"cannot execute"), ("999", fleet.BINARY, b"format 999")):
             with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as call:
                 call.connect(f"{self.one.directory}/runner/restart")
                 call.recv(65536)

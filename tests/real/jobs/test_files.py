@@ -28,18 +28,8 @@ class Files(fleet_case.FleetCase):
 
     def watchers(self):
         """Returns the runner's file watcher processes."""
-        found = []
-        for pid in os.listdir("/proc"):
-            try:
-                with open(f"/proc/{pid}/cmdline", "rb") as file:
-                    words = file.read().split(b"\0")
-                with open(f"/proc/{pid}/stat", encoding="utf-8") as file:
-                    parent = int(file.read().rsplit(")", 1)[1].split()[1])
-            except (OSError, ValueError):
-                continue
-            if words[1:2] == [b"watch-process"] and parent == self.one.runner:
-                found.append((int(pid), words))
-        return found
+        commands = ((pid, processes.command_of(pid)) for pid in processes.descendants_of(self.one.runner))
+        return [(pid, list(map(os.fsencode, words))) for pid, words in commands if words[1:2] == ["watch-process"]]
 
     def wait_watched(self, what):
         fleet.wait_until(lambda: self.watchers() and self.is_watching(self.watchers()[0][0]), 20, f"{what} is watched")

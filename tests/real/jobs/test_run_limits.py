@@ -135,6 +135,10 @@ class Limits(SandboxCase):
             self.skipTest("no cgroup can be made here")
         pid, name = self.start_escaped_child()
         processes.send(fleet.wait_until(self.node.find_cleanup_process, 30, "the cleanup process is running"), signal.SIGKILL)
+        processes.send(self.node.runner, signal.SIGSTOP)  # so that it dies together with its supervisors
+        fleet.wait_until(lambda: ") T " in read(f"/proc/{self.node.runner}/stat"), 30, "the runner is stopped")
+        for child in processes.children_of(self.node.runner):
+            processes.send(child, signal.SIGKILL)
         self.node.agent.kill()
         self.node.agent.wait()
         self.assertTrue(processes.is_running(pid))

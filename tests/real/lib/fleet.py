@@ -35,7 +35,6 @@ DONE, FAILED, USAGE, NO_AGENT, NOT_FOUND, PARTIAL = range(6)
 CLEANUP = "katydid-cleanup"  # cleanup process of an agent that has frozen or limited a run
 DRAIN = "katydid-drain"  # process that reads the output of a run's background processes
 FORWARDER = "katydid-output"  # process that copies the output of another user's run or watcher
-HELPERS = (CLEANUP, DRAIN, FORWARDER)
 
 
 def count(small, full):
@@ -209,9 +208,14 @@ class Node:
         """Returns the pid of the network process, or None while it is being restarted."""
         own = os.path.realpath(self.binary or BINARY)
         for pid in processes.children_of(self.runner):
-            if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) not in HELPERS:
+            if processes.executable_of(pid) == own and processes.is_running(pid) and "network-process" in processes.command_of(pid):
                 return pid
         return None
+
+    def runner_file_count(self):
+        """Returns the runner's open descriptors, less one for each child, because idle supervisors come and go."""
+        child_count = len(processes.children_of(self.runner))
+        return processes.open_files_of(self.runner) - child_count
 
     def find_cleanup_process(self):
         return next((pid for pid in processes.children_of(self.runner) if processes.name_of(pid) == CLEANUP), None)

@@ -160,13 +160,13 @@ class GarbageTraffic(fleet_case.FleetCase):
         pid = self.node.network_process()
         self.bombard(number)  # warm up caches and pools
         fleet.wait_until(lambda: self.node.ended("tick", "ok"), 30, "the periodic job keeps running")
-        files, runner_files = processes.open_files_of(pid), processes.open_files_of(self.node.runner)
+        files, runner_files = processes.open_files_of(pid), self.node.runner_file_count()
         resident = processes.resident_bytes_of(pid)
         self.bombard(number)
         fleet.wait_until(lambda: processes.open_files_of(pid) <= files, 30,
                          f"the descriptor count returns to {files}")
         grown = processes.resident_bytes_of(pid) - resident
-        self.assertLessEqual(processes.open_files_of(self.node.runner), runner_files)
+        fleet.wait_until(lambda: self.node.runner_file_count() <= runner_files, 30, "the runner has no more descriptors")
         self.assertLess(grown, 8 << 20)
         self.assertEqual(self.node.find_network_process(), pid, "the process never restarted")
         self.report("memory kept after as many bad inputs again", grown, "bytes", "0")

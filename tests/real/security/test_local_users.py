@@ -9,7 +9,7 @@ import fleet_case
 import processes
 
 NEVER = ("--every", "3000d")
-BACKGROUND_MARK = 1801548921  # node/runner/exec/background_processes.h
+BACKGROUND_MARK = 1801548921  # with this RLIMIT_LOCKS, a process could outlive its run in 1.0.0
 needs_root = unittest.skipUnless(os.geteuid() == 0, "needs root")
 
 
@@ -59,21 +59,28 @@ class Policy(Case):
         self.assertEqual(node.runs("marked")[0]["reason_code"], "leftover_killed")
         self.write("policy", "# nothing is denied\n")
         node.run("run", "marked", "--wait")
-        self.assertIsNone(node.runs("marked")[0]["reason_code"])  # the mark is the right one
+        self.assertEqual(node.runs("marked")[0]["reason_code"], "leftover_killed")
+        node.run("set", "marked", "--background", "keep")
+        node.run("run", "marked", "--wait")
+        pid = int(node.run("logs", "marked").stdout)
+        node.run("restart")
+        self.assertTrue(processes.is_running(pid))
+        self.write("policy", "deny background keep\n")
+        fleet.wait_until(lambda: not processes.is_running(pid), 30, "the kept process is killed")
 
 
 @needs_root
 class Watchers(Case):
 
     def test_user_stops_runner(self):
-        """Whether a signal arrives before exec is a race. So this checks which thread starts the watchers, and then
+        """Whether a signal arrives before exec is a race. So this checks that the runner starts no watcher itself, and then
         that stopped watchers do not hold up other jobs."""
         node = self.fleet.first_node()
         node.add("other", *NEVER, "--", "true")
         node.run("add", "watch", "--file", self.fleet.path("none"), "--node", "one", "--user", "nobody", "--", "true")
 
         def watchers():
-            return [pid for pid in processes.children_of(node.runner)
+            return [pid for pid in processes.descendants_of(node.runner)
                     if self.fleet.path("none") in " ".join(processes.command_of(pid))]
         fleet.wait_until(watchers, 30, "the watcher runs")
         watcher = watchers()[0]

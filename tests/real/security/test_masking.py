@@ -31,11 +31,11 @@ class Masking(fleet_case.FleetCase):
         return row["outcome"]
 
     def test_long_output_is_complete_and_in_order(self):
-        before = processes.open_files_of(self.node.runner) + 1  # the first filter adds an epoll descriptor
+        before = self.node.runner_file_count()
         self.add('seq -f "%g $TOKEN" 50000; printf correct', "--output-limit", "4M")
         self.node.run("run", "job", "--wait")
         self.assertTrue(self.output() == "".join(f"{number} ***\n" for number in range(1, 50001)) + "correct")
-        fleet.wait_until(lambda: processes.open_files_of(self.node.runner) <= before, 30, "the run's pipes are closed")
+        fleet.wait_until(lambda: self.node.runner_file_count() <= before, 30, "the run's pipes are closed")
 
     def test_half_a_value_stays_held_across_a_crash_and_a_hot_upgrade(self):
         gate, wait = self.gate("gate")

@@ -58,7 +58,7 @@ class Case(fleet_case.FleetCase):
         fleet.wait_until(lambda: not os.path.exists(f"/proc/{pid}"), 30, f"process {pid} is reaped")
 
     def forwarders(self):
-        return [pid for pid in processes.children_of(self.node.runner) if processes.name_of(pid) == fleet.FORWARDER]
+        return [pid for pid in processes.descendants_of(self.node.runner) if processes.name_of(pid) == fleet.FORWARDER]
 
     def forwarder_of(self, pid):
         def find():
@@ -78,6 +78,8 @@ class Isolation(Case):
             self.assert_isolated(pid)
             forwarder = self.forwarder_of(pid)
             self.assertEqual(sorted(file.split(":")[0] for file in files_of(forwarder).values()), ["anon_inode"] + ["pipe"] * 6)
+            status = pathlib.Path(f"/proc/{forwarder}/status").read_text(encoding="ascii")
+            self.assertRegex(status, r"(?s)Uid:(\t65533){4}.*CapPrm:\t0+\n")
         self.add("signal", f"! kill -0 {forwarder} && ! cat /proc/{forwarder}/environ")
         self.node.run("run", "signal", "--wait")
         self.node.add("root", "--every", "30d", "--shell", "echo $$; exec sleep 1000")
@@ -88,7 +90,7 @@ class Isolation(Case):
         folder = pathlib.Path(self.fleet.path("inbox"))
         folder.mkdir(0o755)
         self.node.run("add", "watch", "--file", str(folder), "--quiet-for", "1ms", "--node", "one", "--user", "nobody", "--", "true")
-        watcher, = fleet.wait_until(lambda: [pid for pid in processes.children_of(self.node.runner)
+        watcher, = fleet.wait_until(lambda: [pid for pid in processes.descendants_of(self.node.runner)
                                              if str(folder) in processes.command_of(pid)], 30, "the watcher runs")
         self.assert_isolated(watcher)
         forwarder = self.forwarder_of(watcher)

@@ -12,16 +12,15 @@ import fleet_case
 
 NEVER = ("--every", "3000d")
 VALUE = "correct-horse-battery"
-# Prints the file through a child that inherits no descriptors, then tries to change it.
+# Prints the file through a child that inherits no descriptors, then tries to write to it.
 READER = """
 import os, subprocess
 path = os.environ["WORD_FILE"]
 print(subprocess.check_output(["cat", path], text=True)[::-1], os.environ["WORD"][::-1], oct(os.stat(path).st_mode))
-os.chmod(path, 0o600)
 try:
     os.write(os.open(path, os.O_WRONLY), b"x")
 except PermissionError:
-    print("sealed")
+    print("read-only")
 """
 
 
@@ -55,10 +54,10 @@ class Delivery(fleet_case.FleetCase):
         node, user = self.node, "nobody" if os.geteuid() == 0 else fleet.USER[1]
         node.run("add", "job", *NEVER, "--user", user, "--secret", "WORD", "--secret-file", "WORD",
                  "--when", 'command=[ "$WORD" ] && [ "$WORD" = "$(cat $WORD_FILE)" ]', "--", sys.executable, "-c", READER)
-        self.assertEqual(self.output("job"), f"{VALUE[::-1]} {VALUE[::-1]} 0o100400\nsealed\n")
+        self.assertEqual(self.output("job"), f"{VALUE[::-1]} {VALUE[::-1]} 0o100400\nread-only\n")
         node.run("secret", "set", "WORD", stdin="rotated")
         node.run("restart")
-        self.assertEqual(self.output("job"), "detator detator 0o100400\nsealed\n")
+        self.assertEqual(self.output("job"), "detator detator 0o100400\nread-only\n")
         node.run("set", "job", "--shell", 'echo "<$WORD>"; cat $WORD_FILE')
         self.assertEqual(self.output("job").split(), ["<***>", "***"])
         node.run("set", "job", "--", "/missing/program")

@@ -248,9 +248,11 @@ static void end(struct sim_runner *runner, struct sim_run *run)
         reason_copy(run->ended.reason, sizeof run->ended.reason,
                     reason_make(REASON_SIGNAL, run->end_signal, "").packed);
     struct processes_run *process = get_process(runner, run);
-    if (process->state != PROCESSES_ENDED) // unlike processes_end(), this touches no real process
-        processes_not_started(&runner->real->processes, process, &(struct spawn_pool_result){0},
-                              run->ended.ended_ms);
+    if (process->state != PROCESSES_ENDED) {
+        process->child = &(struct children_entry){.report.phase = SUPERVISOR_DONE}; // no real process
+        processes_end(&runner->real->processes, process, run->ended.ended_ms, node->sim->now_ms);
+        processes_end_output(process);
+    }
     const int r = journal_end(&runner->real->journal, &run->ended);
     assert(r == 0);
     sync_journal(runner, false);

@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-enum { STATUS_ALLOCATED = 9, CGROUP_COUNT = 100, STOPPED_COUNT = 5000 };
+enum { STATUS_ALLOCATED = 9, CGROUP_COUNT = 100 };
 
 static pid_t test_pid;
 
@@ -47,7 +47,8 @@ static void cleans_up_without_allocating(void **state)
     (void)state;
     // Plain directories stand in for cgroups.
     struct cgroup_tree tree = {.own = "/tmp/katydid-cleanup-XXXXXX", .prefix = "katydid-"};
-    struct cleanup_process cleanup = {0};
+    CLEANUP(children_deinit) struct children children = {0};
+    struct cleanup_process cleanup = {.children = &children};
     int status = 0;
     assert_non_null(mkdtemp(tree.own));
     for (int i = 0; i < CGROUP_COUNT; i++)
@@ -55,9 +56,6 @@ static void cleans_up_without_allocating(void **state)
     forbid_allocation_in_children();
     cleanup_process_open(&cleanup, &tree);
     assert_true(cleanup.pid > 0);
-    for (pid_t pid = 1; pid <= STOPPED_COUNT; pid++) // no real process has this start time, so none is killed
-        cleanup_process_track(&cleanup, &(struct descendants_process){.pid = pid, .start_ticks = UINT64_MAX},
-                              true);
     close(cleanup.pipe); // as if the runner had died
     assert_int_equal(waitpid(cleanup.pid, &status, 0), cleanup.pid);
     assert_int_equal(status, 0);

@@ -1,96 +1,100 @@
-// test_output_forwarder.c - tests how long the result of an ended run waits for its output forwarder.
-#include "node/runner/exec/output_forwarder.h"
+// test_output_forwarder.c - tests a masking forwarder on real pipes: full sinks and the end of the run.
 
+#include <fcntl.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
-#include "node/runner/exec/supervised_processes.h"
+#include "node/runner/exec/spawn.h"
 
-enum { INTERVAL_MS = 1000, CHECK_COUNT = OUTPUT_FORWARDER_STUCK_MS / INTERVAL_MS };
+#define VALUE "hunter2-hunter3"
 
-static struct processes_run *add_ended_run(struct processes *processes, struct spawn_pipes *ret_pipes)
+struct fixture {
+    struct spawn_pipes sources, sinks; // the test writes in place of a command
+    pid_t pid;
+};
+
+static int set_up(void **state)
 {
-    struct processes_run run = {.state = PROCESSES_ENDED};
-    const struct output_forwarder_options options = {.user = geteuid() + 1};
-    assert_true(output_forwarder_open_pipes(&options, ret_pipes, &run.forwarder));
-    assert_true(run.forwarder > 0);
-    run.output = ret_pipes->output[0];
-    run.errors = ret_pipes->errors[0];
-    return processes_add(processes, &run);
+    static struct fixture fixture;
+    const struct bytes value = bytes_of_text(VALUE);
+    struct output_forwarder forwarder = {.masker = masker_new(&value, 1)};
+    assert_true(spawn_open_pipes(&fixture.sources) && spawn_open_pipes(&fixture.sinks));
+    assert_int_equal(fcntl(fixture.sources.output[1], F_SETFL, O_NONBLOCK), 0);
+    for (size_t i = 0; i < 2; i++)
+        forwarder.streams[i] = (struct output_forwarder_stream){
+            .source = i ? fixture.sources.errors[0] : fixture.sources.output[0],
+            .source_writer = -1,
+            .sink = i ? fixture.sinks.errors[1] : fixture.sinks.output[1],
+            .unread_size = UINT64_MAX};
+    fixture.pid = output_forwarder_fork(&forwarder);
+    spawn_close_writers(&fixture.sinks);
+    masker_free(forwarder.masker);
+    *state = &fixture;
+    return fixture.pid < 0;
 }
 
-static size_t read_to_end(int reader)
+static int tear_down(void **state)
 {
-    uint8_t memory[4096];
-    size_t total = 0;
-    for (ssize_t size = 1; size > 0; total += (size_t)size) {
-        assert_int_equal(poll(&(struct pollfd){.fd = reader, .events = POLLIN}, 1, 60000), 1);
-        size = read(reader, memory, sizeof memory);
-        assert_true(size >= 0);
-    }
-    return total;
-}
-
-static void forwarder_behind_a_full_sink_is_awaited_without_limit(void **state)
-{
-    (void)state;
-    static const uint8_t BLOCK[4096] = {0};
-    struct processes processes = {0};
-    struct spawn_pipes pipes;
-    struct processes_run *run = add_ended_run(&processes, &pipes);
-    size_t written = 0;
+    const struct fixture *fixture = *state;
     int status = -1;
-    for (bool is_full = false; !is_full; written += sizeof BLOCK) {
-        is_full = output_forwarder_is_sink_full(run->errors);
-        assert_int_equal(write(pipes.errors[1], BLOCK, sizeof BLOCK), sizeof BLOCK);
-        // Wait until the source has space or the sink is full, so that the next write cannot block.
-        while (poll(&(struct pollfd){.fd = pipes.errors[1], .events = POLLOUT}, 1, 10) == 0 && !is_full)
-            is_full = output_forwarder_is_sink_full(run->errors);
-    }
-    spawn_close_writers(&pipes);
-    processes_end_output(run);
-    for (int i = 0; i < 3 * CHECK_COUNT; i++)
-        assert_false(processes_give_up_forwarder(run, INTERVAL_MS));
-    assert_false(processes_has_result(run));
-    assert_int_equal(read_to_end(run->errors), written);
-    assert_int_equal(waitpid(run->forwarder, &status, 0), run->forwarder);
-    assert_int_equal(status, 0);
-    processes_forwarder_ended(run, false);
-    assert_true(processes_has_result(run));
-    processes_deinit(&processes);
+    assert_int_equal(waitpid(fixture->pid, &status, 0), fixture->pid);
+    return status;
 }
 
-static void stuck_forwarder_is_killed_and_reported(void **state)
+static bool print(int descriptor, const char *text)
 {
-    (void)state;
-    struct processes processes = {0};
-    struct spawn_pipes pipes;
-    struct processes_run *run = add_ended_run(&processes, &pipes);
-    const pid_t pid = run->forwarder;
-    int status = 0;
-    kill(pid, SIGSTOP);
-    spawn_close_writers(&pipes);
-    processes_end_output(run);
-    for (int i = 1; i <= CHECK_COUNT; i++)
-        assert_int_equal(processes_give_up_forwarder(run, INTERVAL_MS), i == CHECK_COUNT);
-    assert_true(processes_has_result(run));
-    assert_int_equal(reason_code(run->frame.reason), REASON_OUTPUT_INCOMPLETE);
-    assert_int_equal(waitpid(pid, &status, 0), pid);
-    assert_int_equal(WTERMSIG(status), SIGKILL);
-    processes_deinit(&processes);
+    return write(descriptor, text, strlen(text)) == (ssize_t)strlen(text);
+}
+
+static void expect(int descriptor, const char *text)
+{
+    for (char byte; *text; text++) {
+        assert_int_equal(poll(&(struct pollfd){.fd = descriptor, .events = POLLIN}, 1, 60000), 1);
+        assert_true(read(descriptor, &byte, 1) == 1 && byte == *text);
+    }
+}
+
+static void each_stream_holds_back_its_own_bytes(void **state)
+{
+    const struct fixture *fixture = *state;
+    const struct spawn_pipes *sources = &fixture->sources, *sinks = &fixture->sinks;
+    assert_true(print(sources->output[1], "out hunter2-") && print(sources->errors[1], "err hun"));
+    expect(sinks->output[0], "out ");
+    expect(sinks->errors[0], "err ");
+    assert_true(print(sources->output[1], "hunter3 ") && print(sources->errors[1], "gry hunt"));
+    expect(sinks->output[0], "*** ");
+    expect(sinks->errors[0], "hungry ");
+    kill(fixture->pid,
+         OUTPUT_FORWARDER_END_SIGNAL); // the pipes still have a writer, like a background process
+    expect(sinks->errors[0], "hunt");
+}
+
+static void output_behind_a_full_sink_is_complete(void **state)
+{
+    const struct fixture *fixture = *state;
+    unsigned count = 0;
+    do
+        while (print(fixture->sources.output[1], "line " VALUE "\n"))
+            count++;
+    while (poll(&(struct pollfd){.fd = fixture->sources.output[1], .events = POLLOUT}, 1, 200) == 1);
+    kill(fixture->pid, OUTPUT_FORWARDER_END_SIGNAL);
+    (void)poll(NULL, 0, OUTPUT_FORWARDER_LINGER_MS + 200);
+    while (count--)
+        expect(fixture->sinks.output[0], "line ***\n");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(forwarder_behind_a_full_sink_is_awaited_without_limit),
-        cmocka_unit_test(stuck_forwarder_is_killed_and_reported),
+        cmocka_unit_test_setup_teardown(each_stream_holds_back_its_own_bytes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(output_behind_a_full_sink_is_complete, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,83 +1,182 @@
-// test_supervised_processes.c - tests signals that are sent to a run before its process exists.
+// test_supervised_processes.c - tests runs with real supervisors, under a clock that the test sets.
 #include "node/runner/exec/supervised_processes.h"
 
 #include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
-#include "node/runner/exec/spawn_pool.h"
+#include "node/os/clock.h"
+#include "node/os/file.h"
+#include "node/runner/exec/children.h"
+#include "node/runner/exec/supervisor.h"
 
-// The spawn thread had picked up the run but not forked yet, so there was no process to kill.
+struct fixture {
+    struct children children;
+    struct processes processes;
+    struct processes_run *run;
+    uint64_t now_ms;
+};
+
+static int set_up(void **state)
+{
+    struct fixture *fixture = *state = base_alloc(1, sizeof *fixture);
+    return children_open(&fixture->children);
+}
+
+static int tear_down(void **state)
+{
+    AUTO_FREE struct fixture *fixture = *state;
+    children_close(&fixture->children);
+    processes_deinit(&fixture->processes);
+    children_deinit(&fixture->children);
+    return 0;
+}
+
+static void on_change(void *context, const struct children_entry *child)
+{
+    struct fixture *fixture = context;
+    (void)child;
+    if (processes_update(&fixture->processes, fixture->run, fixture->now_ms))
+        processes_end(&fixture->processes, fixture->run, 1, fixture->now_ms);
+    processes_end_output(fixture->run);
+}
+
+// Sends a shell command to a supervisor. Its time limit is 1,000 ms, and its grace period 500 ms.
+static struct processes_run *start(struct fixture *fixture, const char *text)
+{
+    struct spawn_pipes pipes;
+    AUTO_FREE char *copy = base_copy_text(text);
+    char *const argv[] = {(char[]){"sh"}, (char[]){"-c"}, copy, NULL};
+    const struct account account = {.user = geteuid(), .group = getegid(), .home = "/"};
+    const struct spawn_request request = {
+        .argv = argv, .environment = argv + 3, .path = "/bin:/usr/bin", .account = &account};
+    assert_true(spawn_open_pipes(&pipes));
+    struct processes_run run = {
+        .output = pipes.output[0], .errors = pipes.errors[0], .deadline_ms = 1000, .grace_ms = 500};
+    pipes.values = run.values_file = file_open_memfd((struct bytes){0}, false);
+    run.child = children_submit(children_prepare(&fixture->children, NULL, &request, &pipes,
+                                                 (struct children_owner){on_change, fixture}));
+    children_tick(&fixture->children, clock_now_ms());
+    return fixture->run = processes_add(&fixture->processes, &run);
+}
+
+static void await_phase(struct fixture *fixture, enum supervisor_phase phase)
+{
+    for (int round = 0; fixture->run->child && fixture->run->child->report.phase < phase; round++) {
+        assert_true(round < 6000);
+        poll(&(struct pollfd){.fd = fixture->children.ready, .events = POLLIN}, 1, 10);
+        children_read(&fixture->children);
+        children_reap(&fixture->children);
+        children_tick(&fixture->children, clock_now_ms());
+    }
+}
+
+static void assert_no_writer(const struct processes_run *run)
+{
+    char byte;
+    assert_int_equal(read(run->output, &byte, 1), 0);
+}
+
 static void run_killed_during_spawn_is_killed_after_fork(void **state)
 {
-    (void)state;
-    struct processes processes = {0};
-    const struct processes_run killed = {.state = PROCESSES_KILLED, .output = -1, .errors = -1};
-    const struct spawn_pool_result done = {.is_started = true, .pid = fork()};
-    int status = 0;
-    if (done.pid == 0)
-        _exit(pause());
-    assert_int_equal(setpgid(done.pid, done.pid), 0);
-    processes_started(&processes, processes_add(&processes, &killed), &done, 0);
-    kill(done.pid, SIGTERM); // has no effect, because SIGKILL was already sent
-    assert_int_equal(waitpid(done.pid, &status, 0), done.pid);
-    assert_int_equal(WTERMSIG(status), SIGKILL);
-    processes_deinit(&processes);
+    struct fixture *fixture = *state;
+    struct processes_run *run = start(fixture, "sleep 1000");
+    processes_signal(&fixture->processes, run, FRAME_KILL, PROCESSES_CANCELLED, 0);
+    await_phase(fixture, SUPERVISOR_DONE);
+    assert_int_equal(run->frame.signal, SIGKILL);
 }
 
 static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
 {
-    (void)state;
-    struct processes processes = {0};
-    struct spawn_pool *spawn_pool = spawn_pool_open();
-    struct spawn_pipes pipes;
-    struct spawn_pool_result done;
-    char program[] = "sleep", seconds[] = "1000", *const argv[] = {program, seconds, NULL};
-    gid_t group = getegid();
-    const struct account account = {.user = geteuid(), .group = group, .groups = &group, .home = "/"};
-    const struct spawn_request request = {
-        .argv = argv, .environment = argv + 2, .path = "/bin:/usr/bin", .account = &account};
-    int status = 0;
-    assert_true(spawn_open_pipes(&pipes));
-    struct processes_run *run = processes_add(&processes, &(struct processes_run){.output = pipes.output[0],
-                                                                                  .errors = pipes.errors[0],
-                                                                                  .deadline_ms = 1000,
-                                                                                  .grace_ms = 500});
-    run->starting = spawn_pool_add(spawn_pool, &run->id, &request, &pipes);
-    processes_signal(&processes, run, FRAME_STOP, PROCESSES_CANCELLED, 50);
-    assert_int_equal(poll(&(struct pollfd){.fd = spawn_pool_fd(spawn_pool), .events = POLLIN}, 1, 60000), 1);
-    assert_true(spawn_pool_pop(spawn_pool, &done));
-    processes_started(&processes, run, &done, 100);
-    assert_int_equal(waitpid(done.pid, &status, WUNTRACED), done.pid);
-    assert_true(WIFSTOPPED(status));
-    processes_signal(&processes, run, FRAME_STOP, PROCESSES_CANCELLED, 3000);
-    processes_tick(&processes, 5000);
-    assert_true(processes_deadline_ms(&processes) == UINT64_MAX);
-    processes_signal(&processes, run, FRAME_CONTINUE, PROCESSES_CANCELLED, 5100);
-    processes_signal(&processes, run, FRAME_CONTINUE, PROCESSES_CANCELLED, 5200);
-    processes_tick(&processes, 5999);
+    struct fixture *fixture = *state;
+    struct processes *processes = &fixture->processes;
+    struct processes_run *run = start(fixture, "exec sleep 1000");
+    processes_signal(processes, run, FRAME_STOP, PROCESSES_CANCELLED, 50);
+    fixture->now_ms = 100;
+    await_phase(fixture, SUPERVISOR_RUNNING);
+    assert_int_equal(run->limits.stopped.count, 1);
+    processes_signal(processes, run, FRAME_STOP, PROCESSES_CANCELLED, 3000);
+    processes_tick(processes, 5000);
+    assert_true(processes_deadline_ms(processes) == UINT64_MAX);
+    processes_signal(processes, run, FRAME_CONTINUE, PROCESSES_CANCELLED, 5100);
+    processes_signal(processes, run, FRAME_CONTINUE, PROCESSES_CANCELLED, 5200);
+    processes_tick(processes, 5999);
     assert_int_equal(run->state, PROCESSES_RUNNING);
-    processes_tick(&processes, 6000);
+    processes_tick(processes, 6000);
     assert_int_equal(run->state, PROCESSES_STOPPING);
-    processes_signal(&processes, run, FRAME_STOP, PROCESSES_CANCELLED, 6001);
-    assert_int_equal(waitpid(done.pid, &status, 0), done.pid);
-    processes_end(&processes, run, &(struct processes_end){.status = status, .now_ms = 6100});
+    processes_signal(processes, run, FRAME_STOP, PROCESSES_CANCELLED, 6001);
+    fixture->now_ms = 6100;
+    await_phase(fixture, SUPERVISOR_DONE);
     assert_int_equal(run->frame.status, LEDGER_TIMEOUT);
     assert_int_equal(run->frame.frozen_ms, 5000);
-    processes_deinit(&processes);
-    spawn_pool_close(spawn_pool);
 }
 
-int main(void)
+static void leftover_gets_the_grace_period_and_its_name_and_the_values_are_masked(void **state)
 {
+    struct fixture *fixture = *state;
+    const struct bytes value = bytes_of_text("sleep");
+    struct processes_run *run =
+        start(fixture, "echo a=sleep >" SPAWN_VALUES_PATH
+                       "; trap '' TERM; setsid sleep 1000 & until grep -q sleep /proc/$!/comm; do :; done");
+    run->masker = masker_new(&value, 1);
+    fixture->now_ms = 900;
+    await_phase(fixture, SUPERVISOR_EXITED);
+    processes_tick(&fixture->processes, 1399);
+    assert_int_equal(run->state, PROCESSES_STOPPING);
+    processes_tick(&fixture->processes, 1400);
+    await_phase(fixture, SUPERVISOR_DONE);
+    assert_no_writer(run);
+    assert_int_equal(run->frame.status, LEDGER_OK);
+    assert_string_equal(run->frame.reason, reason_make(REASON_LEFTOVER_KILLED, "***").packed);
+    assert_true(bytes_equal(run->frame.data, bytes_of_text("a=***\n")));
+}
+
+static void killed_supervisor_ends_its_run(void **state)
+{
+    struct fixture *fixture = *state;
+    struct processes_run *run = start(fixture, "sleep 1000 & echo >&2; wait");
+    await_phase(fixture, SUPERVISOR_RUNNING);
+    assert_int_equal(poll(&(struct pollfd){.fd = run->errors, .events = POLLIN}, 1, 60000), 1);
+    kill(run->child->pid, SIGKILL);
+    await_phase(fixture, SUPERVISOR_DONE);
+    assert_no_writer(run);
+    assert_int_equal(run->frame.status, LEDGER_FAILED);
+    assert_int_equal(reason_code(run->frame.reason), REASON_SUPERVISOR_DIED);
+}
+
+static void idle_supervisor_is_used_again_unless_it_has_died(void **state)
+{
+    struct fixture *fixture = *state;
+    const pid_t first = start(fixture, "exit 3")->child->pid;
+    await_phase(fixture, SUPERVISOR_DONE);
+    assert_int_equal(start(fixture, "exit 4")->child->pid, first);
+    await_phase(fixture, SUPERVISOR_DONE);
+    assert_int_equal(fixture->run->frame.exit_code, 4);
+    kill(first, SIGKILL);
+    assert_int_equal(waitpid(first, NULL, 0), first);
+    start(fixture, "exit 5");
+    await_phase(fixture, SUPERVISOR_DONE);
+    assert_int_equal(fixture->run->frame.exit_code, 5);
+}
+
+int main(int argc, char **argv)
+{
+    if (argc == 2 && strcmp(argv[1], SUPERVISOR_ARGUMENT) == 0)
+        supervisor_main();
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(run_killed_during_spawn_is_killed_after_fork),
-        cmocka_unit_test(run_is_frozen_after_spawn_and_its_timeout_pauses),
+        TEST(run_killed_during_spawn_is_killed_after_fork),
+        TEST(run_is_frozen_after_spawn_and_its_timeout_pauses),
+        TEST(leftover_gets_the_grace_period_and_its_name_and_the_values_are_masked),
+        TEST(killed_supervisor_ends_its_run),
+        TEST(idle_supervisor_is_used_again_unless_it_has_died),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

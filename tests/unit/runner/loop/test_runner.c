@@ -19,7 +19,7 @@
 
 #include "node/os/clock.h"
 #include "node/runner/disk/agent_dir.h"
-#include "node/runner/exec/spawn_pool.h"
+#include "node/runner/exec/children.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/runner/support_runner.h"
@@ -207,7 +207,7 @@ static void hanging_exec_blocks_only_its_own_job(void **state)
     char path[SUPPORT_DIR_SIZE + 16], name[NAME_SIZE];
     int held = make_held_program(runner, path);
     struct run_id waits = start_program(runner, "waits", path, 0);
-    for (int i = 0; i < 2 * SPAWN_POOL_COUNT; i++) { // more runs than there are spawn threads
+    for (int i = 0; i < 2 * CHILDREN_STARTING_COUNT; i++) { // more runs than may start at once
         snprintf(name, sizeof name, "waits%d", i);
         start_program(runner, name, path, 0);
     }
@@ -386,13 +386,14 @@ static void unacknowledged_output_stays_in_the_pipes(void **state)
 static void restarted_runner_reports_open_runs_as_lost(void **state)
 {
     struct support_runner *runner = *state;
-    char path[SUPPORT_DIR_SIZE + 16], text[3 * SUPPORT_DIR_SIZE];
+    char path[SUPPORT_DIR_SIZE + 16], text[5 * SUPPORT_DIR_SIZE];
     snprintf(path, sizeof path, "%s/orphan", runner->top);
-    // The group leader dies with the runner, but its child in another session survives.
+    // The group leader dies with its supervisor, but its child in another session survives.
     snprintf(text, sizeof text,
-             "setsid sh -c 'echo $$ >%s; exec sleep 1000' & while [ ! -s %s ]; do sleep 0.02; done;"
+             "echo $PPID >%s.parent; setsid sh -c 'echo $$ >%s; exec sleep 1000' & while [ ! -s %s ]; do "
+             "sleep 0.02; done;"
              "sleep 1000",
-             path, path);
+             path, path, path);
     struct definition definition = support_runner_definition(runner, "long", text);
     struct hash id = support_runner_define(runner, &runner->alice, &definition);
     struct frame_start start = support_runner_due_start(runner, &id);
@@ -400,6 +401,11 @@ static void restarted_runner_reports_open_runs_as_lost(void **state)
     struct run_id done = run_shell(runner, "done", "exit 5");
     support_runner_wait(runner, BIT(FRAME_ENDED));
     pid_t orphan = read_pid(path);
+    kill(runner->pid, SIGSTOP); // so that both die at the same time
+    assert_int_equal(waitpid(runner->pid, NULL, WUNTRACED), runner->pid);
+    const pid_t supervisor = read_pid(strcat(path, ".parent"));
+    assert_true(supervisor > 1);
+    kill(supervisor, SIGKILL);
     support_runner_stop(runner, SIGKILL);
     assert_int_equal(kill(orphan, 0), 0);
     support_runner_start(runner);
@@ -565,7 +571,7 @@ static void second_signal_stops_the_agent_at_once(void **state)
         continue;
     int status = support_runner_stop(runner, SIGINT);
     assert_true(WIFEXITED(status));
-    assert_true(clock_now_ms() - before_ms < RUNNER_STOP_GRACE_MS);
+    assert_true(clock_now_ms() - before_ms < 8000);
     assert_int_equal(kill(pid, 0), -1);
 }
 

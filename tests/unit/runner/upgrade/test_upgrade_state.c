@@ -36,14 +36,16 @@ struct world {
     int control, requester;
     struct processes processes;
     struct streams streams;
+    struct children children;
     struct upgrade_state upgrade;
 };
 
 static struct world *new_world(void)
 {
     struct world *world = base_alloc(1, sizeof *world);
-    world->upgrade = (struct upgrade_state){&world->dir, &world->control, &world->requester,
-                                            &world->processes, &world->streams};
+    world->upgrade = (struct upgrade_state){
+        &world->dir, &world->control, &world->requester, &world->processes, &world->streams, &world->children,
+        {0}};
     return world;
 }
 
@@ -53,6 +55,7 @@ static void free_world(struct world *world)
         free(world->processes.items[i]);
     free(world->processes.items);
     free(world->processes.shared.tree.dying);
+    children_deinit(&world->children);
     free(world);
 }
 
@@ -64,16 +67,18 @@ static void fill(struct world *world)
     world->requester = -1;
     *tree = (struct cgroup_tree){.own = "/c", .prefix = "k-", .has_memory = true, .last_number = 12};
     *APPEND(tree->dying, tree->dying_count, tree->dying_capacity) = 11;
+    const struct children_entry child = {.report = {.phase = SUPERVISOR_RUNNING, .pid = 4242},
+                                         .legacy.lifeline = {LIFELINE, LIFELINE + 1}};
     processes_add(&world->processes,
                   &(struct processes_run){
                       .id = {{1, 2}},
                       .job = {{3}},
                       .state = PROCESSES_STOPPING,
                       .cause = PROCESSES_CANCELLED,
-                      .pid = 4242,
+                      .child = children_inherit(&world->children, &child),
                       .output = OUTPUT,
                       .errors = ERRORS,
-                      .parent_death = {{LIFELINE, LIFELINE + 1}},
+
                       .consumed = {100, 200},
                       .grace_ms = 5000,
                       .deadline_ms = 77000,
@@ -96,17 +101,11 @@ static struct buffer form_1(void)
     return bytes;
 }
 
-// Size of the fields that the run's section has gained since FORM_1: `values_file`, `authority`, the
-// forwarder, the receipt
-enum {
-    ADDED_SIZE = 4 + 2 + 2 * sizeof(struct node_id) + sizeof(struct hash) + 4 + 1 + sizeof(struct hash) + 1
-};
-
-// Returns FORM_1 with the run's section resized by `change` bytes and a section of unknown kind inserted
-// after every section.
-static struct buffer vary(int change)
+// Frees `original`, and returns it with the run's section resized by `change` bytes and a section of unknown
+// kind inserted after every section.
+static struct buffer vary(struct buffer original, int change)
 {
-    struct buffer original = form_1(), out = {0};
+    struct buffer out = {0};
     struct reader reader = reader_of(buffer_view(&original));
     buffer_add_u32(&out, reader_u32(&reader));
     for (int at = 0; reader.rest.size; at++) {
@@ -115,9 +114,7 @@ static struct buffer vary(int change)
         size_t size = (size_t)((int)members.size + (at == RUN_AT ? change : 0));
         buffer_add_u32(&out, (uint32_t)size);
         for (size_t i = 0; i < size; i++)
-            buffer_add_u8(&out, i < members.size                ? members.data[i]
-                                : i < members.size + ADDED_SIZE ? 0
-                                                                : 0xff);
+            buffer_add_u8(&out, i < members.size ? members.data[i] : 0xff);
         buffer_add(&out, "\xf0\x01\x00\x00\x00!", 6);
     }
     buffer_deinit(&original);
@@ -129,7 +126,8 @@ static struct buffer reencode(struct buffer input)
 {
     struct world *world = new_world();
     struct buffer out = {0};
-    if (upgrade_state_decode(buffer_view(&input), &world->upgrade))
+    CLEANUP(legacy_output_deinit) struct legacy_output legacy = {0};
+    if (upgrade_state_decode(buffer_view(&input), &world->upgrade, &legacy))
         upgrade_state_encode(&world->upgrade, &out);
     free_world(world);
     buffer_deinit(&input);
@@ -159,13 +157,13 @@ static void format_1_is_decoded(void **state)
 static void unknown_sections_and_fields_are_skipped(void **state)
 {
     (void)state;
-    assert_filled(reencode(vary(ADDED_SIZE + 9)), true);
+    assert_filled(reencode(vary(reencode(form_1()), 9)), true);
 }
 
 static void missing_fields_default_to_zero(void **state)
 {
     (void)state;
-    assert_filled(reencode(vary(-1)), false);
+    assert_filled(reencode(vary(form_1(), -1)), false);
 }
 
 static void newer_format_or_truncated_input_is_refused(void **state)

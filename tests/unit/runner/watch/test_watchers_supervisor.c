@@ -14,18 +14,17 @@ static void a_watcher_whose_pipe_closes_before_it_is_reaped_backs_off(void **sta
     int ends[2];
     (void)state;
     assert_int_equal(pipe(ends), 0);
-    pid_t pid = fork();
-    assert_true(pid >= 0);
-    if (pid == 0)
-        _exit(1);
+    struct children children = {0};
+    struct children_entry watcher = {.table = &children, .state = CHILDREN_SUPERVISED, .report.pid = 2};
     close(ends[1]);
     watchers_init(watches, NULL, NULL);
     struct watchers_item *item = base_alloc(1, sizeof *item);
-    *item = (struct watchers_item){.state.log.fd = -1, .pid = pid, .output = ends[0]};
+    *item = (struct watchers_item){.state.log.fd = -1, .watcher = &watcher, .output = ends[0]};
     *APPEND(watches->items, watches->count, watches->capacity) = item;
     watchers_read(watches);
-    assert_int_equal(waitpid(pid, NULL, 0), pid);
-    watchers_ended(watches, pid, 1);
+    assert_non_null(item->watcher);
+    watcher.report.phase = SUPERVISOR_DONE;
+    watchers_on_change(item, &watcher);
     assert_true(item->retry_ms >= WATCHERS_RETRY_MS_MIN);
     watchers_deinit(watches);
 }

@@ -18,6 +18,7 @@
 #include "crdt/hlc_stamp.h"
 #include "node/os/clock.h"
 #include "node/runner/disk/agent_dir.h"
+#include "node/runner/exec/supervisor.h"
 #include "node/runner/loop/runner.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/trust/verified_records.h"
@@ -46,6 +47,8 @@ static struct sockaddr_un address_of(const char *path)
 
 bool support_runner_relay(int argc, char **argv)
 {
+    if (argc == 2 && strcmp(argv[1], SUPERVISOR_ARGUMENT) == 0)
+        supervisor_main();
     if (argc < 2 || strcmp(argv[1], CHILD_ARGUMENT) != 0)
         return false;
     if (argc < 3) // a runner that was expected to fail has started; this process must not run the tests again

@@ -1,0 +1,117 @@
+// children.h - the table of the runner's child processes. It starts commands, signals their process sets, and
+// reaps.
+//
+//     PREPARED --> WAITING --> SUPERVISED --> (removed)
+//                                  |              ^
+//                supervisor killed v              |
+//     hot upgrade from 1.0.0 --> UNSUPERVISED ----+
+//
+// Runs, stream commands, file watchers, condition commands and dry runs each get a supervisor (supervisor.h).
+// For an UNSUPERVISED command the table stands in for one. The network process and the cleanup process are
+// PLAIN: the runner forks them itself.
+//
+// An entry's owner is called whenever `report` has changed, but only from children_read, children_reap and
+// children_tick. It must forget the entry when that is SUPERVISOR_DONE.
+#ifndef NODE_RUNNER_EXEC_CHILDREN_H
+#define NODE_RUNNER_EXEC_CHILDREN_H
+
+#include "node/runner/exec/supervisor_protocol.h"
+
+enum {
+    // No supervisor is launched while this many commands are starting, because one of theirs may soon be
+    // idle, unless none was assigned for CHILDREN_STUCK_MS.
+    CHILDREN_STARTING_COUNT = 4,
+    CHILDREN_STUCK_MS = 50,
+    CHILDREN_IDLE_COUNT_MAX = 32,
+    CHILDREN_IDLE_MS = 70000, // all idle supervisors but one exit after this long
+};
+
+enum children_state {
+    CHILDREN_PREPARED,
+    CHILDREN_WAITING,
+    CHILDREN_SUPERVISED,
+    CHILDREN_UNSUPERVISED,
+    CHILDREN_PLAIN
+};
+
+struct children_entry;
+
+struct children_owner {
+    void (*on_change)(void *context, const struct children_entry *entry); // NULL for no owner
+    void *context;
+};
+
+struct children_legacy { // what a command from 1.0.0 has instead of a supervisor; 0 means none
+    int lifeline[2];     // owned; a pipe whose closing kills the command (O_ASYNC, F_SETSIG)
+    pid_t forwarders[2]; // in the order in which the output passes them
+};
+
+struct children_entry { // owners only read it
+    struct children *table;
+    struct children_owner owner;
+    struct run_id run; // the command's KATYDID_RUN, if the owner gave it
+    enum children_state state;
+    struct supervisor_report report;
+    enum supervisor_command command;  // the latest that children_send accepted, or 0
+    pid_t pid;                        // the supervisor or the plain process, or 0
+    int socket;                       // owned; 0 for none
+    int files[SUPERVISOR_FILE_COUNT]; // for the START; owned until then, except for the values file
+    bool is_inherited;                // the supervisor is of an earlier program, and is not used again
+    bool is_lost;                     // the supervisor died before the main process
+    struct children_legacy legacy;
+    struct children_entry *next_waiting;
+    size_t index; // in `items`
+};
+
+struct children {                  // may be zeroed
+    struct children_entry **items; // owned
+    size_t count, capacity;
+    struct children_entry *first_waiting, *last_waiting;
+    struct children_idle {
+        pid_t pid;
+        int socket;
+        uint64_t since_ms;
+    } idle[CHILDREN_IDLE_COUNT_MAX]; // oldest first
+    size_t idle_count, starting_count;
+    uint64_t assigned_ms; // when a command last got a supervisor, or 0
+    uint64_t check_at_ms; // when to look at killed starts and unsupervised commands
+    int ready;            // owned; epoll descriptor for the supervisors' sockets
+};
+
+// Makes this process a child subreaper, and watches the entries that a hot upgrade has added. Returns 0 or
+// -errno.
+int children_open(struct children *children) WARN_UNUSED;
+// Lets all supervisors kill their sets and exit, except for released sets, and waits up to 2 s for that.
+void children_close(struct children *children);
+void children_deinit(struct children *children); // call after all owners have forgotten their entries
+
+// Adds a command that starts after children_submit, with a copy of the request. Takes the write ends of
+// `pipes`, and borrows their values file until the command has started. `run` may be NULL. A failure is
+// reported to the owner.
+struct children_entry *children_prepare(struct children *children, const struct run_id *run,
+                                        const struct spawn_request *request, const struct spawn_pipes *pipes,
+                                        struct children_owner owner);
+struct children_entry *children_submit(struct children_entry *entry); // returns `entry`
+// Adds a plain child. Its owner is called once, with `report.status`.
+struct children_entry *children_add_plain(struct children *children, pid_t pid, struct children_owner owner);
+// Adds a copy of an entry from before a hot upgrade. Call before children_open.
+struct children_entry *children_inherit(struct children *children, const struct children_entry *saved);
+
+// Applies TERM, KILL or RELEASE to a command's process set. A command that still waits then never starts.
+// TERM has no effect before exec; KILL has.
+void children_send(struct children_entry *entry, enum supervisor_command command);
+// Kills the command unless it was released, calls its owner no more, and sets `*entry` to NULL. Accepts NULL
+// there. A plain child is only forgotten.
+void children_abandon(struct children_entry **entry);
+struct process_set children_set_of(const struct children_entry *entry);
+bool children_is_starting(const struct children_entry *entry); // accepts NULL
+
+void children_read(struct children *children); // call when `ready` is readable
+void children_reap(struct children *children); // call after SIGCHLD
+void children_tick(struct children *children,
+                   uint64_t now_ms); // starts commands; call on every turn of the loop
+uint64_t children_deadline_ms(const struct children *children);
+// Ends surplus idle supervisors. Once any command has run, launches one if none is idle. Call once a second.
+void children_keep_spare(struct children *children, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,52 @@
+// process_set.h - the process set of a command: every process that it has started, directly or not.
+//
+// The command's supervisor (supervisor.h) is a child subreaper, so the set is exactly its descendants,
+// whatever they do to their session, parent or environment. Its own helpers stay in its session, which no
+// process of a job can join.
+//
+// If there is no supervisor, because it was killed or because 1.0.0 started the command, the processes are
+// reparented to the runner. The set is then a best guess, by session and by KATYDID_RUN.
+#ifndef NODE_RUNNER_EXEC_PROCESS_SET_H
+#define NODE_RUNNER_EXEC_PROCESS_SET_H
+
+#include <sys/types.h>
+
+#include "proto/base/ids.h"
+
+enum { PROCESS_SET_NAME_SIZE = 16 }; // size of a process name in the kernel
+
+struct process_set {
+    pid_t supervisor; // if 0, the set is searched below the calling process by the next two members
+    pid_t session;
+    struct run_id run;
+};
+
+struct process_set_member {
+    pid_t pid, group;
+    uint64_t start_ticks;             // start time, which detects pid reuse
+    char name[PROCESS_SET_NAME_SIZE]; // printable ASCII
+};
+
+struct process_set_list {
+    struct process_set_member *items; // owned
+    size_t count, capacity;
+};
+
+// Sends the signal once to each process. A process that forks meanwhile cannot evade it, but one that changes
+// its process group can, so repeat SIGKILL until the set is empty.
+void process_set_signal(const struct process_set *set, int signal);
+// Returns true if all processes have been reaped. Otherwise sets `ret_name` to the name of one.
+bool process_set_is_empty(const struct process_set *set, char ret_name[PROCESS_SET_NAME_SIZE]);
+
+// Appends the processes that are not yet in `list`, parents first. Returns false if there was none.
+bool process_set_find_more(const struct process_set *set, struct process_set_list *list);
+// Sends a signal to the process, unless it has exited or its pid has been reused.
+void process_set_signal_member(const struct process_set_member *process, int signal);
+
+// Kills every process on the machine whose KATYDID_RUN names a lost run, and returns their number. This is
+// for a runner whose predecessor was killed together with its supervisors.
+size_t process_set_kill_lost(bool (*is_lost)(const void *context, const struct run_id *run),
+                             const void *context);
+size_t process_set_count_tasks(uid_t user); // counts the user's processes and threads on the machine
+
+#endif

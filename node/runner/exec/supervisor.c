@@ -1,0 +1,314 @@
+#include "node/runner/exec/supervisor.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <sodium.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "node/os/clock.h"
+#include "node/os/file.h"
+#include "node/runner/exec/supervisor_protocol.h"
+#include "proto/base/text.h"
+
+enum {
+    SOCKET_FD = 3,
+    // A phase before DONE is reported only once it has lasted this long, so a short command wakes the runner
+    // once.
+    REPORT_MS = 10,
+    TICK_MS = 100,
+    // These limits count ticks, which excuses the time for which the whole machine stood still.
+    KILL_TICK_COUNT = 100,  // for leftovers that SIGKILL does not end, such as those on a hung file system
+    STUCK_TICK_COUNT = 100, // for a forwarder that has space in its sinks but does not finish
+    SLOW_TICK_MS = 10000,   // between further attempts to kill such leftovers
+};
+
+struct supervision { // of one command
+    int socket;      // -1 once the runner is gone
+    int signals;     // signalfd for SIGCHLD
+    struct process_set set;
+    struct supervisor_report report;
+    enum { SET_HELD, SET_KILLED, SET_RELEASED } fate;
+    pid_t forwarder; // 0 if there is none
+    int sinks[2];    // write ends of the runner's pipes while there is a forwarder, otherwise -1
+    struct secret_files secret_files;
+    uint64_t report_at_ms, tick_at_ms; // monotonic, or UINT64_MAX
+    unsigned tick_count;               // in this phase
+};
+
+// --- starting ---
+
+// Commands of root and of the agent's own user control the runner anyway, and may share its pipes.
+static bool needs_forwarder(const struct spawn_request *request, int sink)
+{
+    const uid_t user = request->account->user;
+    return (request->secrets.count || request->forwarding.keeps_background ||
+            (user != 0 && user != geteuid())) &&
+           fcntl(sink, F_GETPIPE_SZ) > 0;
+}
+
+static void close_sinks(struct supervision *self)
+{
+    file_close_fd(&self->sinks[0]);
+    file_close_fd(&self->sinks[1]);
+}
+
+// Forks the forwarder after the command, so that it does not delay the start.
+static void spawn_forwarded(struct supervision *self, const struct spawn_request *request, int values)
+{
+    struct supervisor_report *report = &self->report;
+    struct output_forwarder forwarder = {.options = request->forwarding, .secrets = &request->secrets};
+    struct spawn_pipes pipes;
+    if (!spawn_open_pipes(&pipes)) {
+        report->diagnosis.reason = reason_make(REASON_START_ERROR, strerror(errno));
+        return;
+    }
+    pipes.values = values;
+    pipes.secret_files = &self->secret_files;
+    for (size_t i = 0; i < COUNT_OF(self->sinks); i++) {
+        const int *ends = i ? pipes.errors : pipes.output;
+        (void)!fchown(ends[1], request->account->user, (gid_t)-1); // lets the command open /dev/stderr
+        forwarder.streams[i] = (struct output_forwarder_stream){
+            .source = ends[0], .source_writer = ends[1], .sink = self->sinks[i], .unread_size = UINT64_MAX};
+    }
+    if (spawn_exec(request, &pipes, &report->pid, &report->diagnosis)) {
+        const pid_t pid = output_forwarder_fork(&forwarder);
+        self->forwarder = MAX_OF(pid, 0);
+        report->is_output_incomplete = pid < 0;
+    }
+    spawn_close_writers(&pipes);
+    close(pipes.output[0]);
+    close(pipes.errors[0]);
+}
+
+static void start(struct supervision *self, const int files[SUPERVISOR_FILE_COUNT])
+{
+    CLEANUP(buffer_deinit) struct buffer memory = {0};
+    struct supervisor_report *report = &self->report;
+    const struct spawn_request *request = supervisor_read_request(files[SUPERVISOR_REQUEST], &memory);
+    const struct spawn_pipes direct = {.output = {-1, self->sinks[0]},
+                                       .errors = {-1, self->sinks[1]},
+                                       .values = files[SUPERVISOR_VALUES],
+                                       .secret_files = &self->secret_files};
+    if (!request)
+        report->diagnosis.reason = reason_make(REASON_START_ERROR, strerror(errno));
+    else if (needs_forwarder(request, self->sinks[0]))
+        spawn_forwarded(self, request, direct.values);
+    else
+        (void)!spawn_exec(request, &direct, &report->pid, &report->diagnosis);
+    if (memory.data)
+        sodium_memzero(memory.data, memory.size);
+    close(files[SUPERVISOR_REQUEST]);
+    if (direct.values)
+        close(direct.values);
+    if (!self->forwarder)
+        close_sinks(self);
+    report->phase = report->pid ? SUPERVISOR_RUNNING : SUPERVISOR_EXITED;
+}
+
+// --- supervising ---
+
+static void end_forwarder(struct supervision *self, bool has_failed)
+{
+    self->forwarder = 0;
+    self->report.is_output_incomplete = has_failed;
+    self->report_at_ms = 0;
+    close_sinks(self);
+}
+
+static void reap(struct supervision *self)
+{
+    struct signalfd_siginfo info;
+    struct rusage usage;
+    int status;
+    pid_t pid;
+    (void)!read(self->signals, &info, sizeof info);
+    while ((pid = wait4(-1, &status, WNOHANG | __WALL, &usage)) > 0)
+        if (pid == self->forwarder)
+            end_forwarder(self, status != 0);
+        else
+            supervisor_record_exit(&self->report, pid, status, &usage);
+    self->report.is_idle = pid < 0;
+}
+
+static bool has_set_ended(struct supervision *self)
+{
+    return self->report.is_idle || self->fate == SET_RELEASED || self->tick_count >= KILL_TICK_COUNT ||
+           process_set_is_empty(&self->set, self->report.leftover);
+}
+
+// Moves through the phases as far as possible, and schedules the report.
+static void advance(struct supervision *self, uint64_t now_ms)
+{
+    struct supervisor_report *report = &self->report;
+    const enum supervisor_phase before = report->phase;
+    reap(self);
+    if (self->fate == SET_KILLED && !report->is_idle)
+        process_set_signal(&self->set, SIGKILL);
+    if (report->phase == SUPERVISOR_EXITED && has_set_ended(self)) {
+        report->phase = SUPERVISOR_EMPTY;
+        self->tick_count = 0;
+        secret_files_close(&self->secret_files);
+        if (self->forwarder)
+            kill(self->forwarder, OUTPUT_FORWARDER_END_SIGNAL);
+    }
+    if (report->phase == SUPERVISOR_EMPTY && !self->forwarder)
+        report->phase = SUPERVISOR_DONE;
+    if (report->phase != before)
+        self->report_at_ms = now_ms + (report->phase == SUPERVISOR_DONE ? 0 : REPORT_MS);
+    if (self->fate == SET_KILLED || report->phase == SUPERVISOR_EMPTY)
+        self->tick_at_ms =
+            MIN_OF(self->tick_at_ms, now_ms + (report->phase == SUPERVISOR_DONE ? SLOW_TICK_MS : TICK_MS));
+}
+
+static void tick(struct supervision *self)
+{
+    struct pollfd sinks[] = {{.fd = self->sinks[0], .events = POLLOUT},
+                             {.fd = self->sinks[1], .events = POLLOUT}};
+    self->tick_at_ms = UINT64_MAX;
+    self->tick_count++;
+    if (self->report.phase != SUPERVISOR_EMPTY)
+        return;
+    if (poll(sinks, COUNT_OF(sinks), 0) != COUNT_OF(sinks)) // the forwarder waits for the network process
+        self->tick_count = 0;
+    if (self->tick_count >= STUCK_TICK_COUNT) {
+        kill(self->forwarder, SIGKILL);
+        end_forwarder(self, true);
+    }
+}
+
+static void send_report(struct supervision *self)
+{
+    CLEANUP(buffer_deinit) struct buffer message = {0};
+    struct wire wire = wire_writing(&message);
+    supervisor_wire_report(&wire, &self->report);
+    (void)!send(self->socket, message.data, message.size, MSG_NOSIGNAL);
+    self->report_at_ms = UINT64_MAX;
+}
+
+static void read_command(struct supervision *self)
+{
+    int files[SUPERVISOR_FILE_COUNT];
+    const int command = supervisor_receive(self->socket, files);
+    if (command == SUPERVISOR_TERM) {
+        process_set_signal(&self->set, SIGTERM);
+        process_set_signal(&self->set, SIGCONT); // a stopped process cannot handle SIGTERM
+    }
+    if (command == SUPERVISOR_RELEASE)
+        self->fate = SET_RELEASED;
+    if (command == SUPERVISOR_KILL || (!command && self->fate == SET_HELD))
+        self->fate = SET_KILLED;
+    if (!command)
+        self->socket = -1;
+}
+
+static void wait_for_event(struct supervision *self, uint64_t now_ms)
+{
+    struct pollfd ready[] = {{.fd = self->socket, .events = POLLIN}, {.fd = self->signals, .events = POLLIN}};
+    const uint64_t wake_ms = MIN_OF(self->report_at_ms, self->tick_at_ms);
+    (void)poll(ready, COUNT_OF(ready), wake_ms == UINT64_MAX ? -1 : (int)(MAX_OF(wake_ms, now_ms) - now_ms));
+    if (ready[0].revents)
+        read_command(self);
+    if (clock_now_ms() >= self->tick_at_ms)
+        tick(self);
+}
+
+// Returns when no child is left: true if the runner was told so, and may send another START.
+static bool supervise(struct supervision *self)
+{
+    for (;;) {
+        const uint64_t now_ms = clock_now_ms();
+        advance(self, now_ms);
+        const bool is_due = now_ms >= self->report_at_ms;
+        if (is_due)
+            send_report(self);
+        if (self->report.is_idle)
+            return is_due;
+        wait_for_event(self, now_ms);
+    }
+}
+
+_Noreturn void supervisor_main(void)
+{
+    sigset_t set;
+    int files[SUPERVISOR_FILE_COUNT];
+    file_close_range(0, SOCKET_FD - 1);
+    file_close_range(SOCKET_FD + 1, INT_MAX);
+    spawn_prepare();
+    prctl(PR_SET_NAME, "katydid-run", 0, 0, 0);
+    prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0); // a stopped supervisor would not see its socket close
+    sigemptyset(&set);
+    sigaddset(&set, SIGCHLD);
+    const int signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (signals < 0 || setsid() < 0 || chdir("/") != 0 || prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0)
+        _exit(1);
+    uint64_t delay_ms = 0; // the runner waits for a new supervisor's report before it launches more
+    for (int command; (command = supervisor_receive(SOCKET_FD, files));) {
+        if (command != SUPERVISOR_START) // it crossed the last report
+            continue;
+        struct supervision self = {.socket = SOCKET_FD,
+                                   .signals = signals,
+                                   .set.supervisor = getpid(),
+                                   .sinks = {files[SUPERVISOR_OUTPUT], files[SUPERVISOR_ERRORS]},
+                                   .tick_at_ms = UINT64_MAX};
+        start(&self, files);
+        self.report_at_ms = clock_now_ms() + delay_ms;
+        delay_ms = REPORT_MS;
+        if (!supervise(&self))
+            break;
+    }
+    _exit(0);
+}
+
+// --- in the runner ---
+
+// Executes the supervisor with all signals blocked. The agent's environment may contain secrets, so it gets
+// only what the loader and the sanitizers read. Returns 0 or an errno value.
+static int execute(int socket, pid_t *ret_pid)
+{
+    static const char *const PASSED[] = {"LD_LIBRARY_PATH=", "ASAN_OPTIONS=", "UBSAN_OPTIONS="};
+    char *const argv[] = {(char[]){"katydid"}, (char[]){SUPERVISOR_ARGUMENT}, NULL};
+    char *environment[COUNT_OF(PASSED) + 1] = {0};
+    for (size_t i = 0, count = 0; environ[i]; i++)
+        for (size_t k = 0; k < COUNT_OF(PASSED) && count < COUNT_OF(PASSED); k++)
+            if (text_starts_with(environ[i], PASSED[k]))
+                environment[count++] = environ[i];
+    sigset_t all;
+    posix_spawnattr_t attributes;
+    posix_spawn_file_actions_t actions;
+    memset(&all, 0xff,
+           sizeof all); // sigfillset omits glibc's own signals, which jobs would inherit as ignored
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+    posix_spawnattr_setsigmask(&attributes, &all);
+    posix_spawnattr_setsigdefault(&attributes, &all);
+    posix_spawn_file_actions_init(&actions);
+    int error = posix_spawn_file_actions_adddup2(&actions, socket, SOCKET_FD);
+    if (!error)
+        error = posix_spawn(ret_pid, "/proc/self/exe", &actions, &attributes, argv, environment);
+    posix_spawn_file_actions_destroy(&actions);
+    posix_spawnattr_destroy(&attributes);
+    return error;
+}
+
+bool supervisor_launch(pid_t *ret_pid, int *ret_socket)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
+        return false;
+    const int error = execute(ends[1], ret_pid);
+    close(ends[1]);
+    if (error)
+        close(ends[0]);
+    else
+        *ret_socket = ends[0];
+    errno = error;
+    return !error;
+}

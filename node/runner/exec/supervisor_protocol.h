@@ -1,0 +1,71 @@
+// supervisor_protocol.h - the messages between the runner and a supervisor (supervisor.h), on a
+// SOCK_SEQPACKET socket.
+//
+// The runner sends commands of one byte. The supervisor sends reports, each of which replaces the previous
+// one and may skip phases. A supervisor outlives a hot upgrade, so both encodings may only be extended at the
+// end. The request of a START is exempt, because a runner starts commands only through supervisors of its own
+// program.
+#ifndef NODE_RUNNER_EXEC_SUPERVISOR_PROTOCOL_H
+#define NODE_RUNNER_EXEC_SUPERVISOR_PROTOCOL_H
+
+#include <sys/resource.h>
+
+#include "node/runner/exec/process_set.h"
+#include "node/runner/exec/spawn.h"
+#include "proto/codec/wire.h"
+
+enum supervisor_command {
+    SUPERVISOR_START = 1, // carries the descriptors of enum supervisor_file
+    SUPERVISOR_TERM,      // send SIGTERM to the process set
+    SUPERVISOR_KILL,      // send SIGKILL until it is empty
+    SUPERVISOR_RELEASE,   // once EXITED: treat it as empty, and let it outlive the runner
+};
+
+enum supervisor_file {
+    SUPERVISOR_REQUEST, // from supervisor_write_request
+    SUPERVISOR_OUTPUT,
+    SUPERVISOR_ERRORS,
+    SUPERVISOR_VALUES, // 0 for none
+    SUPERVISOR_FILE_COUNT,
+};
+
+enum supervisor_phase {
+    SUPERVISOR_STARTING,
+    SUPERVISOR_RUNNING, // the main process has called exec, or was killed before
+    SUPERVISOR_EXITED,  // the main process has exited, but others remain
+    SUPERVISOR_EMPTY,   // none remains, but the forwarder still has output
+    SUPERVISOR_DONE,
+};
+
+struct supervisor_report {
+    enum supervisor_phase phase;
+    pid_t pid;               // the main process; 0 if the command has not started
+    int status, last_status; // wait status of the main process, and of the process that exited last
+    uint64_t user_us, system_us, memory_bytes, written_bytes; // of the reaped processes
+    bool is_output_incomplete;                                // the forwarder was stuck or killed
+    bool is_idle;                         // the supervisor has no child left, and accepts another START
+    char leftover[PROCESS_SET_NAME_SIZE]; // from EXITED on, a process that outlived the main one
+    struct spawn_diagnosis diagnosis;
+};
+
+// Reads or writes a string that is shorter than `capacity`. When reading, `member` must be zeroed.
+void supervisor_wire_text(struct wire *wire, char *member, size_t capacity);
+void supervisor_wire_report(struct wire *wire, struct supervisor_report *report);
+// Adds a reaped process of the set to the report.
+void supervisor_record_exit(struct supervisor_report *report, pid_t pid, int status,
+                            const struct rusage *usage);
+
+// Returns a memfd with a copy of the request, or -1 with errno set.
+int supervisor_write_request(const struct spawn_request *request) WARN_UNUSED;
+// Returns the request in that file, or NULL with errno set. It lies in `memory`, which the caller wipes and
+// frees.
+struct spawn_request *supervisor_read_request(int file, struct buffer *memory) WARN_UNUSED;
+
+// Sends a command without blocking. `files` is NULL except for START. Returns false and sets errno on
+// failure.
+bool supervisor_send(int socket, enum supervisor_command command, const int *files);
+// Waits for a command, and returns 0 if the runner has closed the socket. The caller closes the files of a
+// START.
+int supervisor_receive(int socket, int ret_files[SUPERVISOR_FILE_COUNT]) WARN_UNUSED;
+
+#endif

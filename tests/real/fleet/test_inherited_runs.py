@@ -1,0 +1,57 @@
+# test_inherited_runs.py - commands that 1.0.0 started stay masked and end properly after hot upgrades.
+import os
+import pathlib
+import signal
+
+import fleet
+import fleet_case
+import processes
+import released
+
+NEVER = ("--every", "3000d")
+USERS = {"own": fleet.USER, "other": ("--user", "nobody") if os.geteuid() == 0 else ()}
+
+
+class InheritedRuns(fleet_case.FleetCase):
+    def test_runs_a_service_and_a_stream(self):
+        node = self.fleet.first_node(binary=released.binary("1.0.0"))
+        gate, late, done, begun = (pathlib.Path(self.fleet.path(name)) for name in ("gate", "late", "done", "begun"))
+        wait = f"until [ -e {gate} ]; do sleep 0.1; done"
+        halves = f"printf '<correct-'; {wait}; echo \"horse> $TOKEN\""
+
+        def output(job):
+            return node.run("logs", job, "--raw", status=None).stdout
+
+        node.run("secret", "set", "TOKEN", stdin="correct-horse")
+        for job, user in USERS.items():
+            node.run("add", job, *NEVER, *user, "--secret", "TOKEN", "--shell", f"{halves}; exit 3")
+        node.add("kept", *NEVER, "--background", "keep", "--shell",
+                 f"(until [ -e {late} ]; do sleep 0.1; done; seq 100000 && touch {done}) & echo one; {wait}; echo two")
+        node.add("service", "--restart", "always", "--shell", "setsid sleep 1000 & echo $!; wait")
+        node.add("stream", "--node", "one", "--secret", "TOKEN", "--stream",
+                 f"echo >> {begun}; ({halves}) >&2; echo line; sleep 1000", "--", "true")
+        for job in *USERS, "kept":
+            node.run("run", job)
+        fleet.wait_each([*USERS, "kept", "service"], output, 30, "the run has begun")
+        fleet.wait_until(begun.exists, 30, "the stream has begun")
+        daemon = int(output("service"))
+        node.binary = None
+        for _ in range(2):
+            node.run("restart")
+            node.wait_ready()
+        gate.touch()
+        fleet.wait_each([*USERS, "kept", "stream"], node.ended, 30, "the run has ended")
+        for job in USERS:
+            self.assertEqual((output(job), node.ended(job)[0]["reason"]), ("<***> ***\n", "exit 3"))
+        self.assertEqual((output("kept"), begun.stat().st_size), ("one\ntwo\n", 1))
+        self.assertIn("<***> ***\n", node.log_text())
+        late.touch()
+        fleet.wait_until(done.exists, 30, "the background process has written everything")
+        self.assertTrue(processes.is_running(daemon))
+        processes.send(node.runner, signal.SIGUSR1)
+        self.assertEqual(node.agent.wait(30 * fleet.PATIENCE), 0)
+        self.assertFalse(processes.is_running(daemon))
+
+
+if __name__ == "__main__":
+    fleet_case.main()

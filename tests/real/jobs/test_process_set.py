@@ -1,0 +1,112 @@
+# test_process_set.py - a run is all of its processes, however it ends, and sees its files as it would in a shell.
+import os
+import pathlib
+import signal
+import socket
+
+import fleet
+import fleet_case
+import processes
+
+USER = ("--user", "nobody") if os.geteuid() == 0 else ()
+NEVER = ("--every", "3000d")
+SERVICE = ("--restart", "always")
+# Writes its pid to the file $1. After SIGTERM it waits for the file $1.gate, and then says that it has finished.
+SERVER = """trap 'echo term >> $1; until [ -e $1.gate ]; do sleep 0.1; done; echo clean >> $1; exit 3' TERM
+sleep 1000 &
+until grep -qx sleep /proc/$!/comm; do sleep 0.02; done
+echo $$ >> $1
+wait
+"""
+
+
+class ProcessSet(fleet_case.FleetCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.fleet.path("shared"))
+        self.folder.mkdir()
+        self.folder.chmod(0o1777)
+        (self.folder / "server").write_text(SERVER)
+        self.policy = pathlib.Path(self.fleet.path("policy"))
+        self.policy.touch()
+        self.systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        self.systemd.bind(self.fleet.path("notify"))
+        self.node = self.fleet.node("one")
+        self.node.environment["NOTIFY_SOCKET"] = self.fleet.path("notify")
+        self.node.init()
+        self.node.start("--policy", str(self.policy))
+
+    def lines(self, job):
+        return (self.folder / job).read_text().split() if (self.folder / job).exists() else []
+
+    def start(self, job, *options, then="wait", key=()):
+        """Starts a server that has left its shell's session and environment, and returns its pid."""
+        self.node.run(*key, "add", job, *USER, "--grace", "20m", *options, "--shell",
+                      f"cd {self.folder}; env -i setsid sh server {job} & "
+                      f"until [ -s {job} ]; do sleep 0.05; done; touch {job}.up; {then}")
+        if "--restart" not in options:
+            self.node.run("run", job)
+        fleet.wait_until((self.folder / f"{job}.up").exists, 30, f"{job} runs")
+        return int(self.lines(job)[0])
+
+    def finish(self, job):
+        fleet.wait_until(lambda: "term" in self.lines(job), 30, f"{job} gets SIGTERM")
+        (self.folder / f"{job}.gate").touch()
+        fleet.wait_until(lambda: "clean" in self.lines(job), 30, f"{job} finishes its shutdown")
+
+    def result(self, job):
+        row = fleet.wait_until(lambda: self.node.ended(job), 30, f"{job} has ended")[-1]
+        return row["outcome"], row["reason_code"]
+
+    def test_all_processes_get_the_grace_period_also_across_an_upgrade(self):
+        self.start("cancelled", *NEVER)
+        self.start("exits", *NEVER, then="exit 0")
+        self.start("daemon", *SERVICE, "--background", "keep", then="exit 0")
+        self.node.run("cancel", "cancelled")
+        self.node.run("restart")
+        self.node.wait_ready()
+        self.assertEqual((self.node.ended(None), len(self.lines("daemon"))), ([], 1))
+        self.node.run("rm", "daemon")
+        for job in "cancelled", "exits", "daemon":
+            self.finish(job)
+        self.assertEqual((self.result("cancelled")[0], self.result("exits")), ("cancelled", ("ok", "leftover_killed")))
+
+    def test_a_restart_waits_only_for_the_grace_period_of_a_service(self):
+        self.start("service", *SERVICE)
+        processes.send(self.node.runner, signal.SIGUSR1)
+        self.systemd.settimeout(30 * fleet.PATIENCE)
+        while self.systemd.recv(100) != b"EXTEND_TIMEOUT_USEC=1230000000":
+            pass
+        self.finish("service")
+        self.assertEqual(self.node.agent.wait(30 * fleet.PATIENCE), 0)
+
+    def test_nothing_outlives_a_killed_agent(self):
+        self.node.run("secret", "set", "KEY", stdin="stands in for a key")
+        pid = self.start("job", *NEVER, "--secret-file", "KEY", then="echo $KEY_FILE > path; wait")
+        path, = fleet.wait_until(lambda: self.lines("path"), 30, "the job names its secret file")
+        self.node.kill_runner()
+        self.assertFalse(processes.is_running(pid) or os.path.exists(path))
+
+    def test_a_service_stops_when_its_key_or_the_policy_no_longer_allows_it(self):
+        self.start("narrowed", *SERVICE, key=("--operator", self.node.operator("guest")))
+        self.start("denied", *SERVICE, "--privileges", "gain")
+        self.start("allowed", *SERVICE)
+        self.node.run("restart")
+        self.node.run("key", "grant", "guest", "--namespace", "main", "--user", "daemon")
+        self.policy.write_text("deny privileges gain\n", encoding="ascii")
+        for job in "narrowed", "denied":
+            (self.folder / f"{job}.gate").touch()
+        for job in "narrowed", "denied":
+            self.assertEqual(self.result(job), ("cancelled", "stopped_denied"))
+        self.assertEqual(len(self.lines("allowed")), 1)
+        self.node.kill_runner()
+
+    def test_own_path_standard_error_and_secret_files(self):
+        self.node.run("secret", "set", "KEY", stdin="stands in for a key")
+        script = self.folder / "script"
+        script.write_text('#!/bin/bash -e\n[ "$1" ] || exec nice "$0" again\nexec 101<&-\nwc -c < $KEY_FILE > /dev/stderr\n')
+        node, = self.node.ask("exec", *USER, "--secret-file", "KEY", "--script", str(script))["nodes"]
+        self.assertEqual(node["stderr"], "19\n")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
