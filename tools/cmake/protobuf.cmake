@@ -1,7 +1,7 @@
 # protobuf.cmake - runs the protobuf compiler and builds the generated code as one library.
 # <build>/generated mirrors the source tree: the header for proto/x.proto is included as "proto/x.pb-c.h".
-# Some builds of protobuf-c 1.5 have no protoc-c, only the plugin protoc-gen-c, which protoc runs.
-find_program(PROTOC_C NAMES protoc-c protoc REQUIRED)
+# protobuf-c 1.5 deprecates protoc-c in favour of the plugin protoc-gen-c, which protoc runs.
+find_program(PROTOC_C NAMES protoc protoc-c REQUIRED)
 if(NOT PROTOC_C MATCHES "protoc-c$")
     find_program(PROTOC_GEN_C protoc-gen-c REQUIRED)
     set(PROTOC_PLUGIN "--plugin=protoc-gen-c=${PROTOC_GEN_C}")
