@@ -51,11 +51,10 @@ def cost_of(binary, count):
     with tables.Agents(binary=binary) as agents:
         node = agents.first_node()
         node.run("submit", "--wait", *fleet.USER, "--", "/bin/true")
-        pids = (node.runner, node.network_process())
-        before = sum(map(processes.cpu_seconds_of, pids))
+        before = sum(map(processes.cpu_seconds_of, node.own_processes()))
         seconds = tables.seconds_of(lambda: node.run("submit", "--wait", "--each-line", "-", *fleet.USER, "--", "/bin/true",
                                                      stdin="x\n" * count, timeout=3600))
-        return 1000 * seconds / count, 1000 * (sum(map(processes.cpu_seconds_of, pids)) - before) / count
+        return 1000 * seconds / count, 1000 * (sum(map(processes.cpu_seconds_of, node.own_processes())) - before) / count
 
 
 def measure_size(table, rounds, against):

@@ -25,8 +25,9 @@ def peak_idle_bytes(agents):
     for name in ("idle", "one", "two"):
         first.add(f"on-{name}", "--cron", "0 3 29 2 *", "--node", name, "--", "true")
     first.add("anywhere", "--every", "300d", "--", "true")
+    first.run("run", "on-idle", "--wait")  # leaves a spare supervisor
     time.sleep(SETTLE_SECONDS)
-    pids, peak = (node.runner, node.network_process()), 0
+    pids, peak = node.own_processes(), 0
     for _ in range(SAMPLE_SECONDS):
         peak = max(peak, sum(map(anonymous_bytes_of, pids)))
         time.sleep(1)

@@ -84,4 +84,4 @@ def run(peer, mark, count, observe):
             if b"going\n" not in java.stdout:
                 raise RuntimeError("Quartz did not start")
             time.sleep(LEAD_SECONDS)
-            return observe([java.pid], path, count)
+            return observe(lambda: [java.pid], path, count)

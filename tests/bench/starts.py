@@ -45,14 +45,14 @@ def read_marks(path, begin_us, end_us):
         return sorted(began - due for due, began in marks if begin_us <= due < end_us)
 
 
-def observe(pids, path, count):
+def observe(find_pids, path, count):
     """Measures `count` every-second jobs once they have reached a steady state."""
     time.sleep(SETTLE_SECONDS)
     begin = int(time.time()) + 1
     time.sleep(begin - time.time())
-    used = cpu_seconds(pids)
+    used = cpu_seconds(find_pids())
     time.sleep(begin + SECONDS - time.time())
-    used = cpu_seconds(pids) - used
+    used = cpu_seconds(find_pids()) - used
     time.sleep(1.5)
     late_us = read_marks(path, begin * 1000000, (begin + SECONDS) * 1000000)
     return Result(len(late_us) / SECONDS, count * SECONDS - len(late_us), late_us, used * 1e6 / max(1, len(late_us)))
@@ -65,7 +65,7 @@ def run_ours(mark, count, gap_ms=0, binary=None):
         jobs = {f"tick-{i}": {"every": {"period": "1s", "anchor": history.text_of(ANCHOR_MS + i * gap_ms)},
                               "run": [mark, path]} for i in range(count)}
         node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
-        return observe([node.runner, node.network_process()], path, count)
+        return observe(node.own_processes, path, count)
     finally:
         agents.close()
 
@@ -74,7 +74,7 @@ def run_peer(peer, mark, count, *options):
     path = f"{peer}.marks"
     process = subprocess.Popen([peer, str(count), *options, mark, path], preexec_fn=processes.die_with_the_test)
     try:
-        return observe([process.pid], path, count)
+        return observe(lambda: [process.pid], path, count)
     finally:
         process.kill()
         process.wait()
@@ -154,8 +154,8 @@ def measure_spawn(table, rounds, build):
 
 
 def cpu_us_of(node):
-    """Returns the CPU time of the agent's two processes from their CPU clocks, which are finer than /proc."""
-    return sum(time.clock_gettime(~pid << 3 | 2) for pid in (node.runner, node.network_process())) * 1e6
+    """Returns the CPU time of the agent's processes from their CPU clocks, which are finer than /proc."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in node.own_processes()) * 1e6
 
 
 def start_with_secret(agents, key, mark):

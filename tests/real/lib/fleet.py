@@ -220,6 +220,11 @@ class Node:
     def find_cleanup_process(self):
         return next((pid for pid in processes.children_of(self.runner) if processes.name_of(pid) == CLEANUP), None)
 
+    def own_processes(self):
+        """Returns the runner, the network process and the current supervisors."""
+        supervisors = [pid for pid in processes.children_of(self.runner) if processes.name_of(pid) == "katydid-run"]
+        return [self.runner, self.network_process(), *supervisors]
+
     def network_process(self):
         return wait_until(self.find_network_process, 30, f"{self.name} has a network process")
 
