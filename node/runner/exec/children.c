@@ -212,6 +212,12 @@ void children_send(struct children_entry *entry, enum supervisor_command command
     }
 }
 
+void children_release(struct children_entry *entry, const struct run_authority *authority)
+{
+    entry->authority = *authority;
+    children_send(entry, SUPERVISOR_RELEASE);
+}
+
 void children_abandon(struct children_entry **entry)
 {
     if (!*entry)

@@ -41,6 +41,15 @@ struct children_owner {
     void *context;
 };
 
+// The keys on whose authority a run executes (loop/run_revocation.c).
+struct run_authority {
+    char job[NAME_JOB_SIZE];
+    struct node_id definer;   // signer of the definition, or of a later one with the same `command`
+    struct node_id requester; // signer of the run request, or zero if `definer` answers for it
+    struct hash command;      // hash of the signed command and the settings that it executes with
+    uint64_t stop_at_ms;      // monotonic; set while `definer` is invalid and the job may yet be adopted
+};
+
 struct children_legacy { // what a command from 1.0.0 has instead of a supervisor; 0 means none
     int lifeline[2];     // owned; a pipe whose closing kills the command (O_ASYNC, F_SETSIG)
     pid_t forwarders[2]; // in the order in which the output passes them
@@ -59,6 +68,7 @@ struct children_entry { // owners only read it
     bool is_inherited;                // the supervisor is of an earlier program, and is not used again
     bool is_lost;                     // the supervisor died before the main process
     struct children_legacy legacy;
+    struct run_authority authority; // after children_release()
     struct children_entry *next_waiting;
     size_t index; // in `items`
 };
@@ -97,9 +107,11 @@ struct children_entry *children_add_plain(struct children *children, pid_t pid, 
 // Adds a copy of an entry from before a hot upgrade. Call before children_open.
 struct children_entry *children_inherit(struct children *children, const struct children_entry *saved);
 
-// Applies TERM, KILL or RELEASE to a command's process set. A command that still waits then never starts.
+// Applies TERM or KILL to a command's process set. A command that still waits then never starts.
 // TERM has no effect before exec; KILL has.
 void children_send(struct children_entry *entry, enum supervisor_command command);
+// Lets the processes that a command has left outlive its run, for as long as `authority` is not revoked.
+void children_release(struct children_entry *entry, const struct run_authority *authority);
 // Kills the command unless it was released, calls its owner no more, and sets `*entry` to NULL. Accepts NULL
 // there. A plain child is only forgotten.
 void children_abandon(struct children_entry **entry);

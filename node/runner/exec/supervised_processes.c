@@ -183,7 +183,7 @@ bool processes_update(struct processes *processes, struct processes_run *run, ui
         return false;
     processes_thaw(processes, run, now_ms);
     run_limits_release(&run->limits, &processes->shared);
-    children_send(run->child, SUPERVISOR_RELEASE);
+    children_release(run->child, &run->authority);
     return true;
 }
 

@@ -61,19 +61,10 @@ enum processes_kind {
     PROCESSES_SERVICE,
 };
 
-// The keys on whose authority a run executes (loop/run_revocation.c).
-struct processes_authority {
-    char job[NAME_JOB_SIZE];
-    struct node_id definer;   // signer of the definition, or of a later one with the same `command`
-    struct node_id requester; // signer of the run request, or zero if `definer` answers for it
-    struct hash command;      // hash of the signed command and the settings that it executes with
-    uint64_t stop_at_ms;      // monotonic; set while `definer` is invalid and the job may yet be adopted
-};
-
 struct processes_run {
     struct run_id id;
     struct hash job; // hash that identifies the job; used to count the job's runs
-    struct processes_authority authority;
+    struct run_authority authority;
     enum processes_state state;
     enum processes_cause cause;
     struct children_entry *child; // borrowed; NULL once the processes have ended and their output is complete

@@ -4,6 +4,7 @@
 //
 // A run continues if its job was adopted: the current definition may run here and has the same command. A
 // definition with another command does not count, because its signer has not seen what is running.
+#include "node/os/process_log.h"
 #include "node/runner/loop/runner_state.h"
 #include "proto/reason/reason.h"
 
@@ -25,10 +26,10 @@ static bool is_invalid(const struct check_context *context, const struct node_id
 }
 
 static const struct rollback_entry *find_job(const struct check_context *context,
-                                             const struct processes_run *run)
+                                             const struct run_authority *authority)
 {
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    return name_split_job(run->authority.job, namespace_name, name)
+    return name_split_job(authority->job, namespace_name, name)
                ? rollback_find(&context->verified->rollback, namespace_name, name)
                : NULL;
 }
@@ -41,7 +42,7 @@ static bool is_denied(struct runner *runner, const struct check_context *context
     if (run->kind == PROCESSES_FINITE)
         return false;
     CLEANUP(check_deinit) struct check check = {0};
-    const struct rollback_entry *latest = find_job(context, run);
+    const struct rollback_entry *latest = find_job(context, &run->authority);
     struct frame_start start = {.definition = run->frame.start.definition};
     if (!definition_cache_find(&context->verified->definitions, &start.definition) && latest &&
         latest->definition.incarnation)
@@ -58,18 +59,20 @@ static bool is_denied(struct runner *runner, const struct check_context *context
 }
 
 // If the job was adopted, makes the adopting key the run's `definer` and returns true.
-static bool adopt(const struct check_context *context, struct processes_run *run)
+// `job` is the hash of the run's job, or NULL if any incarnation will do.
+static bool adopt(const struct check_context *context, struct run_authority *authority,
+                  const struct hash *job)
 {
-    const struct rollback_entry *latest = find_job(context, run);
+    const struct rollback_entry *latest = find_job(context, authority);
     if (!latest)
         return false;
     struct check check;
     const struct frame_start start = {.definition = latest->definition.by.id};
     const bool is_adopted = check_eligibility(&check, context, &start) == 0 &&
-                            hash_equal(&check.job_hash, &run->job) &&
-                            hash_equal(&check.command_hash, &run->authority.command);
+                            (!job || hash_equal(&check.job_hash, job)) &&
+                            hash_equal(&check.command_hash, &authority->command);
     if (is_adopted)
-        run->authority.definer = check.entry->signer;
+        authority->definer = check.entry->signer;
     check_deinit(&check);
     return is_adopted;
 }
@@ -86,7 +89,7 @@ static void stop(struct runner *runner, struct processes_run *run, const struct 
 
 static void check_run(struct runner *runner, const struct check_context *context, struct processes_run *run)
 {
-    struct processes_authority *authority = &run->authority;
+    struct run_authority *authority = &run->authority;
     struct reason reason;
     if (is_invalid(context, &authority->requester, &reason)) {
         stop(runner, run, &reason, context->now_ms);
@@ -94,7 +97,7 @@ static void check_run(struct runner *runner, const struct check_context *context
     }
     const bool is_valid =
         !is_invalid(context, &authority->definer, &reason) && !is_denied(runner, context, run, &reason);
-    if (is_valid || adopt(context, run)) {
+    if (is_valid || adopt(context, authority, &run->job)) {
         authority->stop_at_ms = 0;
         return;
     }
@@ -107,23 +110,43 @@ static void check_run(struct runner *runner, const struct check_context *context
                    &(struct frame){.kind = FRAME_NEED, .record = run->frame.start.definition});
 }
 
-// Kills what runs with `background: keep` have left behind, if the local policy now denies that.
-static void check_released(struct runner *runner)
+static bool is_revoked(const struct check_context *context, const struct node_id *signer)
 {
-    for (size_t i = 0; i < runner->children.count; i++)
-        if (runner->children.items[i]->command == SUPERVISOR_RELEASE &&
-            (policy_denies_background(&runner->policies[0]) ||
-             policy_denies_background(&runner->policies[1])))
-            children_send(runner->children.items[i], SUPERVISOR_KILL);
+    struct reason reason;
+    return is_invalid(context, signer, &reason) && reason_code(reason.packed) == REASON_STOPPED_KEY_REVOKED;
+}
+
+// Kills what a run with `background: keep` has left behind, if its key is revoked or the local policy denies
+// that. The expiry of a key does not count, because a short-lived one may start a daemon.
+static void check_released(struct runner *runner, const struct check_context *context,
+                           struct children_entry *child)
+{
+    struct run_authority *authority = &child->authority;
+    const struct rollback_entry *latest = find_job(context, authority);
+    if (policy_denies_background(&runner->policies[0]) || policy_denies_background(&runner->policies[1]) ||
+        is_revoked(context, &authority->requester))
+        authority->stop_at_ms = context->now_ms;
+    else if (!is_revoked(context, &authority->definer) || adopt(context, authority, NULL))
+        authority->stop_at_ms = 0;
+    else if (!authority->stop_at_ms)
+        authority->stop_at_ms = context->now_ms + ADOPTION_WAIT_MS;
+    else if (latest)
+        child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = latest->definition.by.id});
+    if (!authority->stop_at_ms || context->now_ms < authority->stop_at_ms)
+        return;
+    process_log(EFFECT_WARNING,
+                "killing the background processes of %s: its key is revoked, or the policy denies them",
+                authority->job);
+    children_send(child, SUPERVISOR_KILL);
 }
 
 void run_revocation_tick(struct runner *runner)
 {
-    check_released(runner);
-    if (!runner->processes.live_count)
-        return;
     struct check_context context = runner_context(runner);
     context.allows_pause = true; // a pause does not stop a run in progress
+    for (size_t i = 0; i < runner->children.count; i++)
+        if (runner->children.items[i]->command == SUPERVISOR_RELEASE)
+            check_released(runner, &context, runner->children.items[i]);
     for (size_t i = 0; i < runner->processes.count; i++) {
         struct processes_run *run = runner->processes.items[i];
         if (run->state == PROCESSES_RUNNING || run->state == PROCESSES_STOPPING)

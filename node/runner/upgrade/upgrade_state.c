@@ -86,6 +86,14 @@ static void masker(struct wire *wire, struct masker **member)
         *member = masker_decode(&wire->reader);
 }
 
+static void authority(struct wire *wire, struct run_authority *member)
+{
+    supervisor_wire_text(wire, member->job, sizeof member->job);
+    WIRE_BYTES(wire, member->definer.b);
+    WIRE_BYTES(wire, member->requester.b);
+    WIRE_BYTES(wire, member->command.b);
+}
+
 // The members of a child that format 1 lacks. Returns false if they are absent.
 static bool supervision(struct wire *wire, struct children_entry *child)
 {
@@ -98,6 +106,7 @@ static bool supervision(struct wire *wire, struct children_entry *child)
     WIRE_NUMBER(wire, child->command, 1);
     wire_bool(wire, &child->is_lost);
     WIRE_NUMBER(wire, child->legacy.forwarders[1], 4);
+    authority(wire, &child->authority);
     supervisor_wire_report(wire, &child->report);
     wire_check(wire, !children_is_starting(child));
     return true;
@@ -126,10 +135,7 @@ static bool run_section(struct wire *wire, struct processes_run *run, struct chi
     WIRE_BYTES(wire, run->success_codes.bits);
     wire_bool(wire, &run->keeps_background);
     WIRE_NUMBER(wire, run->values_file, 4);
-    supervisor_wire_text(wire, run->authority.job, sizeof run->authority.job);
-    WIRE_BYTES(wire, run->authority.definer.b);
-    WIRE_BYTES(wire, run->authority.requester.b);
-    WIRE_BYTES(wire, run->authority.command.b);
+    authority(wire, &run->authority);
     WIRE_NUMBER(wire, child->legacy.forwarders[0], 4);
     wire_bool(wire, &child->report.is_output_incomplete);
     WIRE_BYTES(wire, run->receipt.b);

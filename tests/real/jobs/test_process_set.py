@@ -100,6 +100,19 @@ class ProcessSet(fleet_case.FleetCase):
         self.assertEqual(len(self.lines("allowed")), 1)
         self.node.kill_runner()
 
+    def test_kept_processes_end_with_their_key_unless_the_job_is_adopted(self):
+        pids = {job: self.start(job, *NEVER, "--background", "keep", then="true", key=("--operator", self.node.operator(job)))
+                for job in ("adopted", "stolen")}
+        for job in pids:
+            self.result(job)
+        self.node.run("restart")
+        self.node.run("key", "revoke", "adopted", "--adopt")
+        self.node.run("key", "revoke", "stolen")
+        fleet.wait_until(lambda: not processes.is_running(pids["stolen"]), 30, "the daemon is killed")
+        self.assertTrue(processes.is_running(pids["adopted"]))
+        self.policy.write_text("deny background keep\n", encoding="ascii")
+        fleet.wait_until(lambda: not processes.is_running(pids["adopted"]), 30, "the policy ends the other")
+
     def test_own_path_standard_error_and_secret_files(self):
         self.node.run("secret", "set", "KEY", stdin="stands in for a key")
         script = self.folder / "script"
