@@ -26,15 +26,16 @@ class Retry(fleet_case.FleetCase):
             self.node.run("run", name, "--wait", status=fleet.FAILED)
         path = os.path.join(self.node.directory, "control")
         os.rename(path, path + "2")
-        with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as agent:
+        with socket.socket(socket.AF_UNIX) as listener:
             listener.bind(path)
             listener.listen()
-            agent.connect(path + "2")
 
             def serve():
-                with listener.accept()[0] as client:
-                    threading.Thread(target=relay, args=(client, agent, b"main/good", b"main/evil"), daemon=True).start()
-                    relay(agent, client)
+                for _ in range(2):  # the first connection asks whether the name is that of a batch
+                    with listener.accept()[0] as client, socket.socket(socket.AF_UNIX) as agent:
+                        agent.connect(path + "2")
+                        threading.Thread(target=relay, args=(client, agent, b"main/good", b"main/evil"), daemon=True).start()
+                        relay(agent, client)
 
             server = threading.Thread(target=serve, daemon=True)
             server.start()
