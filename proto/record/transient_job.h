@@ -17,6 +17,7 @@ enum {
 #define TRANSIENT_SPAN_MS_MAX (7LL * 24 * 3600 * 1000)  // longest wait for the start, and longest run
 #define TRANSIENT_LIFE_MS_MAX (16LL * 24 * 3600 * 1000) // from the signing of the definition to the expiry
 #define TRANSIENT_EXEC        "exec"                    // the prefix that `katydid exec` uses
+#define TRANSIENT_BATCH       "batch-" // with six hex digits, the name of a batch that was given none
 // The prefix of a command whose run request lists its nodes, while its definition selects more.
 #define TRANSIENT_EXEC_LISTED "exec-on"
 

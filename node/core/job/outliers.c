@@ -54,9 +54,12 @@ static bool is_batch(const struct job *job)
 }
 
 // Returns the size of the part of the job's name that the chunks of a batch share. For other jobs it includes
-// the NUL.
+// the NUL. The batches that `submit` has named itself count as one, since a loop may make one for each task.
 static size_t key_size(const struct job *job)
 {
+    const char *name = strchr(job->name, '/') + 1;
+    if (name_glob(TRANSIENT_BATCH "??????.????????.tmp??????", name))
+        return (size_t)(name - job->name) + strlen(TRANSIENT_BATCH);
     return transient_is_job(job->name) ? strlen(job->name) - TRANSIENT_SUFFIX_SIZE : strlen(job->name) + 1;
 }
 
@@ -167,10 +170,16 @@ static enum ledger_status judge(const struct job *job, const struct ledger_resul
                : LEDGER_OPEN;
 }
 
-static void add_success(struct outlier_record *record, struct outlier_node *node, uint32_t count)
+static void add_success(struct outlier_record *record, struct outlier_node *node,
+                        const struct ledger_result *result)
 {
-    record->success_count += count;
-    record->steady_count += count;
+    // A probe is a first attempt, so a retry that succeeds says nothing against its node.
+    record->success_count += result->attempt == 1 ? result->count : 0;
+    record->steady_count += result->count;
+    // A run that was under way during the failures may have had a sound GPU, and left the broken one free.
+    if (node->is_failing && result->count == 1 && result->started_ms < node->ended_ms &&
+        is_batch(record->job))
+        return;
     record->flaky_count = MIN_OF(MAX_OF(record->flaky_count, node->failure_count), (uint32_t)FLAKY_COUNT_MAX);
     if (record->steady_count >= STEADY_COUNT)
         record->flaky_count = 0;
@@ -235,7 +244,7 @@ void outliers_add_result(struct jobs *jobs, const struct job *job, const struct 
         return;
     record->job = job;
     if (status == LEDGER_OK)
-        add_success(record, entry, result->count);
+        add_success(record, entry, result);
     else
         add_failure(jobs, record, entry, result);
     entry->run = result->run;

@@ -316,7 +316,8 @@ int commands_submit(const struct command_line *line)
     struct input_tasks tasks = {0};
     uint8_t random[3];
     clock_entropy(random, sizeof random);
-    const struct print_text generated = print_format("batch-%s", print_hex(random, sizeof random).text);
+    const struct print_text generated =
+        print_format(TRANSIENT_BATCH "%s", print_hex(random, sizeof random).text);
     const char *name = command_line_find(line, "batch");
     if (command_line_has(line, "print-id") &&
         (command_line_has(line, "wait") || command_line_has(line, "json")))
