@@ -21,7 +21,7 @@ struct escaping {
     // Appends the first character of `text`, and returns how many bytes that was.
     size_t (*add)(const struct escaping *escaping, struct bytes text, struct buffer *out);
     const char *characters; // those that `add` treats specially
-    const char *text;       // for URLs, the digits; for quotes, the replacement
+    const char *text;       // for URLs and \x, the digits; for quotes, the replacement
     bool is_ascii;          // other characters are escaped too
 };
 
@@ -51,6 +51,8 @@ static size_t add_backslashed(const struct escaping *escaping, struct bytes text
         buffer_add_u8(out, byte);
     else if (byte == '\t')
         buffer_add_text(out, "\\t");
+    else if (escaping->text)
+        buffer_add(out, (const char[]){'\\', 'x', escaping->text[byte >> 4], escaping->text[byte & 15]}, 4);
     else
         buffer_add_format(out, "\\%03o", byte);
     return 1;
@@ -60,6 +62,18 @@ static size_t add_replaced(const struct escaping *escaping, struct bytes text, s
 {
     if (is_among(text.data[0], escaping->characters))
         buffer_add_text(out, escaping->text);
+    else
+        buffer_add_u8(out, text.data[0]);
+    return 1;
+}
+
+// HTML and XML. `characters` become entities; `text` is that of the apostrophe.
+static size_t add_entity(const struct escaping *escaping, struct bytes text, struct buffer *out)
+{
+    static const char SPECIAL[] = "&<>\"'";
+    const char *const entities[] = {"&amp;", "&lt;", "&gt;", "&quot;", escaping->text};
+    if (is_among(text.data[0], escaping->characters))
+        buffer_add_text(out, entities[strchr(SPECIAL, text.data[0]) - SPECIAL]);
     else
         buffer_add_u8(out, text.data[0]);
     return 1;
@@ -101,6 +115,13 @@ static const struct escaping ESCAPINGS[] = {
     {add_backslashed, "\\'", NULL, true},                       // $'...' in bash -x; Python's repr()
     {add_backslashed, "\\\"$`", NULL, false},                   // bash's `export -p`
     {add_backslashed, " !\"$&'()*,;<>?[\\]^`{|}", NULL, false}, // printf %q
+    {add_backslashed, "\\'", NULL, false},                      // Python's repr() of text that is not ASCII
+    {add_backslashed, "\\'", LOWER_HEX, true},                  // Python's bytes
+    {add_backslashed, "\\", LOWER_HEX, true},                   // the same in double quotes
+    {add_entity, "&<>", "", false},                             // XML text
+    {add_entity, "&<>\"'", "&apos;", false},                    // XML attributes
+    {add_entity, "&<>\"'", "&#39;", false},                     // HTML
+    {add_entity, "&<>\"'", "&#x27;", false},                    // Python's html.escape()
 };
 
 // --- base64 and hexadecimal ---

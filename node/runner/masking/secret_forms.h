@@ -1,7 +1,7 @@
 // secret_forms.h - lists the forms in which programs commonly print a secret.
 //
 // These are the value and each of its lines, without surrounding white space; each line as it is escaped for
-// URLs, JSON and shells; and the value in base64 and hexadecimal.
+// URLs, JSON, XML and shells; and the value in base64 and hexadecimal.
 #ifndef NODE_RUNNER_MASKING_SECRET_FORMS_H
 #define NODE_RUNNER_MASKING_SECRET_FORMS_H
 

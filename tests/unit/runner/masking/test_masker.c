@@ -72,6 +72,8 @@ static void encoded_values_are_masked(void **state)
     const char *value = "q7V~~~ +9K/t'B\"\\<$é😀4z";
     check(value, "", "q7V~~~%20%2B9K%2Ft%27B%22%5C%3C%24%C3%A9%F0%9F%98%804z\n", "***\n");
     check(value, "", "q7V~~~%20%2B9K/t%27B%22%5C%3C%24%C3%A9%F0%9F%98%804z\n", "***\n");
+    check(value, "", "q7V~~~ +9K/t&#x27;B&quot;\\&lt;$\u00e9\U0001f6004z\n", "***\n");
+    check(value, "", "q7V~~~ +9K/t\\'B\"\\\\<$\\xc3\\xa9\\xf0\\x9f\\x98\\x804z\n", "***\n");
     check(value, "", "q7V~~~+%2B9K%2Ft%27B%22%5C%3C%24%C3%A9%F0%9F%98%804z\n", "***\n");
     check(value, "", "\"q7V~~~ +9K/t'B\\\"\\\\<$\\u00e9\\ud83d\\ude004z\"\n", "\"***\"\n");
     check(value, "", "\"q7V~~~ +9K/t'B\\\"\\\\<$é😀4z\"\n", "\"***\"\n");
