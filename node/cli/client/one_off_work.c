@@ -62,7 +62,8 @@ static bool count_batch(struct client *client, struct one_off_item *item)
     item->failed_count = batch->failed_count;
     item->unrun_count = batch->unrun_count;
     item->running_count = batch->running_count;
-    item->waiting_count = batch->waiting_count + batch->missing_count;
+    item->waiting_count = batch->waiting_count - batch->paused_count + batch->missing_count;
+    item->paused_count = batch->paused_count;
     return true;
 }
 
@@ -117,7 +118,7 @@ void one_off_fetch(const struct client *origin, struct one_off_work *work)
         struct one_off_item item = work->items[i];
         if (clock_now_ms() >= until_ms || !(item.is_batch ? count_batch : count_exec)(&client, &item))
             work->unchecked_count++;
-        else if (needs_look(&item) || item.running_count)
+        else if (needs_look(&item) || item.running_count || item.paused_count)
             work->items[kept++] = item;
     }
     work->count = kept;
@@ -133,9 +134,9 @@ bool one_off_needs_look(const struct one_off_work *work)
 
 static void print_item(const struct one_off_item *item)
 {
-    static const char *const WORDS[] = {"failed", "not run", "running", "waiting"};
+    static const char *const WORDS[] = {"failed", "not run", "running", "waiting", "paused"};
     const uint32_t counts[] = {item->failed_count, item->unrun_count, item->running_count,
-                               item->waiting_count};
+                               item->waiting_count, item->paused_count};
     struct print_text text = print_format("%u ok", item->ok_count);
     for (size_t i = 0; i < COUNT_OF(counts); i++)
         if (counts[i])
@@ -171,7 +172,7 @@ json_t *one_off_document(const struct one_off_work *work)
                                                document_number(item->failed_count), "tasks_not_run",
                                                document_number(item->unrun_count), "tasks_running",
                                                document_number(item->running_count), "tasks_waiting",
-                                               document_number(item->waiting_count)));
+                                               document_number(item->waiting_count + item->paused_count)));
     }
     return json_pack("{s:o, s:o}", "items", items, "unchecked", document_number(work->unchecked_count));
 }

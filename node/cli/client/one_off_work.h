@@ -10,7 +10,8 @@ struct one_off_item {
     char name[NAME_JOB_SIZE];
     bool is_batch;
     int64_t requested_ms, expires_ms; // wall times of the latest run request and of its expiry
-    uint32_t ok_count, failed_count, unrun_count, running_count, waiting_count; // tasks or nodes
+    uint32_t ok_count, failed_count, unrun_count, running_count, waiting_count,
+        paused_count; // tasks or nodes
 };
 
 struct one_off_work {           // starts zeroed
