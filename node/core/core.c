@@ -221,13 +221,27 @@ static void slots_changed(struct core *core, uint16_t slots)
     fleet_dirty(&core->fleet);
 }
 
+enum { HANDOVER_MS = 3000 }; // a shorter stop is often a restart, and not worth moving the jobs
+
 // Records the outcomes that only this node knows, while its peers can still receive them.
 static void prepare_stop(struct core *core)
 {
     core->self.is_stopping = true;
+    core->self.handover_ms = core->self.now_ms + HANDOVER_MS;
     for (size_t i = 0; core->self.drained && i < core->jobs.count; i++)
         schedule_expire(&core->schedule, core->jobs.items[i]);
     coalesce_write_all(&core->runs);
+}
+
+// Gives the jobs to other nodes while a long grace period holds up the stop.
+static void hand_over_if_slow(struct core *core)
+{
+    struct self *self = &core->self;
+    if (!self->is_stopping || self->is_handing_over || !self->is_ready || self->now_ms < self->handover_ms)
+        return;
+    self->is_handing_over = true;
+    fleet_renew(&core->fleet);
+    fleet_dirty(&core->fleet);
 }
 
 static void runner_frame(struct core *core, const struct frame *frame)
@@ -245,6 +259,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
             prepare_stop(core);
         core->self.is_stopping = frame->is_stopping;
         become_ready(core);
+        hand_over_if_slow(core);
         return;
     case FRAME_ZONE:
         jobs_on_zone(&core->ingest, frame);

@@ -117,6 +117,14 @@ static bool has_others(const struct api *api)
     return false;
 }
 
+static bool runs_service(const struct api *api)
+{
+    for (size_t i = 0; i < api->runs->count; i++)
+        if (api->runs->items[i]->is_service)
+            return true;
+    return false;
+}
+
 // Waits until this node has reached a peer and shared its recent changes. Leaving earlier would lose those
 // changes, and no peer would learn of the departure.
 void api_leave_find_peer(struct api *api, struct answer *answer)
@@ -126,6 +134,12 @@ void api_leave_find_peer(struct api *api, struct answer *answer)
     answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_DRAIN_POLL_MS);
     if (has_others(api) && is_early && api->self->now_ms < answer->deadline_ms)
         return;
+    if (runs_service(
+            api)) { // it must end first, or the fleet would start a second copy during its grace period
+        if (!api->self->drained)
+            set_drained(api, true);
+        return;
+    }
     answer->stage = ANSWER_REPLICATING;
     answer->deadline_ms = api->self->now_ms + REPLICATE_MS;
     api_leave_replicate(api, answer);

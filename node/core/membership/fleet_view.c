@@ -218,8 +218,8 @@ bool fleet_takes_work(const struct fleet *fleet)
 {
     bool has_space = fleet->self->storage == EVENT_STORAGE_OK ||
                      (fleet->self->storage == EVENT_STORAGE_FULL && fleet_is_alone(fleet));
-    return fleet->self->is_ready && fleet->self->slots && !fleet->self->drained && !fleet_is_out(fleet) &&
-           has_space;
+    return fleet->self->is_ready && fleet->self->slots && !fleet->self->drained &&
+           !fleet->self->is_handing_over && !fleet_is_out(fleet) && has_space;
 }
 
 bool fleet_is_offline(const struct fleet *fleet, const struct node_id *id)

@@ -68,6 +68,7 @@ static void obey(struct schedule *schedule, struct job *job, const struct node_i
 static void handle(struct schedule *schedule, struct job *job, const struct node_id *from,
                    const struct live_run_message *message)
 {
+    jobs_wake(schedule->jobs, job);
     if (message->is_stop_order)
         obey(schedule, job, from, &message->report);
     else
@@ -247,8 +248,10 @@ static void report(struct schedule *schedule, struct job *job, const struct owne
 
 static void begin_reports(struct schedule *schedule, struct job *job)
 {
-    if (!live_runs_get(job)->reporter.is_active)
-        wake_soon(schedule, job);
+    if (live_runs_get(job)->reporter.is_active)
+        return;
+    jobs_wake(schedule->jobs, job);
+    wake_soon(schedule, job);
     job->live->reporter.is_active = true;
 }
 

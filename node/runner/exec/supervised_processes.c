@@ -173,6 +173,8 @@ bool processes_update(struct processes *processes, struct processes_run *run, ui
     run->frame.pid = report->pid;
     if (is_first && report->pid && run->is_frozen)
         processes_freeze_now(processes, run, now_ms);
+    if (report->is_output_incomplete && run->kind == PROCESSES_SERVICE) // only a restart gives it a log again
+        processes_signal(processes, run, FRAME_TERM, PROCESSES_NOT_STOPPED, now_ms);
     if (report->phase != SUPERVISOR_EXITED)
         return report->phase > SUPERVISOR_EXITED;
     if (!keeps_leftovers(run)) {

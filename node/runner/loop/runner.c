@@ -307,7 +307,7 @@ static void stop_network_process(struct runner *runner, uint64_t now_ms)
         runner->linger_until_ms = MIN_OF(now_ms + 2 * RUNNER_BEAT_MS, runner->stop_at_ms - CHILD_STOP_MS);
     else
         runner->linger_until_ms = MIN_OF(runner->linger_until_ms, now_ms + RUNNER_LINGER_MS);
-    if (now_ms < runner->linger_until_ms && runner->child.state == CHILD_UP)
+    if (now_ms < runner->linger_until_ms && (runner->child.state == CHILD_UP || runner->processes.live_count))
         return;
     runner->linger_until_ms = 0;
     child_stop(&runner->child, now_ms);

@@ -113,6 +113,34 @@ class ProcessSet(fleet_case.FleetCase):
         self.policy.write_text("deny background keep\n", encoding="ascii")
         fleet.wait_until(lambda: not processes.is_running(pids["adopted"]), 30, "the policy ends the other")
 
+    def test_a_long_grace_period_holds_up_no_other_job(self):
+        self.start("slow", *SERVICE, "--node", "one")
+        two = self.fleet.join("two", self.node)
+        self.node.add("tick", "--every", "1s", "--prefer", "one", "--", "true")
+        fleet.wait_until(lambda: two.run("show", "tick", status=None).returncode == 0, 30, "two has the job")
+        for pid in self.node.network_process(), self.node.runner:  # as pkill does
+            processes.send(pid, signal.SIGTERM)
+
+        def has_moved():
+            rows = two.ask("runs", "--limit", "1000", status=None)["items"]
+            return {("tick", "two", "ok"), ("slow", "one", None)} <= {(row["job"], row["node"], row["outcome"]) for row in rows}
+        fleet.wait_until(has_moved, 60, "two runs the job while the service stops")
+        self.finish("slow")
+        self.node.stop()
+
+    def test_a_service_restarts_without_its_forwarder_and_ends_before_its_node_leaves(self):
+        self.node.run("secret", "set", "TOKEN", stdin="some-value")
+        self.start("mute", *SERVICE, "--secret", "TOKEN")
+        processes.send(*fleet.wait_until(lambda: [pid for pid in processes.descendants_of(self.node.runner)
+                                                  if processes.name_of(pid) == "katydid-output"], 30, "a forwarder"), signal.SIGKILL)
+        self.finish("mute")
+        self.node.run("rm", "mute")
+        self.start("slow", *SERVICE, "--node", "one")
+        two = self.fleet.join("two", self.node)
+        (self.folder / "slow.gate").touch()
+        self.node.run("leave")
+        self.assertEqual(two.ask("runs", "slow", "--node", "one", status=None)["items"][-1]["reason_code"], "service_moved")
+
     def test_own_path_standard_error_and_secret_files(self):
         self.node.run("secret", "set", "KEY", stdin="stands in for a key")
         script = self.folder / "script"

@@ -77,6 +77,12 @@ static size_t listed_as_running(struct sim *sim, enum control_request_kind kind,
     return count;
 }
 
+static void collect_logged(const struct control_reply *reply, void *run)
+{
+    if (reply->kind == CONTROL_REPLY_LOG)
+        *(struct run_id *)run = reply->is.log.run;
+}
+
 static struct sim *begin(uint64_t seed)
 {
     return scenario_begin_with_workers(seed, 5, 2, "2026-09-22 10:00:20");
@@ -153,6 +159,7 @@ static void a_copy_that_was_given_up_outlasts_its_owners_and_its_history(void **
     struct sim *sim = begin(1);
     struct sim_job job = service("bridge");
     job.prefer = "n6";
+    job.work[1] = "say=20";
     job.keep_ms = MINUTES(5);
     scenario_define(sim->nodes[0], &job);
     sim_run(sim, 20000);
@@ -163,7 +170,11 @@ static void a_copy_that_was_given_up_outlasts_its_owners_and_its_history(void **
     sim_run(sim, 30000);
     assert_int_equal(listed_as_running(sim, CONTROL_RUNS, "main/bridge"), 1);
     assert_int_equal(listed_as_running(sim, CONTROL_WHY, "main/bridge"), 1);
-    assert_int_equal(listed_as_running(sim, CONTROL_LOGS, "main/bridge"), 1);
+    struct run_id logged = {0};
+    scenario_request(sim->nodes[0],
+                     &(struct control_request){.kind = CONTROL_LOGS, .job = "main/bridge", .run = ""},
+                     collect_logged, &logged);
+    assert_ptr_equal(sim_check_find_start(sim, &logged), &sim->check->starts[0]);
     sim_run(sim, MINUTES(20));
     assert_int_equal(status_at(sim->nodes[0]).bad_count, 0);
     for (size_t i = 0; i < 5; i++) {
@@ -301,7 +312,7 @@ static void a_group_over_its_limit_is_reported_until_a_run_ends(void **state)
         scenario_define(sim->nodes[0], &(struct sim_job){.name = NAMES[i],
                                                          .cron = "0 3 * * *",
                                                          .node = i ? "n2" : "n4",
-                                                         .group = {"disk", 1},
+                                                         .group = {.name = "disk", .limit = 1},
                                                          .work = {i ? "for=150000" : "for=900000"}});
         scenario_run_now(sim->nodes[0], NAMES[i]);
     }
