@@ -159,6 +159,20 @@ static bool is_usable(const struct ingest *ingest, const struct retired_item *it
            !may_be_undone(ingest, item, due);
 }
 
+// Returns the time up to which records of the schedule may be missing. This node's own tasks need no copying,
+// so for those a history that was not copied in full is complete from the oldest one on.
+static int64_t low_water_ms(const struct ingest *ingest, const struct retired_item *item,
+                            const struct answer *answer)
+{
+    int64_t mark_ms = MIN_OF(answer->history_end.deleted_ms, item->until_ms);
+    for (size_t i = 0;
+         item->is_per_node && answer->history_end.limit == HISTORY_NOT_COPIED && i < answer->history.count;
+         i++)
+        if (is_usable(ingest, item, &answer->history.items[i]))
+            mark_ms = MIN_OF(mark_ms, answer->history.items[i].key.due_ms);
+    return mark_ms;
+}
+
 // Advances each trigger's cursor (the time up to which all due times are handled) over the records in the
 // query result, stopping at the first due time without a record. The history must be sorted.
 static void advance_cursors(struct ingest *ingest, const struct retired_view *view,
@@ -166,8 +180,7 @@ static void advance_cursors(struct ingest *ingest, const struct retired_view *vi
 {
     struct retired_item *item = view->item;
     for (size_t i = 0; i < item->trigger_count; i++) // nothing is missed below the low-water mark
-        item->decided_ms[i] =
-            MAX_OF(item->decided_ms[i], MIN_OF(answer->history_end.deleted_ms, item->until_ms));
+        item->decided_ms[i] = MAX_OF(item->decided_ms[i], low_water_ms(ingest, item, answer));
     for (size_t i = answer->history.count; i-- > 0;) {
         const struct history_item *due = &answer->history.items[i];
         int64_t next_ms;
