@@ -74,6 +74,7 @@ static void boot(struct core *core, const struct event_boot *boot)
         self->resources[i] = boot->capacity.items[i];
     core->self.retention = boot->retention;
     dispatch_init(&core->schedule, boot->discipline);
+    core->net.sockets.count = boot->stream_count_max;
     self->profile = boot->profile;
     self->confined = boot->confined;
     self->features = features_of_build();

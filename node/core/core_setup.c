@@ -82,6 +82,7 @@ void core_free(struct core *core)
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);
     paths_deinit(&core->net.paths);
+    connection_limit_deinit(&core->net.callers);
     timer_queue_deinit(&core->net.timers);
     join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);

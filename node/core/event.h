@@ -142,6 +142,7 @@ struct event_boot {
     const char *discipline;
     enum profile profile;
     struct event_retention retention;
+    size_t stream_count_max; // sockets for connections with other nodes, or 0 for LIMIT_STREAM_COUNT_MIN
 };
 
 struct event {

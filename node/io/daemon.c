@@ -81,6 +81,7 @@ struct daemon {
     uv_timer_t listen_timer;
     struct confine_report confined;
     char only_user[NAME_SIZE]; // see struct event_boot; or ""
+    size_t stream_count_max;
     unsigned drain_polls;
     bool is_loaded;
     bool is_stopping;
@@ -474,6 +475,7 @@ static void boot(struct daemon *daemon, uint64_t generation)
     boot->discipline = options->discipline;
     boot->profile = options->profile;
     boot->retention = options->retention;
+    boot->stream_count_max = daemon->tcp.stream_count_max = daemon->stream_count_max;
     boot->seeds = seeds;
     boot->seed_count = options->seed_count +
                        listen_load_seeds(CHILD_NET_FD, seeds + options->seed_count, LIMIT_ADDRESS_COUNT_MAX);
@@ -617,6 +619,7 @@ int daemon_main(int argc, char **argv)
     }
     const struct passwd *user = owner_of_control() ? getpwuid(owner_of_control()) : NULL; // the runner's
     snprintf(daemon.only_user, sizeof daemon.only_user, "%s", user ? user->pw_name : "");
+    daemon.stream_count_max = tcp_stream_budget();
     confine(&daemon.confined);
     if (daemon.confined.confined != MEMBER_CONFINED_FULL)
         process_log(EFFECT_WARNING, "the network process is not fully sandboxed; missing: %s",

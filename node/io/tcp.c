@@ -4,6 +4,7 @@
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include "node/os/clock.h"
@@ -11,13 +12,13 @@
 
 // Reads are small because libuv does up to 32 in a row. Verifying the signatures in that much data must not
 // block the loop for long.
-enum { READ_SIZE = 8 * 1024, BACKLOG = 128 };
+enum { READ_SIZE = 8 * 1024, BACKLOG = 1024 };
 
 // States: CONNECTING -> OPEN -> FINISHING. A stream can fail in any state and is then removed.
 enum stream_state { CONNECTING, OPEN, FINISHING };
 
 struct tcp_stream {
-    struct tcp_stream *next;
+    struct tree_node by_id, timed; // `by_id` must be the first member
     struct tcp *tcp;
     uint64_t id;
     uv_tcp_t handle;
@@ -35,6 +36,25 @@ struct stream_write {
     uv_write_t request;
     uint8_t data[];
 };
+
+static int compare_id(const struct tree_node *node, const void *id)
+{
+    return ORDER_OF(((const struct tcp_stream *)(const void *)node)->id, *(const uint64_t *)id);
+}
+
+static int compare_timed(const struct tree_node *node, const void *id)
+{
+    return compare_id(node - 1, id);
+}
+
+// Sets the stream's deadline, or removes it if that is 0.
+static void set_deadline(struct tcp_stream *stream, uint64_t deadline_ms)
+{
+    (void)tree_remove(&stream->tcp->timed, &stream->id);
+    stream->deadline_ms = deadline_ms;
+    if (deadline_ms)
+        tree_add(&stream->tcp->timed, &stream->timed, &stream->id);
+}
 
 static void stream_free(uv_handle_t *idle)
 {
@@ -59,11 +79,8 @@ static void drop(struct tcp_stream *stream)
     if (is_dropped(stream))
         return;
     struct tcp *tcp = stream->tcp;
-    struct tcp_stream **link = &tcp->streams;
-    while (*link != stream)
-        link = &(*link)->next;
-    *link = stream->next;
-    tcp->stream_count--;
+    (void)tree_remove(&tcp->streams, &stream->id);
+    set_deadline(stream, 0);
     tcp->accepted_count -= stream->is_accepted;
     uv_idle_stop(&stream->idle);
     uv_close((uv_handle_t *)&stream->handle, handle_closed);
@@ -100,20 +117,10 @@ static struct tcp_stream *add_stream(struct tcp *tcp, uint64_t id)
     struct tcp_stream *stream = base_alloc(1, sizeof *stream);
     stream->tcp = tcp;
     stream->id = id;
-    stream->next = tcp->streams;
-    tcp->streams = stream;
-    tcp->stream_count++;
+    tree_add(&tcp->streams, &stream->by_id, &id);
     uv_tcp_init(tcp->loop, &stream->handle);
     uv_idle_init(tcp->loop, &stream->idle);
     stream->handle.data = stream->idle.data = stream->connect.data = stream->shutdown.data = stream;
-    return stream;
-}
-
-static struct tcp_stream *find(const struct tcp *tcp, uint64_t id)
-{
-    struct tcp_stream *stream = tcp->streams;
-    while (stream && stream->id != id)
-        stream = stream->next;
     return stream;
 }
 
@@ -149,7 +156,7 @@ static void start_stream(struct tcp_stream *stream)
 {
     struct event event = event_of(stream, EVENT_STREAM_OPENED);
     stream->state = OPEN;
-    stream->deadline_ms = 0;
+    set_deadline(stream, 0);
     uv_tcp_nodelay(&stream->handle, 1);
     uv_tcp_keepalive(&stream->handle, 1, TCP_KEEP_ALIVE_S);
     // Give up early on unacknowledged data. By default the kernel retransmits for 15 minutes, at intervals of
@@ -179,8 +186,8 @@ static void accepted(uv_stream_t *handle, int status)
     stream->is_accepted = true;
     tcp->accepted_count++;
     bool is_good = uv_accept(handle, (uv_stream_t *)&stream->handle) == 0 &&
-                   tcp->stream_count <= LIMIT_STREAM_COUNT_MAX &&
-                   tcp->accepted_count <= LIMIT_ACCEPTED_STREAM_COUNT_MAX &&
+                   tcp->streams.count <= tcp->stream_count_max &&
+                   tcp->accepted_count <= tcp->stream_count_max - LIMIT_DIALED_STREAM_COUNT &&
                    uv_tcp_getpeername(&stream->handle, (struct sockaddr *)&peer, &size) == 0 &&
                    socket_to_address((const struct sockaddr *)&peer, &stream->peer);
     if (is_good) {
@@ -191,9 +198,21 @@ static void accepted(uv_stream_t *handle, int status)
     drop(stream);
 }
 
+size_t tcp_stream_budget(void)
+{
+    enum { OTHER_COUNT = 2 * LIMIT_RUNNING_COUNT_MAX + 1024 }; // output pipes; clients, webhooks and files
+    struct rlimit limit = {0};
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    const rlim_t count = limit.rlim_cur - MIN_OF(limit.rlim_cur / 2, (rlim_t)OTHER_COUNT);
+    return (size_t)MIN_OF(MAX_OF(count, (rlim_t)LIMIT_STREAM_COUNT_MIN), (rlim_t)LIMIT_STREAM_COUNT_MAX);
+}
+
 void tcp_open(struct tcp *tcp, uv_loop_t *loop, struct feed *feed)
 {
     *tcp = (struct tcp){.loop = loop, .feed = feed, .read_buffer = base_alloc(READ_SIZE, 1)};
+    tcp->stream_count_max = LIMIT_STREAM_COUNT_MIN;
+    tree_init(&tcp->streams, compare_id);
+    tree_init(&tcp->timed, compare_timed);
 }
 
 int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret_bound)
@@ -274,12 +293,12 @@ static int bind_source(const struct tcp *tcp, struct tcp_stream *stream)
 void tcp_connect(struct tcp *tcp, uint64_t id, const struct address *to)
 {
     struct sockaddr_storage system;
-    assert(id % 2 == 1 && !find(tcp, id));
+    assert(id % 2 == 1 && !tree_find(&tcp->streams, &id));
     struct tcp_stream *stream = add_stream(tcp, id);
     stream->peer = *to;
-    stream->deadline_ms = clock_now_ms() + TCP_CONNECT_MS;
+    set_deadline(stream, clock_now_ms() + TCP_CONNECT_MS);
     socket_from_address(to, &system);
-    bool has_slot = tcp->stream_count <= LIMIT_STREAM_COUNT_MAX;
+    bool has_slot = tcp->streams.count <= tcp->stream_count_max;
     if (!has_slot || bind_source(tcp, stream) ||
         uv_tcp_connect(&stream->connect, &stream->handle, (const struct sockaddr *)&system, connected))
         uv_idle_start(&stream->idle, fail_later);
@@ -308,7 +327,7 @@ static void on_written(uv_write_t *request, int status)
 
 void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
 {
-    struct tcp_stream *stream = find(tcp, id);
+    struct tcp_stream *stream = tree_find(&tcp->streams, &id);
     if (!stream || stream->state == FINISHING || uv_is_active((uv_handle_t *)&stream->idle))
         return;
     uv_stream_t *handle = (uv_stream_t *)&stream->handle;
@@ -334,29 +353,30 @@ static void finished(uv_shutdown_t *request, int status)
 
 void tcp_finish(struct tcp *tcp, uint64_t id)
 {
-    struct tcp_stream *stream = find(tcp, id);
+    struct tcp_stream *stream = tree_find(&tcp->streams, &id);
     if (!stream || stream->state == FINISHING)
         return;
     bool is_open = stream->state == OPEN && !uv_is_active((uv_handle_t *)&stream->idle);
     stream->state = FINISHING;
-    stream->deadline_ms = clock_now_ms() + TCP_CLOSE_MS;
+    set_deadline(stream, clock_now_ms() + TCP_CLOSE_MS);
     if (!is_open || uv_shutdown(&stream->shutdown, (uv_stream_t *)&stream->handle, finished))
         drop(stream);
 }
 
 void tcp_tick(struct tcp *tcp, uint64_t now_ms)
 {
-    for (struct tcp_stream *stream = tcp->streams; stream; stream = stream->next)
-        if (stream->deadline_ms && now_ms >= stream->deadline_ms)
-            // Report the failure later, because notifying the core now could modify the list of streams
-            // during this loop.
+    for (struct tree_node *node = tree_find_first(&tcp->timed); node;) {
+        struct tcp_stream *stream = CONTAINER_OF(node, struct tcp_stream, timed);
+        if (now_ms >= stream->deadline_ms)
             uv_idle_start(&stream->idle, fail_later);
+        node = tree_find_after(&tcp->timed, &stream->id);
+    }
 }
 
 void tcp_close(struct tcp *tcp)
 {
-    while (tcp->streams)
-        drop(tcp->streams);
+    while (tcp->streams.count)
+        drop(tree_find_first(&tcp->streams));
     for (size_t i = 0; i < tcp->listener_count; i++)
         if (!tcp->listeners[i].is_closed)
             uv_close((uv_handle_t *)&tcp->listeners[i].handle, NULL);

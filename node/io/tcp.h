@@ -2,13 +2,14 @@
 //
 // Outgoing streams have odd ids chosen by the core, and accepted streams have even ids. A failed or broken
 // stream is reported once with EVENT_STREAM_CLOSED; a stream that the core closes produces no more events.
-// There are at most LIMIT_STREAM_COUNT_MAX streams, of which LIMIT_ACCEPTED_STREAM_COUNT_MAX are incoming;
+// There are at most `stream_count_max` streams, of which LIMIT_DIALED_STREAM_COUNT cannot be incoming;
 // further ones are refused. The core decides which incoming streams to keep.
 #ifndef NODE_IO_TCP_H
 #define NODE_IO_TCP_H
 
 #include <uv.h>
 
+#include "crdt/avl_tree.h"
 #include "node/io/event_feed.h"
 
 enum {
@@ -38,14 +39,17 @@ struct tcp {
     struct tcp_listener listeners[TCP_LISTENER_COUNT_MAX];
     size_t listener_count;
     bool is_started;
-    struct tcp_stream *streams; // owned
-    size_t stream_count;
+    struct tree streams;     // owned; by id
+    struct tree timed;       // those that have a deadline
+    size_t stream_count_max; // LIMIT_STREAM_COUNT_MIN unless the caller sets it
     size_t accepted_count;
     uint64_t last_accepted; // id of the last accepted stream; always even
     uint64_t refused;
     uint8_t *read_buffer; // owned; read buffer shared by all streams
 };
 
+// Returns how many streams the descriptor limit allows, which the runner has raised as far as it may.
+size_t tcp_stream_budget(void);
 void tcp_open(struct tcp *tcp, uv_loop_t *loop, struct feed *feed);
 // Starts listening; port 0 picks a free port. Returns 0 or a libuv error, and the bound address in
 // `*ret_bound`. Connections wait until tcp_start.

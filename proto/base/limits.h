@@ -70,9 +70,10 @@ enum {
     LIMIT_CONTROL_FRAME_SIZE_MAX = 256 * 1024,
     LIMIT_RUNNER_FRAME_SIZE_MAX = 80 * 1024,
     LIMIT_CONTROL_CLIENT_COUNT_MAX = 64,
-    LIMIT_STREAM_COUNT_MAX = 256,
-    // Maximum incoming streams; the rest of LIMIT_STREAM_COUNT_MAX is reserved for outgoing ones
-    LIMIT_ACCEPTED_STREAM_COUNT_MAX = 208,
+    // Connections with other nodes. Between these bounds, the number follows the descriptor limit.
+    LIMIT_STREAM_COUNT_MIN = 512,
+    LIMIT_STREAM_COUNT_MAX = 128 * 1024,
+    LIMIT_DIALED_STREAM_COUNT = 48, // of those, this many are reserved for outgoing ones
     // Once this many bytes are queued on a stream, further replies wait until the peer has read them
     LIMIT_STREAM_BURST_SIZE = 256 * 1024,
     LIMIT_WEBHOOK_PORT_MIN = 1024, // lower ports are reserved for root

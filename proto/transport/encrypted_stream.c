@@ -13,7 +13,6 @@ enum {
     CONFIRM_SIZE_MAX = CONFIRM_SIZE_MIN + STREAM_CONFIRM_PAYLOAD_MAX,
     FRAME_SIZE_MIN = 1 + NOISE_TAG_SIZE,
     FRAME_SIZE_MAX = FRAME_SIZE_MIN + LIMIT_STREAM_FRAME_SIZE_MAX,
-    KEPT_INPUT_SIZE = 4096, // largest input buffer that an idle stream keeps
 };
 
 _Static_assert((int)NOISE_KEY_SIZE == (int)HASH_SIZE, "a hash is used as the pre-shared key");
@@ -210,15 +209,15 @@ void stream_deinit(struct stream *stream)
     sodium_memzero(stream, sizeof *stream);
 }
 
-// Discards the input that stream_next has consumed, and frees a large buffer once it is empty.
+// Discards the input that stream_next has consumed, and frees empty buffers, since a node may have thousands
+// of idle streams.
 static void drop_consumed(struct stream *stream)
 {
     if (stream->consumed < stream->input.size)
         buffer_drop_front(&stream->input, stream->consumed);
-    else if (stream->input.capacity > KEPT_INPUT_SIZE)
-        buffer_deinit(&stream->input);
     else
-        buffer_clear(&stream->input);
+        buffer_deinit(&stream->input);
+    buffer_deinit(&stream->payload);
     stream->consumed = 0;
 }
 

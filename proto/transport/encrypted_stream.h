@@ -41,7 +41,7 @@ enum {
 
 enum stream_purpose {
     STREAM_JOIN = 1, // opened by a node that wants to join; the stream's tag identifies its invite
-    STREAM_PEER = 2, // opened by a member of the fleet; the stream's tag is zero
+    STREAM_PEER = 2, // opened by a member of the fleet; the tag may hint at its role
 };
 
 enum stream_state {
@@ -69,7 +69,7 @@ enum {
 struct stream_options {
     bool initiator;
     enum stream_purpose purpose;  // set by the initiator; the responder reads it from message 1
-    uint8_t tag[STREAM_TAG_SIZE]; // set by the initiator; zero for STREAM_PEER
+    uint8_t tag[STREAM_TAG_SIZE]; // set by the initiator
     struct fleet_id fleet;
     struct dh_secret identity;  // the node's datagram key
     struct dh_secret ephemeral; // random ephemeral key, for this stream only

@@ -46,6 +46,7 @@ static const char SYSTEMD[] =
          "RestartPreventExitStatus=2 3\n"
          "# The agent limits, freezes and ends its jobs itself.\n"
          "Delegate=yes\n"
+         "LimitNOFILE=524288\n"
          "KillMode=process\n"
          "OOMPolicy=continue\n"
          "TasksMax=infinity\n"

@@ -39,6 +39,7 @@ enum {
     // A cursor may be this far ahead of a correct clock, because one claim can cover 10 s of due times
     CURSOR_AHEAD_MS = 15000,
     EXPEL_ADVICE_MS = 3600 * 1000, // expelling cannot be undone, so it is not suggested for a shorter outage
+    OVERLOAD_MS = 30 * 1000,       // overload is reported for this long after it was last seen
     STORAGE_LOSS_MS = 24 * 3600 * 1000, // a loss through damage needs attention for this long
 };
 
@@ -385,6 +386,10 @@ static void find_own(const struct api *api, struct problem_list *found)
         problem_add(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
     if (api->self->listeners.packed[0])
         problem_add(found, own, api->self->listeners);
+    if (is_within(api, api->net->callers.refused_ms, OVERLOAD_MS))
+        problem_add(found, own, reason_make(REASON_FINDING_OVERLOADED));
+    if (is_within(api, api->net->sockets.full_ms, OVERLOAD_MS))
+        problem_add(found, own, reason_make(REASON_FINDING_SOCKETS_FULL, socket_link_count_max(api->net)));
     if (api->self->confined == MEMBER_CONFINED_NO)
         problem_add(found, own, reason_make(REASON_FINDING_UNCONFINED, api->self->confined_text));
     if (fleet_is_settled(api->fleet) && fleet_lacks_peer(api->fleet))

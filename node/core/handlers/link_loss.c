@@ -18,10 +18,10 @@ void links_closed(struct core *core, uint64_t id)
 
 void links_drop(struct core *core, const struct node_id *node)
 {
-    for (size_t i = core->net.links.count; i-- > 0;)
-        if (node_id_equal(&core->net.links.items[i]->node, node) ||
-            node_id_equal(&core->net.links.items[i]->via, node))
-            links_close(&core->net, core->net.links.items[i]);
+    LINKS_FOR_NODE (link, &core->net.links, LINK_BY_RELAY, *node)
+        links_close(&core->net, link);
+    LINKS_FOR_NODE (link, &core->net.links, LINK_BY_NODE, *node)
+        links_close(&core->net, link);
     paths_reset(&core->net, node);
     peer_reply_disconnected(&core->api, node);
 }

@@ -76,6 +76,8 @@ void peer_input_datagram(struct core *core, const struct address *from, struct b
         discovery_on_beacon(core, from, packet);
         return;
     }
+    if (!connection_limit_admits_datagram(&core->net, packet))
+        return;
     random_fill(&core->self.random, &nonce, sizeof nonce);
     if (datagram_receive(&core->net.peers.local, packet, &nonce, &out, &received)) {
         core->self.rejected++;
@@ -287,19 +289,16 @@ static void serve_link(struct core *core, struct link *link)
         served = link->requests.size - reader.rest.size;
     }
     buffer_drop_front(&link->requests, served);
-    core->net.links.has_requests |= link->requests.size > 0;
-    if (!link->requests.size)
-        buffer_deinit(&link->requests);
+    if (link->requests.size)
+        return;
+    buffer_deinit(&link->requests);
+    link_table_unindex(&core->net.links, link, LINK_DEFERRING);
 }
 
 void peer_input_serve(struct core *core)
 {
-    if (!core->net.links.has_requests)
-        return;
-    core->net.links.has_requests = false;
-    for (size_t i = core->net.links.count; i-- > 0;)
-        if (i < core->net.links.count && core->net.links.items[i]->requests.size)
-            serve_link(core, core->net.links.items[i]);
+    LINKS_FOR_NODE (link, &core->net.links, LINK_DEFERRING, (struct node_id){{0}})
+        serve_link(core, link);
 }
 
 // --- links ---
@@ -316,9 +315,9 @@ void peer_input_opened(struct core *core, uint64_t id, const struct address *pee
     links_write(&core->net, link);
 }
 
-static void finish_open(struct core *core, struct link *link)
+static void finish_open(struct core *core, struct link *link, const struct node_id *node)
 {
-    link->is_open = true;
+    links_set_open(&core->net, link, node);
     paths_on_open(&core->net, link);
     links_write(&core->net, link);
     if (!node_id_equal(&link->node, &core->self.id))
@@ -377,7 +376,7 @@ static bool confirm_outgoing(struct core *core, struct link *link, const struct 
     CLEANUP(buffer_deinit) struct buffer payload = build_hello(core, link);
     bool is_confirmed = stream_confirm(&link->stream, buffer_view(&payload)) == 0;
     if (is_confirmed)
-        finish_open(core, link);
+        finish_open(core, link, &node->id);
     return is_confirmed;
 }
 
@@ -402,8 +401,7 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
     }
     if (fleet_is_out(&core->fleet) && !node_id_equal(&node->id, &core->self.id))
         return false;
-    link->node = node->id;
-    finish_open(core, link);
+    finish_open(core, link, &node->id);
     connection_limit_authenticated(&core->net, link);
     return true;
 }
@@ -425,7 +423,7 @@ static bool receive_message(struct core *core, struct link *link, uint8_t type, 
     link->is_shared |= type != MESSAGE_REPLY;
     if (is_request(type) && (link->requests.size || has_to_wait(core, link, type))) {
         links_enqueue(&link->requests, type, body);
-        core->net.links.has_requests = true;
+        link_table_index(&core->net.links, link, LINK_DEFERRING);
         return link->requests.size <= PEER_INPUT_WAITING_SIZE_MAX;
     }
     if (type == MESSAGE_RELAY && links_is_relayed(link))
@@ -439,16 +437,21 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
 {
     switch (event->kind) {
     case STREAM_EVENT_CALLED:
+        if (links_is_relayed(link))
+            return event->purpose == STREAM_PEER && stream_accept(&link->stream) == 0;
         return event->purpose == STREAM_PEER
-                   ? stream_accept(&link->stream) == 0
-                   : !links_is_relayed(link) && join_server_accept(&core->ingest, link, event->tag);
+                   ? connection_limit_called(&core->net, link, event->tag[0] == LINKS_WORKER_TAG)
+                   : join_server_accept(&core->ingest, link, event->tag);
     case STREAM_EVENT_ANSWERED:
         return confirm_outgoing(core, link, &event->remote);
     case STREAM_EVENT_OPEN:
-        link->is_open |= link->is_joining;
-        return link->is_joining || confirm_incoming(core, link, event);
+        if (!link->is_joining)
+            return confirm_incoming(core, link, event);
+        links_set_open(&core->net, link, &link->node);
+        socket_on_open(&core->net, link);
+        return true;
     case STREAM_EVENT_FRAME:
-        link->used_ms = core->self.now_ms;
+        links_touch(&core->net, link);
         if (link->is_joining)
             return join_server_frame(&core->ingest, link, event->type, event->payload);
         if (receive_message(core, link, event->type, event->payload))

@@ -208,20 +208,6 @@ static uint64_t store_record(struct ingest *ingest, const struct batch *batch, s
     return outbox_write(&ingest->self->outbox, &write);
 }
 
-// Returns false if too many of the peer's records are still waiting to be written to our disk and
-// acknowledged. The peer will offer the refused records again.
-static bool has_capacity(const struct ingest *ingest, const struct node_id *from)
-{
-    const struct replication *sync = &ingest->ledger->replication;
-    size_t count = 0, size = 0;
-    for (size_t i = 0; i < sync->receipt_count; i++) {
-        bool is_from_peer = node_id_equal(&sync->receipts[i].to, from);
-        count += is_from_peer;
-        size += is_from_peer ? sync->receipts[i].size : 0;
-    }
-    return count < REPLICATION_UNSETTLED_COUNT_MAX && size < REPLICATION_UNSETTLED_SIZE_MAX;
-}
-
 static bool receive(struct ingest *ingest, const struct node_id *from, struct bytes body, bool is_catch_up)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -229,7 +215,7 @@ static bool receive(struct ingest *ingest, const struct node_id *from, struct by
     struct replication *sync = &ingest->ledger->replication;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     bool seeks_cut = is_catch_up; // once per message, since the peer offers the rest again
-    bool can_store = ingest->self->storage != EVENT_STORAGE_FAILED && has_capacity(ingest, from);
+    bool can_store = ingest->self->storage != EVENT_STORAGE_FAILED && replication_has_capacity(sync, from);
     if (!can_store)
         // Send now the acknowledgements that wait for no disk write, such as those for records that were not
         // stored. No write completion may come to send them.
@@ -245,13 +231,13 @@ static bool receive(struct ingest *ingest, const struct node_id *from, struct by
         if (!can_store || !batch.is_known) // not acknowledged, so the sender will offer it again
             continue;
         const struct replication_receipt receipt = {
-            .to = *from,
+
             .id = batch.id,
             .size = list.items[i].size,
             .is_silent = is_catch_up,
             .ticket = batch.is_plausible ? store_record(ingest, &batch, list.items[i])
                                          : ingest->self->settled_ticket};
-        *APPEND(sync->receipts, sync->receipt_count, sync->receipt_capacity) = receipt;
+        replication_add_receipt(sync, from, &receipt);
         if (seeks_cut && batch.window_index) {
             anti_entropy_send_cut(ingest->ledger, from, &batch.run, batch.window_index);
             seeks_cut = false;

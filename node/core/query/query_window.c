@@ -48,11 +48,9 @@ struct answer_peer *query_window_add(struct ingest *ingest, struct answer *answe
 void query_window_advance(struct ingest *ingest)
 {
     const struct answers *answers = ingest->answers;
-    size_t used = 0, dial_count = 0;
+    size_t used = 0, dial_count = links_dial_count(ingest->net);
     for (size_t i = 0; i < answers->peer_count; i++)
         used += answers->peers[i].is_in_window;
-    for (size_t i = 0; answers->peer_count && i < ingest->net->links.count; i++)
-        dial_count += links_is_dialing(ingest->net->links.items[i]);
     for (size_t i = 0; i < answers->peer_count; i++) {
         struct answer_peer *peer = &answers->peers[i];
         if (!peer->is_queued)

@@ -9,8 +9,8 @@
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
-#include "node/core/transport/connection_limit.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/socket_budget.h"
 #include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
@@ -32,7 +32,9 @@ void replication_deinit(struct replication *replication)
     for (size_t i = 0; i < replication->count; i++)
         item_free(&replication->items[i]);
     free(replication->items);
-    free(replication->receipts);
+    for (size_t i = 0; i < replication->sender_count; i++)
+        free(replication->senders[i].receipts);
+    free(replication->senders);
     *replication = (struct replication){.timer = replication->timer};
 }
 
@@ -109,7 +111,7 @@ size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, 
 uint64_t replication_turn_ms(struct ledger *ledger, const char *name)
 {
     const uint64_t count = sample_population(ledger->jobs, jobs_find(ledger->jobs, name));
-    if (count <= CONNECTION_LIMIT_UNAUTH)
+    if (count <= SOCKET_BUDGET_LARGE_COUNT)
         return 0;
     return 1 + bytes_load(ledger->self->id.b, sizeof count) % (count * REPLICATION_TURN_MS);
 }
@@ -350,26 +352,51 @@ bool replication_acknowledged(struct ledger *ledger, const struct node_id *from,
     return true;
 }
 
-// Sends one message that acknowledges all of the durable records that came from `to`.
-static void acknowledge(struct ledger *ledger, size_t first, const struct node_id *to)
+static bool find_sender(const struct replication *state, const struct node_id *id, size_t *ret_at)
 {
-    struct replication *state = &ledger->replication;
-    CLEANUP(buffer_deinit) struct buffer ids = {0}, body = {0};
-    size_t kept = first;
-    for (size_t i = first; i < state->receipt_count; i++) {
-        const struct replication_receipt receipt = state->receipts[i];
-        bool is_acked = receipt.ticket <= ledger->self->settled_ticket && node_id_equal(&receipt.to, to) &&
-                        ids.size < (size_t)MESSAGE_LIST_MAX * HASH_SIZE;
-        if (!is_acked)
-            state->receipts[kept++] = receipt;
-        else if (!receipt.is_silent)
+    return sorted_find(SORTED(state->senders, state->sender_count, sorted_by_node), id, ret_at);
+}
+
+bool replication_has_capacity(const struct replication *state, const struct node_id *from)
+{
+    size_t at;
+    return !find_sender(state, from, &at) || (state->senders[at].count < REPLICATION_UNSETTLED_COUNT_MAX &&
+                                              state->senders[at].size < REPLICATION_UNSETTLED_SIZE_MAX);
+}
+
+void replication_add_receipt(struct replication *state, const struct node_id *from,
+                             const struct replication_receipt *receipt)
+{
+    size_t at;
+    if (!find_sender(state, from, &at))
+        SORTED_INSERT(state->senders, state->sender_count, state->sender_capacity, at)->id = *from;
+    struct replication_sender *sender = &state->senders[at];
+    *APPEND(sender->receipts, sender->count, sender->capacity) = *receipt;
+    sender->size += receipt->size;
+}
+
+// Acknowledges the sender's durable records, in as few messages as possible.
+static void acknowledge(struct ledger *ledger, struct replication_sender *sender)
+{
+    CLEANUP(buffer_deinit) struct buffer ids = {0};
+    size_t kept = 0;
+    for (size_t i = 0; i < sender->count; i++) {
+        const struct replication_receipt receipt = sender->receipts[i];
+        if (receipt.ticket > ledger->self->settled_ticket) {
+            sender->receipts[kept++] = receipt;
+            continue;
+        }
+        sender->size -= receipt.size;
+        if (!receipt.is_silent)
             buffer_add(&ids, receipt.id.b, sizeof receipt.id.b);
     }
-    state->receipt_count = kept;
-    if (!ids.size)
-        return;
-    message_ids_encode((const struct hash *)ids.data, ids.size / HASH_SIZE, &body);
-    links_send(ledger->net, to, MESSAGE_STORED, buffer_view(&body));
+    sender->count = kept;
+    for (size_t at = 0, count = ids.size / HASH_SIZE; at < count; at += MESSAGE_LIST_MAX) {
+        CLEANUP(buffer_deinit) struct buffer body = {0};
+        message_ids_encode((const struct hash *)ids.data + at, MIN_OF(count - at, (size_t)MESSAGE_LIST_MAX),
+                           &body);
+        links_send(ledger->net, &sender->id, MESSAGE_STORED, buffer_view(&body));
+    }
 }
 
 void replication_settled(struct ledger *ledger)
@@ -378,16 +405,18 @@ void replication_settled(struct ledger *ledger)
     for (size_t i = state->count; i-- > 0;)
         if (!state->items[i].holder_count && state->items[i].ticket <= ledger->self->settled_ticket)
             remove_item(state, i);
-    for (size_t i = 0; i < state->receipt_count;) {
-        const struct replication_receipt receipt = state->receipts[i];
-        if (receipt.ticket > ledger->self->settled_ticket)
-            i++;
+    size_t kept = 0;
+    for (size_t i = 0; i < state->sender_count; i++) {
+        acknowledge(ledger, &state->senders[i]);
+        if (state->senders[i].count)
+            state->senders[kept++] = state->senders[i];
         else
-            acknowledge(ledger, i, &receipt.to);
+            free(state->senders[i].receipts);
     }
-    if (!state->receipt_count) { // a catch-up makes the list long
-        free(state->receipts);
-        state->receipts = NULL;
-        state->receipt_capacity = 0;
+    state->sender_count = kept;
+    if (!kept) { // a job on every node makes the list long
+        free(state->senders);
+        state->senders = NULL;
+        state->sender_capacity = 0;
     }
 }

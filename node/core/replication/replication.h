@@ -51,21 +51,32 @@ struct replication_item { // a local record that is being replicated
 };
 
 struct replication_receipt { // a peer's record to acknowledge once it is durable here
-    struct node_id to;
     struct hash id;
     size_t size;
     uint64_t ticket;
     bool is_silent; // the record came by anti-entropy, so the peer expects no acknowledgement
 };
 
+struct replication_sender {               // a node that is owed acknowledgements
+    struct node_id id;                    // must be the first member
+    struct replication_receipt *receipts; // owned
+    size_t count, capacity;
+    size_t size; // of their records, in bytes
+};
+
 struct replication {
     struct replication_item *items; // owned, oldest first
     size_t count, capacity;
-    struct replication_receipt *receipts; // owned
-    size_t receipt_count, receipt_capacity;
+    struct replication_sender *senders; // owned; sorted by id
+    size_t sender_count, sender_capacity;
     struct timeout timer; // the next resend of any item
 };
 
+// Returns false if too many of the node's records are still waiting to be written to our disk and
+// acknowledged.
+bool replication_has_capacity(const struct replication *state, const struct node_id *from);
+void replication_add_receipt(struct replication *state, const struct node_id *from,
+                             const struct replication_receipt *receipt);
 // Drops all items and receipts. The struct stays usable.
 void replication_deinit(struct replication *replication);
 

@@ -5,6 +5,14 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
 
+static timer_callback on_timer;
+
+void link_monitor_wake(struct net *net, struct link *link, uint64_t at_ms)
+{
+    if (link->place.pool != LINK_NO_POOL)
+        timer_start(&net->timers, &link->timer, at_ms, on_timer, net);
+}
+
 static void send_signal(struct net *net, struct link *link, enum message_path_kind kind)
 {
     const uint8_t body = (uint8_t)kind;
@@ -18,7 +26,7 @@ static void ping(struct net *net, struct link *link)
         return;
     link->ping_ms = net->self->now_ms;
     link->pinged_size = link->unread_size;
-    paths_wake(net, link->ping_ms + LINK_MONITOR_STALL_MS);
+    link_monitor_wake(net, link, link->ping_ms + LINK_MONITOR_STALL_MS);
     send_signal(net, link, MESSAGE_PATH_PING);
 }
 
@@ -65,7 +73,7 @@ void link_monitor_on_sent(struct net *net, struct link *link, enum message_type 
     if (delay_ms && now_ms - link->received_ms >= LINK_MONITOR_FRESH_MS &&
         (!link->ping_due_ms || now_ms + delay_ms < link->ping_due_ms)) {
         link->ping_due_ms = now_ms + delay_ms;
-        paths_wake(net, link->ping_due_ms);
+        link_monitor_wake(net, link, link->ping_due_ms);
     }
     if (links_is_relayed(link)) {
         link->unread_size += 1 + size;
@@ -81,7 +89,7 @@ void link_monitor_on_received(struct net *net, struct link *link)
     if (!link->is_stalled)
         return;
     link->is_stalled = false;
-    paths_wake(net, link->received_ms + LINK_MONITOR_STALL_MS);
+    link_monitor_wake(net, link, link->received_ms + LINK_MONITOR_STALL_MS);
     paths_flush(net, &link->node);
 }
 
@@ -89,9 +97,8 @@ void link_monitor_on_open(struct net *net, const struct link *opened)
 {
     // A peer that comes through a relay has given up its other links, so replies must not go there.
     const bool is_replacement = opened->is_inbound && links_is_relayed(opened);
-    for (size_t i = net->links.count; i-- > 0;) {
-        struct link *link = net->links.items[i];
-        if (!link->is_open || !node_id_equal(&link->node, &opened->node))
+    LINKS_FOR_NODE (link, &net->links, LINK_BY_NODE, opened->node) {
+        if (!link->is_open)
             continue;
         if (is_replacement && net->self->now_ms - link->received_ms >= LINK_MONITOR_FRESH_MS) {
             ping(net, link);
@@ -133,37 +140,26 @@ static void keep_alive(struct net *net, struct link *link)
     if (net->self->now_ms >= due_ms)
         ping(net, link);
     else
-        paths_wake(net, due_ms);
+        link_monitor_wake(net, link, due_ms);
 }
 
 static void advance_link(struct net *net, struct link *link)
 {
     const uint64_t now_ms = net->self->now_ms;
-    if (links_is_relayed(link) && !links_find_open(net, &link->via, true)) {
-        links_close(net, link); // data may have been lost with the link to the relay
-        return;
-    }
     keep_alive(net, link);
     if (link->ping_due_ms && now_ms >= link->ping_due_ms)
         ping(net, link);
     if (link->ping_due_ms)
-        paths_wake(net, link->ping_due_ms);
+        link_monitor_wake(net, link, link->ping_due_ms);
     if (!link->ping_ms || link->is_stalled)
         return;
     if (now_ms < stall_ms(net, link)) {
-        paths_wake(net, stall_ms(net, link));
+        link_monitor_wake(net, link, stall_ms(net, link));
         return;
     }
     keepalive_on_lost(net, link);
     link->is_stalled = true;
     paths_search(net, &link->node, false);
-}
-
-void link_monitor_advance(struct net *net)
-{
-    for (size_t i = net->links.count; i-- > 0;)
-        if (net->links.items[i]->is_open)
-            advance_link(net, net->links.items[i]);
 }
 
 static uint64_t idle_limit_ms(const struct net *net, const struct link *link)
@@ -174,59 +170,81 @@ static uint64_t idle_limit_ms(const struct net *net, const struct link *link)
     return is_slow ? LINKS_SLOW_IDLE_MS : LINKS_IDLE_MS;
 }
 
-static bool has_expired(const struct net *net, const struct link *link)
+// Returns the last time at which the link may exist, unless something happens on it.
+static uint64_t expiry_ms(const struct net *net, const struct link *link)
 {
-    const uint64_t now_ms = net->self->now_ms;
     if (!link->is_open)
-        return now_ms - link->opened_ms > LIMIT_HANDSHAKE_MS + overload_backoff_ms(net->fleet->gossip);
-    if (now_ms - link->used_ms > idle_limit_ms(net, link))
-        return true;
+        return link->opened_ms + LIMIT_HANDSHAKE_MS + overload_backoff_ms(net->fleet->gossip);
+    uint64_t at_ms = link->used_ms + idle_limit_ms(net, link);
+    if (!links_is_relayed(link))
+        return at_ms;
+    if (!links_find_open(net, &link->via, true))
+        return 0; // data may have been lost with the link to the relay
     // The limit on a ping's age stops a malicious relay from holding a link by passing on a byte at a time.
-    return links_is_relayed(link) &&
-           ((link->ping_ms && now_ms - link->ping_ms > LINKS_IDLE_MS) ||
-            (link->is_stalled && now_ms > stall_ms(net, link) + LINK_MONITOR_SILENT_MS));
+    if (link->ping_ms)
+        at_ms = MIN_OF(at_ms, link->ping_ms + LINKS_IDLE_MS);
+    return link->is_stalled ? MIN_OF(at_ms, stall_ms(net, link) + LINK_MONITOR_SILENT_MS) : at_ms;
 }
 
-// Marks the direct links that get keepalives.
-static void mark_kept(struct net *net)
+static void await_expiry(struct net *net, struct link *link)
 {
-    for (size_t i = 0; i < net->links.count; i++) {
-        struct link *link = net->links.items[i];
-        link->is_kept = net->fleet->is_outbound_only && link->is_open && !links_is_relayed(link) &&
-                        net->self->now_ms - link->message_ms < LINK_MONITOR_KEEP_MS &&
-                        link == links_find_working(net, &link->node, true) &&
-                        fleet_pace(net->fleet, &link->node) == PROFILE_LAN;
+    if (link->place.pool != LINK_NO_POOL)
+        timer_start_lazy(&net->timers, &link->timer, expiry_ms(net, link) + 1, on_timer, net);
+}
+
+static void on_timer(void *context, struct timeout *timer)
+{
+    struct net *net = context;
+    struct link *link = CONTAINER_OF(timer, struct link, timer);
+    if (net->self->now_ms > expiry_ms(net, link)) {
+        links_close(net, link);
+        return;
     }
-    for (size_t i = 0; i < net->links.count; i++) {
-        const struct link *link = net->links.items[i];
-        struct link *carrier =
-            links_is_relayed(link) && link->is_open ? links_find_working(net, &link->via, true) : NULL;
+    link->is_kept &= link->place.pool == LINK_PEER || net->fleet->is_outbound_only; // see review()
+    if (link->is_open)
+        advance_link(net, link);
+    await_expiry(net, link);
+}
+
+void link_monitor_watch(struct net *net, struct link *link)
+{
+    timer_stop(&net->timers, &link->timer);
+    await_expiry(net, link);
+    link_monitor_review_soon(net);
+}
+
+// Marks the direct links that get keepalives, in the pools from LINK_PEER to `last`.
+static void mark_kept(struct net *net, enum link_pool last)
+{
+    for (enum link_pool pool = LINK_PEER; pool <= last; pool++)
+        LINKS_FOR_POOL (link, &net->links, pool)
+            link->is_kept = net->fleet->is_outbound_only &&
+                            net->self->now_ms - link->message_ms < LINK_MONITOR_KEEP_MS &&
+                            link == links_find_working(net, &link->node, true) &&
+                            fleet_pace(net->fleet, &link->node) == PROFILE_LAN;
+    LINKS_FOR_POOL (link, &net->links, LINK_RELAYED) {
+        struct link *carrier = links_find_working(net, &link->via, true);
         if (carrier && fleet_pace(net->fleet, &link->node) == PROFILE_LAN)
             carrier->is_kept = true;
     }
 }
 
+// A node that can be dialled keeps no link to a worker alive, so it need not visit the thousands that it may
+// have.
 static void review(void *context, struct timeout *timer)
 {
     struct net *net = context;
-    mark_kept(net);
-    if (reachability_review(net))
+    (void)timer;
+    const enum link_pool last = net->fleet->is_outbound_only ? LINK_WORKER : LINK_PEER;
+    mark_kept(net, last);
+    if (reachability_review(net) || net->links.pools[LINK_RELAYED].count)
         link_monitor_review_soon(net);
-    for (size_t i = net->links.count; i-- > 0;) {
-        struct link *link = net->links.items[i];
-        if (has_expired(net, link)) {
-            links_close(net, link);
-            continue;
-        }
-        keep_alive(net, link);
-        if (link->is_open && links_is_relayed(link))
-            paths_redial(net, paths_get(net, &link->node));
-        // Nothing but idleness can happen to a plain direct link.
-        if (link->is_open && !link->is_kept && !links_is_relayed(link))
-            timer_start_lazy(&net->timers, timer, link->used_ms + idle_limit_ms(net, link) + 1, review, net);
-        else
-            link_monitor_review_soon(net);
-    }
+    for (enum link_pool pool = LINK_PEER; pool <= last; pool++)
+        LINKS_FOR_POOL (link, &net->links, pool)
+            if (link->is_kept && !link->ping_ms)
+                link_monitor_wake(net, link, link->received_ms + keepalive_interval_ms(net, link));
+    LINKS_FOR_POOL (link, &net->links, LINK_RELAYED)
+        paths_redial(net, paths_get(net, &link->node));
 }
 
 void link_monitor_review_soon(struct net *net)

@@ -35,10 +35,11 @@ void link_monitor_on_received(struct net *net, struct link *link); // call when 
 void link_monitor_on_open(struct net *net, const struct link *opened); // checks the other links to its node
 void link_monitor_on_ping(struct net *net, struct link *link);
 void link_monitor_on_pong(struct net *net, struct link *link);
-// Sends the pings that are due, marks stalled links and closes dead relayed links. See paths_wake().
-void link_monitor_advance(struct net *net);
-// Starts a review, which chooses the links that get keepalives, closes idle links and unfinished handshakes,
-// and tests reachability. It is repeated for as long as necessary. Call when a link is added.
+void link_monitor_watch(struct net *net, struct link *link); // call when the link is added, and when it opens
+// Checks by the monotonic time `at_ms` whether the link needs a ping, has stalled or must be closed.
+void link_monitor_wake(struct net *net, struct link *link, uint64_t at_ms);
+// Starts a review, which chooses the links that get keepalives and tests reachability. It is repeated every
+// second for as long as necessary.
 void link_monitor_review_soon(struct net *net);
 
 #endif

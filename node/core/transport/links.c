@@ -43,18 +43,14 @@ void links_deinit(struct links *links)
 
 struct link *links_find(const struct net *net, uint64_t id)
 {
-    for (size_t i = 0; i < net->links.count; i++)
-        if (net->links.items[i]->id == id)
-            return net->links.items[i];
-    return NULL;
+    struct link *link = link_table_after(&net->links, LINK_BY_ID, (struct link_key){.id = id - 1});
+    return link && link->id == id ? link : NULL;
 }
 
 size_t links_dial_count(const struct net *net)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < net->links.count; i++)
-        count += links_is_dialing(net->links.items[i]);
-    return count;
+    const struct link_list *pools = net->links.pools;
+    return pools[LINK_DIALING_PEER].count + pools[LINK_DIALING_WORKER].count + pools[LINK_TESTING].count;
 }
 
 // Of a node's links, the one with the highest preference is used.
@@ -71,9 +67,8 @@ static int preference(const struct link *link)
 static struct link *find_best(const struct net *net, const struct node_id *node, bool is_direct)
 {
     struct link *best = NULL;
-    for (size_t i = 0; i < net->links.count; i++) {
-        struct link *link = net->links.items[i];
-        if (!node_id_equal(&link->node, node) || link->is_test || (is_direct && links_is_relayed(link)))
+    LINKS_FOR_NODE (link, &net->links, LINK_BY_NODE, *node) {
+        if (link->is_test || (is_direct && links_is_relayed(link)))
             continue;
         bool is_better =
             !best || (preference(link) != preference(best) ? preference(link) > preference(best)
@@ -104,9 +99,8 @@ struct link *links_find_working(const struct net *net, const struct node_id *nod
 void links_forget(struct net *net, struct link *link)
 {
     struct links *links = &net->links;
-    for (size_t i = 0; i < links->count; i++)
-        if (links->items[i] == link)
-            links->items[i] = links->items[--links->count];
+    link_table_remove(links, link);
+    timer_stop(&net->timers, &link->timer);
     if (link->is_joining)
         join_sessions_remove(net, link->id);
     link->next_closed = links->closed;
@@ -133,13 +127,32 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
         .initiator = initiator, .purpose = STREAM_PEER, .fleet = net->self->fleet};
     memcpy(options.identity.b, net->self->datagram_secret, sizeof options.identity.b);
     random_fill(&net->self->random, options.ephemeral.b, sizeof options.ephemeral.b);
+    options.tag[0] = fleet_is_worker(net->fleet, &net->self->id) ? LINKS_WORKER_TAG : 0;
     link->id = id;
     link->is_inbound = !initiator;
     link->opened_ms = link->used_ms = link->message_ms = net->self->now_ms;
     stream_init(&link->stream, &options);
-    *APPEND(net->links.items, net->links.count, net->links.capacity) = link;
-    link_monitor_review_soon(net);
+    link_table_add(&net->links, link);
+    link_table_move(&net->links, link, initiator ? LINK_DIALING_PEER : LINK_ACCEPTED);
+    link_monitor_watch(net, link);
     return link;
+}
+
+void links_touch(struct net *net, struct link *link)
+{
+    link->used_ms = net->self->now_ms;
+    if (link->place.pool == LINK_PEER || link->place.pool == LINK_WORKER)
+        link_table_move(&net->links, link, socket_open_pool(net, &link->node));
+}
+
+void links_set_open(struct net *net, struct link *link, const struct node_id *node)
+{
+    link->is_open = true;
+    link->node = *node;
+    if (!node_id_is_zero(node))
+        link_table_index(&net->links, link, LINK_BY_NODE);
+    link_table_move(&net->links, link, links_is_relayed(link) ? LINK_RELAYED : socket_open_pool(net, node));
+    link_monitor_watch(net, link);
 }
 
 void links_write(struct net *net, struct link *link)
@@ -147,7 +160,7 @@ void links_write(struct net *net, struct link *link)
     struct buffer *output = stream_output(&link->stream);
     if (!output->size || !link->is_connected)
         return;
-    link->used_ms = net->self->now_ms;
+    links_touch(net, link);
     if (links_is_relayed(link)) {
         relay_write(net, link, buffer_view(output));
     } else {
@@ -198,6 +211,8 @@ static struct link *open_at(struct net *net, const struct node_id *node, const s
     struct link *link = links_add(net, links_next_id(net), true);
     link->node = *node;
     link->dialed = *address;
+    link_table_index(&net->links, link, LINK_BY_NODE);
+    link_table_move(&net->links, link, socket_dial_pool(net, node));
     outbox_stream(&net->self->outbox, EFFECT_STREAM_OPEN, link->id, address, (struct bytes){0});
     return link;
 }
@@ -212,13 +227,15 @@ bool links_address(const struct net *net, const struct node_id *node, struct add
            fleet_address(net->fleet, node, ret_address);
 }
 
-bool links_reserve_socket(struct net *net)
+struct link *links_test(struct net *net, const struct node_id *node, const struct address *address)
 {
-    struct link *victim = NULL;
-    const bool may_dial = socket_may_dial(net, &victim);
-    if (victim)
-        links_close(net, victim);
-    return may_dial;
+    // Workers get half of the sockets for tests.
+    if (net->links.pools[LINK_TESTING].count >= socket_share(net) >> fleet_is_worker(net->fleet, node))
+        return NULL;
+    struct link *link = open_at(net, node, address);
+    link->is_test = true;
+    link_table_move(&net->links, link, LINK_TESTING);
+    return link;
 }
 
 struct link *links_dial(struct net *net, const struct node_id *node)
@@ -232,16 +249,17 @@ void links_connect(struct net *net, const struct node_id *node, const struct add
     const struct link *link = links_find_node(net, node);
     const bool has_link =
         link && (link->is_open || (link->is_connected && address_equal(&link->dialed, address)));
-    if (!has_link && !fleet_is_out(net->fleet) && directory_find(&net->self->directory, node))
+    if (!has_link && !paths_is_busy(net, node) && !fleet_is_out(net->fleet) &&
+        directory_find(&net->self->directory, node))
         (void)open_at(net, node, address);
 }
 
 void links_identify(struct net *net, const struct address *address)
 {
-    for (size_t i = 0; i < net->links.count; i++)
-        if (net->links.items[i]->is_test && address_equal(&net->links.items[i]->dialed, address))
+    LINKS_FOR_POOL (link, &net->links, LINK_TESTING)
+        if (address_equal(&link->dialed, address))
             return;
-    open_at(net, &(struct node_id){0}, address)->is_test = true;
+    (void)links_test(net, &(struct node_id){0}, address);
 }
 
 void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body)
@@ -307,7 +325,8 @@ void links_send_probe(struct net *net, const struct node_id *node, struct bytes 
     const struct node_id relay = paths_known_relay(net, node);
     if (!socket_is_fleet_large(net) || links_is_open(net, node) || !node_id_is_zero(&relay))
         (void)links_send(net, node, MESSAGE_PROBE, packet);
-    else if (!overload_postpones(net->fleet->gossip) && links_dial_count(net) < LINKS_PROBE_DIAL_COUNT_MAX &&
+    else if (!overload_postpones(net->fleet->gossip) &&
+             net->links.pools[socket_dial_pool(net, node)].count < LINKS_PROBE_DIAL_COUNT_MAX &&
              links_may_send(net, node, MESSAGE_PROBE))
         (void)links_send_direct(net, node, MESSAGE_PROBE, packet);
 }

@@ -12,6 +12,8 @@
 #ifndef NODE_CORE_TRANSPORT_LINKS_H
 #define NODE_CORE_TRANSPORT_LINKS_H
 
+#include "node/core/state/timer_queue.h"
+#include "node/core/transport/link_table.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -25,10 +27,13 @@ enum {
     LINKS_SLOW_IDLE_MS = 150 * 1000, // if either end is slow; longer than any keepalive interval
     LINKS_PROBE_DIAL_COUNT_MAX = BOUND(16, 2),
     LINKS_FLOOD_BYTES = 512 * 1024,
+    LINKS_WORKER_TAG = 1, // first byte of the tag in a worker's handshake, which lets peers go first
 };
 
 struct link {
-    uint64_t id; // stream id used in effects and events
+    struct link_place place; // must be the first member
+    struct timeout timer;    // its next ping, stall or expiry (link_monitor.h)
+    uint64_t id;             // stream id used in effects and events
     struct stream stream;
     struct node_id node;   // zero until an inbound link is authenticated, and for links_identify()
     struct address peer;   // remote address of an inbound link
@@ -36,13 +41,12 @@ struct link {
     bool is_connected;     // the underlying transport is connected
     bool is_open;          // the handshake has completed
     bool is_inbound;
-    bool is_from_member; // the link is inbound and comes from the address of a known node
-    bool is_joining;     // the peer is joining with an invite token (join/join_server.h)
-    bool is_closing;     // close once all output is written
-    bool is_reading;     // input is being handled; no more may be fed into the stream now
-    bool is_stalled;     // a ping is overdue (link_monitor.h)
-    bool is_kept;        // the link is needed while it is idle, and gets keepalives
-    bool is_shared;      // the link has carried something else than queries of this node and their replies
+    bool is_joining; // the peer is joining with an invite token (join/join_server.h)
+    bool is_closing; // close once all output is written
+    bool is_reading; // input is being handled; no more may be fed into the stream now
+    bool is_stalled; // a ping is overdue (link_monitor.h)
+    bool is_kept;    // the link is needed while it is idle, and gets keepalives
+    bool is_shared;  // the link has carried something else than queries of this node and their replies
     bool is_test, has_passed; // the link only tests whether the node can be dialled (reachability.h)
     uint64_t opened_ms, used_ms;
     uint64_t received_ms;    // time of the last received data, or 0 if none
@@ -61,14 +65,6 @@ struct link {
     // Time of the last takeover reply on this link, or of the first request in a new series
     uint64_t takeover_ms;
     struct link *next_closed;
-};
-
-struct links {
-    struct link **items; // owned
-    size_t count, capacity;
-    struct link *closed; // owned; list of the links closed while handling the current event
-    bool has_requests;   // some link may have deferred requests
-    uint64_t next_id;    // last id assigned to an outbound link; these ids are odd
 };
 
 void links_deinit(struct links *links);
@@ -116,12 +112,14 @@ bool links_is_congested(const struct net *net, const struct node_id *node);
 struct link *links_find(const struct net *net, uint64_t id); // NULL if the link was closed
 // Creates a link for stream `id`. `initiator` is true if this node opened the stream.
 struct link *links_add(struct net *net, uint64_t id, bool initiator);
+// Marks the link as open. `node` is its other end, or zero for a joining node.
+void links_set_open(struct net *net, struct link *link, const struct node_id *node);
+void links_touch(struct net *net, struct link *link); // records that the link is in use
 // Gets the address at which the node is dialled. Returns false if its address or key is unknown.
 bool links_address(const struct net *net, const struct node_id *node, struct address *ret_address);
 struct link *links_dial(struct net *net, const struct node_id *node); // NULL if links_address() fails
-// Returns whether this node may open another connection now. May close one other link for it
-// (socket_budget.h).
-bool links_reserve_socket(struct net *net);
+// Dials only to see whether `node` answers. Returns NULL if too many tests are in progress.
+struct link *links_test(struct net *net, const struct node_id *node, const struct address *address);
 
 static inline bool links_is_relayed(const struct link *link)
 {

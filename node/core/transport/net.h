@@ -7,12 +7,14 @@
 
 #include "node/core/join/join_sessions.h"
 #include "node/core/state/timer_queue.h"
+#include "node/core/transport/connection_limit.h"
 #include "node/core/transport/datagram_peers.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/keepalive.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/paths.h"
 #include "node/core/transport/reachability.h"
+#include "node/core/transport/socket_budget.h"
 #include "node/core/transport/table_sync.h"
 
 struct net {
@@ -22,6 +24,8 @@ struct net {
     struct timer_queue timers;
     struct peers peers;
     struct links links;
+    struct socket_budget sockets;
+    struct connection_limit callers;
     struct paths paths;
     struct reachability reachability;
     struct keepalive keepalive;

@@ -18,6 +18,15 @@
 enum { ROUND_DIAL, ROUND_DIAL_BACK, ROUND_RELAY }; // the round in which each way starts at the latest
 
 static const struct backoff REDIAL = {PATHS_REDIAL_MS, PATHS_REDIAL_MS_MAX};
+static const struct backoff BUSY = {PATHS_STAGGER_MS, PATHS_BUSY_MS_MAX};
+
+static timer_callback advance;
+
+static void schedule_round(struct net *net, struct path *path, uint64_t at_ms)
+{
+    path->round_ms = at_ms;
+    timer_start(&net->timers, &path->timer, at_ms, advance, net);
+}
 
 static void clear_queue(struct path *path)
 {
@@ -78,21 +87,36 @@ struct node_id paths_known_relay(const struct net *net, const struct node_id *no
 // Returns the connection that this node is opening to `node`, or NULL.
 static struct link *find_dial(const struct net *net, const struct node_id *node)
 {
-    for (size_t i = 0; i < net->links.count; i++) {
-        struct link *link = net->links.items[i];
-        if (links_is_dialing(link) && !link->is_test && node_id_equal(&link->node, node))
+    LINKS_FOR_NODE (link, &net->links, LINK_BY_NODE, *node)
+        if (links_is_dialing(link) && !link->is_test)
             return link;
-    }
     return NULL;
 }
 
-// Starts the search over after a random delay of up to `window_ms`.
-static void postpone(struct net *net, struct path *path, uint64_t window_ms)
+static uint64_t random_time_ms(struct net *net, uint64_t window_ms)
+{
+    return net->self->now_ms + 1 + random_below(&net->self->random, window_ms);
+}
+
+// Starts the search over at `at_ms`.
+static void postpone(struct net *net, struct path *path, uint64_t at_ms)
 {
     path->is_postponed = true;
     path->round = ROUND_DIAL;
-    path->round_ms = net->self->now_ms + 1 + random_below(&net->self->random, window_ms);
-    paths_wake(net, path->round_ms);
+    schedule_round(net, path, at_ms);
+}
+
+bool paths_is_busy(const struct net *net, const struct node_id *node)
+{
+    const struct path *path = paths_find(net, node);
+    return path && net->self->now_ms < path->busy_until_ms;
+}
+
+// Returns false once the node has hung up so often that the other ways must be tried too.
+static bool is_merely_busy(const struct net *net, const struct path *path)
+{
+    return path->busy_count <=
+           (fleet_is_worker(net->fleet, &net->self->id) ? PATHS_WORKER_BUSY_COUNT_MAX : PATHS_BUSY_COUNT_MAX);
 }
 
 static void dial(struct net *net, struct path *path)
@@ -100,9 +124,12 @@ static void dial(struct net *net, struct path *path)
     path->is_postponed = false;
     if (find_dial(net, &path->node))
         return;
-    if (!links_reserve_socket(net)) {
+    if (net->self->now_ms < path->busy_until_ms) {
+        if (is_merely_busy(net, path))
+            postpone(net, path, path->busy_until_ms);
+    } else if (!socket_reserve(net, &path->node)) {
         if (path->round == ROUND_DIAL) // later rounds go on with the other ways
-            postpone(net, path, SOCKET_BUDGET_IDLE_MS);
+            postpone(net, path, random_time_ms(net, SOCKET_BUDGET_IDLE_MS));
     } else if (links_dial(net, &path->node)) {
         path->dialed_ms = net->self->now_ms;
     }
@@ -128,6 +155,7 @@ void paths_on_dial_back(struct net *net, const struct node_id *from)
         is_recent(net, path->requested_ms, PATHS_STAGGER_MS))
         return;
     path->requested_ms = net->self->now_ms;
+    path->busy_until_ms = 0;
     dial(net, path);
 }
 
@@ -172,7 +200,7 @@ static void run_round(struct net *net, struct path *path)
         dial(net, path);
     const struct link *dialing = find_dial(net, &path->node);
     if (dialing && dialing->is_connected &&
-        (round <= ROUND_RELAY || (socket_is_fleet_large(net) && !path->failed_ms)))
+        (round <= ROUND_RELAY || (socket_expects_crowd(net) && !path->failed_ms)))
         return; // the node accepts connections and is probably just busy
     const unsigned head_start = fleet_is_outbound_only(net->fleet, &path->node);
     if (!head_start && overload_postpones(net->fleet->gossip))
@@ -207,8 +235,8 @@ bool paths_enqueue(struct net *net, const struct node_id *node, enum message_typ
         path->unreachable_ms = net->self->now_ms;
     if (!path->count || (!is_direct && !may_use_relay(path))) {
         path->round = ROUND_DIAL;
-        path->round_ms = path->tried_ms = net->self->now_ms;
-        paths_wake(net, path->round_ms);
+        path->tried_ms = net->self->now_ms;
+        schedule_round(net, path, net->self->now_ms);
         dial(net, path);
     }
     struct paths_message *message = APPEND(path->queue, path->count, path->capacity);
@@ -246,8 +274,10 @@ static void drain_queue(struct net *net, struct path *path)
         buffer_deinit(&message.body);
     }
     path->count = kept;
-    if (!kept)
-        clear_queue(path);
+    if (kept)
+        return;
+    clear_queue(path);
+    timer_stop(&net->timers, &path->timer);
 }
 
 void paths_flush(struct net *net, const struct node_id *node)
@@ -274,9 +304,8 @@ void paths_reset(struct net *net, const struct node_id *node)
 // finish, because the other end may already be using it.
 static void close_losers(struct net *net, const struct link *winner)
 {
-    for (size_t i = net->links.count; i-- > 0;) {
-        struct link *link = net->links.items[i];
-        if (link->is_open || link->is_inbound || link->is_test || !node_id_equal(&link->node, &winner->node))
+    LINKS_FOR_NODE (link, &net->links, LINK_BY_NODE, winner->node) {
+        if (link->is_open || link->is_inbound || link->is_test)
             continue;
         // If both ends open a relayed link at once, each must not cancel the one that the other has accepted.
         bool is_needless = links_is_relayed(link) ? !links_is_relayed(winner) || !winner->is_inbound
@@ -298,7 +327,7 @@ static void on_direct_open(struct net *net, struct path *path, const struct link
     bool is_requested = is_recent(net, path->requested_ms, PATHS_QUEUE_MS) || !node_id_is_zero(&path->via);
     gossip_set_linked(net->fleet->gossip, &path->node, true);
     reachability_on_open(net, link, is_requested);
-    path->busy_count = 0;
+    path->busy_until_ms = path->busy_count = 0;
     path->via = (struct node_id){0};
     path->redial_ms = path->redial_delay_ms = 0;
 }
@@ -336,7 +365,8 @@ void paths_on_closed(struct net *net, const struct link *link)
 {
     struct path *path = paths_find(net, &link->node);
     if (!links_is_relayed(link) && link->is_open) {
-        paths_wake(net, net->self->now_ms); // links that were relayed over this one must be closed
+        LINKS_FOR_NODE (relayed, &net->links, LINK_BY_RELAY, link->node)
+            link_monitor_wake(net, relayed, net->self->now_ms); // which closes it
         keepalive_on_lost(net, link);
         gossip_set_linked(net->fleet->gossip, &link->node, links_find_open(net, &link->node, true) != NULL);
     }
@@ -347,16 +377,20 @@ void paths_on_closed(struct net *net, const struct link *link)
             (struct node_id){0}; // nothing redials the node now, but probes notice when the route changes
     if (!path || !links_is_dialing(link))
         return;
-    if (path->count && path->busy_count < PATHS_BUSY_COUNT_MAX && socket_was_peer_busy(net, link)) {
-        postpone(net, path, overload_interval_ms(net->fleet->gossip, PATHS_STAGGER_MS) << ++path->busy_count);
-        return;
+    if (socket_was_peer_busy(net, link)) {
+        path->busy_count = (uint8_t)(path->busy_count + is_merely_busy(net, path));
+        path->busy_until_ms = random_time_ms(
+            net, overload_interval_ms(net->fleet->gossip, backoff_after_ms(&BUSY, path->busy_count)));
+        if (path->count && is_merely_busy(net, path)) {
+            postpone(net, path, path->busy_until_ms);
+            return;
+        }
     }
     path->failed_ms = net->self->now_ms;
     if (is_dial_only(net, &link->node) && !links_find_node(net, &link->node)) {
         clear_queue(path);
     } else if (path->count && path->round == ROUND_DIAL_BACK) { // a refused dial need not be waited for
-        path->round_ms = net->self->now_ms;
-        paths_wake(net, path->round_ms);
+        schedule_round(net, path, net->self->now_ms);
     }
 }
 
@@ -365,24 +399,14 @@ void paths_on_closed(struct net *net, const struct link *link)
 static void advance(void *context, struct timeout *timer)
 {
     struct net *net = context;
-    (void)timer;
-    link_monitor_advance(net);
-    // A round may insert paths, which only makes this loop visit some of them twice.
-    for (size_t i = 0; i < net->paths.count; i++) {
-        struct path *path = net->paths.items[i];
-        if (path->count && net->self->now_ms >= path->round_ms) {
-            drain_queue(net, path);
-            if (path->count)
-                run_round(net, path);
-        }
+    struct path *path = CONTAINER_OF(timer, struct path, timer);
+    if (net->self->now_ms >= path->round_ms) {
+        drain_queue(net, path);
         if (path->count)
-            paths_wake(net, path->round_ms);
+            run_round(net, path);
     }
-}
-
-void paths_wake(struct net *net, uint64_t at_ms)
-{
-    timer_start(&net->timers, &net->paths.timer, at_ms, advance, net);
+    if (path->count)
+        schedule_round(net, path, path->round_ms);
 }
 
 // --- for other modules and for users ---

@@ -40,6 +40,8 @@ enum {
     PATHS_PAUSE_MS = 15000,   // searches that are less than this apart count as one period of unreachability
     PATHS_REDIAL_MS = 5000,   // first delay before a node that is reached through a relay is dialled again
     PATHS_BUSY_COUNT_MAX = 4, // backoffs in a row, after which a node no longer counts as merely busy
+    PATHS_WORKER_BUSY_COUNT_MAX = 8, // the same on a worker, which may be one of thousands
+    PATHS_BUSY_MS_MAX = 16000,
     PATHS_REDIAL_MS_MAX = 120 * 1000,
     PATHS_REDIAL_COUNT_MAX = BOUND(16, 2), // such dials wait while this many connections are being opened
 };
@@ -58,7 +60,9 @@ struct path { // what this node knows about reaching one other node; times are m
     unsigned round;          // number of the search's next round
     bool is_postponed;       // the search starts over with a dial in that round
     uint8_t busy_count;      // dials that the node has hung up on since a link last opened
-    uint64_t round_ms;       // when that round is due
+    uint64_t busy_until_ms;  // end of the backoff after the last of them
+    uint64_t round_ms;       // when the next round is due
+    struct timeout timer;    // for that round
     uint64_t tried_ms;       // time of the last round
     uint64_t unreachable_ms; // start of the searches that have all failed
     size_t relay_cursor;     // position in the ranking of the next relay to try
@@ -76,7 +80,6 @@ struct paths {
     struct path **items; // owned; sorted by node id
     size_t count, capacity;
     struct node_id last_relay;   // the relay that worked most recently, for any node
-    struct timeout timer;        // the next round of any search, or the next ping or stall of any link
     struct timeout review_timer; // see link_monitor_review_soon()
     uint64_t failing_until_ms;   // up to this time, paths_unreachable_ms() may be long for some live node
 };
@@ -110,7 +113,7 @@ void paths_on_dial_back(struct net *net, const struct node_id *from); // `from` 
 
 // Dials a node that is reached through a relay, if the backoff allows it.
 void paths_redial(struct net *net, struct path *path);
-// Has the searches and link_monitor_advance() run at the monotonic time `at_ms` or earlier.
-void paths_wake(struct net *net, uint64_t at_ms);
+// Returns true while the node must not be dialled, because it has turned this node away.
+bool paths_is_busy(const struct net *net, const struct node_id *node);
 
 #endif

@@ -27,9 +27,9 @@ void reachability_on_request(struct net *net, const struct node_id *from)
     if (path->tested_ms && net->self->now_ms - path->tested_ms < PATHS_ROUND_MS)
         return;
     path->tested_ms = net->self->now_ms;
-    struct link *link = links_reserve_socket(net) ? links_dial(net, from) : NULL;
-    if (link)
-        link->is_test = true;
+    struct address address;
+    if (links_address(net, from, &address))
+        (void)links_test(net, from, &address);
 }
 
 void reachability_on_test_closed(struct net *net, const struct link *link)
@@ -51,11 +51,11 @@ static bool is_outdated(const struct net *net)
 // A link that is kept open may be older than a firewall, so it does not show that new connections pass.
 static void doubt_kept_links(struct net *net)
 {
-    for (size_t i = 0; i < net->links.count && is_outdated(net); i++) {
-        if (!net->links.items[i]->is_kept)
+    LINKS_FOR_POOL (link, &net->links, LINK_PEER) {
+        if (!link->is_kept || !is_outdated(net))
             continue;
         net->reachability.is_dialable = false;
-        net->reachability.tester = net->links.items[i]->node;
+        net->reachability.tester = link->node;
     }
 }
 

@@ -118,40 +118,39 @@ void relay_search(struct net *net, struct path *path)
 // --- the ends of a link ---
 
 static struct link *add_link(struct net *net, const struct node_id *far, const struct node_id *via,
-                             bool is_caller)
+                             uint64_t channel, bool is_caller)
 {
     assert(!node_id_equal(via, far) && !node_id_equal(via, &net->self->id));
     struct link *link = links_add(net, links_next_id(net), is_caller);
     link->far = *far;
     link->via = *via;
+    link->channel = channel;
     link->is_connected = true;
+    link_table_index(&net->links, link, LINK_BY_RELAY);
+    link_table_move(&net->links, link, LINK_RELAY_OPENING);
     return link;
 }
 
 struct link *relay_open(struct net *net, const struct node_id *node, const struct node_id *via)
 {
     size_t count = 0;
-    for (size_t i = 0; i < net->links.count; i++) {
-        const struct link *link = net->links.items[i];
-        if (!links_is_relayed(link) || link->is_inbound || link->is_open)
+    LINKS_FOR_POOL (link, &net->links, LINK_RELAY_OPENING) {
+        if (link->is_inbound)
             continue;
         if (++count == RELAY_HANDSHAKE_COUNT_MAX ||
             (node_id_equal(&link->far, node) && node_id_equal(&link->via, via)))
             return NULL;
     }
-    struct link *link = add_link(net, node, via, true);
+    struct link *link = add_link(net, node, via, random_u64(&net->self->random), true);
     link->node = *node;
-    link->channel = random_u64(&net->self->random);
+    link_table_index(&net->links, link, LINK_BY_NODE);
     links_write(net, link);
     return link;
 }
 
 size_t relay_count(const struct net *net)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < net->links.count; i++)
-        count += links_is_relayed(net->links.items[i]);
-    return count;
+    return net->links.indexes[LINK_BY_RELAY].count;
 }
 
 // Sends a message over a direct link. Closing a relayed link is not worth opening a direct one.
@@ -197,22 +196,17 @@ void relay_send_close(struct net *net, const struct link *link)
 
 struct link *relay_accept(struct net *net, const struct node_id *via, const struct message_relay *message)
 {
-    size_t handshake_count = 0;
-    for (size_t i = 0; i < net->links.count; i++) {
-        struct link *link = net->links.items[i];
-        if (!node_id_equal(&link->via, via))
-            continue;
-        if (link->channel == message->channel && link->is_inbound == message->is_caller &&
-            node_id_equal(&link->far, &message->from))
+    for (struct link *link =
+             link_table_after(&net->links, LINK_BY_RELAY, (struct link_key){*via, message->channel, 0});
+         link && link->channel == message->channel; link = link_table_next(&net->links, LINK_BY_RELAY, link))
+        if (link->is_inbound == message->is_caller && node_id_equal(&link->far, &message->from))
             return link;
-        handshake_count += link->is_inbound && !link->is_open;
-    }
+    size_t handshake_count = 0;
+    LINKS_FOR_POOL (link, &net->links, LINK_RELAY_OPENING)
+        handshake_count += link->is_inbound && node_id_equal(&link->via, via);
     if (message->kind == MESSAGE_RELAY_OPEN && message->is_caller &&
-        handshake_count < RELAY_HANDSHAKE_COUNT_MAX) {
-        struct link *link = add_link(net, &message->from, via, false);
-        link->channel = message->channel;
-        return link;
-    }
+        handshake_count < RELAY_HANDSHAKE_COUNT_MAX)
+        return add_link(net, &message->from, via, message->channel, false);
     if (message->kind != MESSAGE_RELAY_CLOSE)
         relay_send_close(net, &(struct link){.far = message->from,
                                              .via = *via,

@@ -3,7 +3,6 @@
 #include "gossip/overload.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
-#include "node/core/transport/connection_limit.h"
 #include "node/core/transport/net.h"
 
 static bool is_idle(const struct net *net, const struct link *link)
@@ -12,59 +11,107 @@ static bool is_idle(const struct net *net, const struct link *link)
            link->unread_size < LIMIT_STREAM_BURST_SIZE;
 }
 
-struct link *socket_find_least_needed(const struct net *net, bool is_inbound_only, const struct link *spared)
+static size_t total_count(const struct net *net)
 {
-    struct link *oldest = NULL, *dialable = NULL;
-    for (size_t i = 0; i < net->links.count; i++) {
-        struct link *link = net->links.items[i];
-        if (!link->is_open || link->is_reading || link == spared || links_is_relayed(link) ||
-            (is_inbound_only && !link->is_inbound))
-            continue;
-        if (!oldest || link->used_ms < oldest->used_ms)
-            oldest = link;
-        if ((!dialable || link->used_ms < dialable->used_ms) && is_idle(net, link) && !link->is_kept &&
-            !fleet_is_outbound_only(net->fleet, &link->node))
-            dialable = link;
-    }
-    return dialable ? dialable : oldest;
+    return MAX_OF(net->sockets.count, (size_t)LIMIT_STREAM_COUNT_MIN);
 }
 
-size_t socket_count(const struct net *net)
+size_t socket_share(const struct net *net)
 {
+    return MIN_OF(total_count(net) / 8, (size_t)SOCKET_BUDGET_SHARE_MAX);
+}
+
+size_t socket_link_count_max(const struct net *net)
+{
+    return total_count(net) - 4 * socket_share(net);
+}
+
+enum link_pool socket_dial_pool(const struct net *net, const struct node_id *node)
+{
+    return fleet_is_worker(net->fleet, node) ? LINK_DIALING_WORKER : LINK_DIALING_PEER;
+}
+
+enum link_pool socket_open_pool(const struct net *net, const struct node_id *node)
+{
+    return node_id_is_zero(node) || fleet_is_worker(net->fleet, node) ? LINK_WORKER : LINK_PEER;
+}
+
+static bool can_redial(const struct net *net, const struct link *link)
+{
+    return !link->is_kept && !fleet_is_outbound_only(net->fleet, &link->node);
+}
+
+// Returns the link of the pool that is needed least, or NULL. `spared` is never chosen.
+static struct link *find_least_needed(const struct net *net, enum link_pool pool, const struct link *spared)
+{
+    struct link *oldest = NULL;
     size_t count = 0;
-    for (size_t i = 0; i < net->links.count; i++)
-        count += !links_is_relayed(net->links.items[i]);
-    return count;
+    LINKS_FOR_POOL (link, &net->links, pool) {
+        // A node's role may have changed since its link was last used.
+        if (link->is_reading || link == spared ||
+            (pool == LINK_WORKER && socket_open_pool(net, &link->node) != pool))
+            continue;
+        if (is_idle(net, link) && can_redial(net, link))
+            return link;
+        oldest = oldest ? oldest : link;
+        if (++count == SOCKET_BUDGET_SEARCH_COUNT)
+            break;
+    }
+    return oldest;
 }
 
-bool socket_may_dial(const struct net *net, struct link **ret_victim)
+// Returns the pool that must give up a socket if `pool` grows by `extra`, or LINK_NO_POOL.
+static enum link_pool find_full_pool(const struct net *net, enum link_pool pool, size_t extra)
 {
-    struct link *victim = NULL;
-    size_t dial_count = 0;
-    for (size_t i = 0; i < net->links.count; i++) {
-        struct link *link = net->links.items[i];
-        if (links_is_dialing(link) && !link->is_test &&
-            (!dial_count++ || link->opened_ms < victim->opened_ms))
-            victim = link;
-    }
-    if (victim && dial_count >= SOCKET_BUDGET_DIAL_COUNT) {
-        if (net->self->now_ms - victim->opened_ms <
+    const struct link_list *pools = net->links.pools;
+    const size_t peers = pools[LINK_PEER].count + pools[LINK_DIALING_PEER].count;
+    const size_t workers = pools[LINK_WORKER].count + pools[LINK_DIALING_WORKER].count;
+    if (pool == LINK_PEER && peers + extra > socket_link_count_max(net) - SOCKET_BUDGET_WORKER_COUNT)
+        return LINK_PEER;
+    return peers + workers + extra > socket_link_count_max(net) ? LINK_WORKER : LINK_NO_POOL;
+}
+
+static void displace(struct net *net, struct link *link)
+{
+    if (!link)
+        return;
+    if (link->place.pool == LINK_WORKER || !can_redial(net, link))
+        net->sockets.full_ms = net->self->now_ms;
+    links_close(net, link);
+}
+
+bool socket_reserve(struct net *net, const struct node_id *node)
+{
+    const struct link_list *dials = &net->links.pools[socket_dial_pool(net, node)];
+    if (dials->count >= SOCKET_BUDGET_DIAL_COUNT) {
+        if (net->self->now_ms - dials->oldest->opened_ms <
             SOCKET_BUDGET_DIAL_MS + overload_backoff_ms(net->fleet->gossip))
             return false;
-    } else if (socket_count(net) >= SOCKET_BUDGET_COUNT) {
-        victim = socket_find_least_needed(net, false, NULL);
-        if (!victim || !is_idle(net, victim))
-            return false;
-    } else {
-        victim = NULL;
+        links_close(net, dials->oldest);
+        return true;
     }
-    *ret_victim = victim;
+    const enum link_pool pool = socket_open_pool(net, node), full = find_full_pool(net, pool, 1);
+    struct link *victim = find_least_needed(net, full, NULL);
+    if (full == pool && (!victim || !is_idle(net, victim)))
+        return false;
+    displace(net, victim);
     return true;
+}
+
+void socket_on_open(struct net *net, const struct link *link)
+{
+    if (!links_is_relayed(link))
+        displace(net, find_least_needed(net, find_full_pool(net, link->place.pool, 0), link));
 }
 
 bool socket_is_fleet_large(const struct net *net)
 {
-    return net->self->directory.nodes.count > CONNECTION_LIMIT_UNAUTH;
+    return net->self->directory.nodes.count > SOCKET_BUDGET_LARGE_COUNT;
+}
+
+bool socket_expects_crowd(const struct net *net)
+{
+    return socket_is_fleet_large(net) || fleet_is_worker(net->fleet, &net->self->id);
 }
 
 bool socket_was_peer_busy(const struct net *net, const struct link *link)
@@ -72,5 +119,5 @@ bool socket_was_peer_busy(const struct net *net, const struct link *link)
     return link->is_connected && !link->received_ms &&
            net->self->now_ms - link->opened_ms <
                LIMIT_HANDSHAKE_MS + overload_backoff_ms(net->fleet->gossip) &&
-           socket_is_fleet_large(net);
+           socket_expects_crowd(net);
 }

@@ -1,32 +1,50 @@
-// socket_budget.h - decides which link gives up its socket when a node has more peers than sockets.
+// socket_budget.h - divides this node's sockets, and decides which link gives up its own when none is left.
 //
-// Senders therefore need not know the limit. A dial takes the socket of the least recently used idle link, or
-// else waits (paths.h). Links that cannot simply be dialled again, such as those of outbound-only nodes, are
+// The number of sockets follows the descriptor limit. Four equal shares are set aside: for callers that have
+// not spoken, for handshakes (both in connection_limit.h), for tests, and for sockets that are closing. Links
+// and dials get the rest. Those of peers may use all of it but a small reserve, and those of workers whatever
+// peers leave, so a worker never displaces a peer.
+//
+// Senders need not know the limit. A dial takes the socket of the least recently used idle link, or else
+// waits (paths.h). Links that cannot simply be dialled again, such as those of outbound-only nodes, are
 // closed last.
 #ifndef NODE_CORE_TRANSPORT_SOCKET_BUDGET_H
 #define NODE_CORE_TRANSPORT_SOCKET_BUDGET_H
 
-#include "proto/base/base.h"
+#include "node/core/transport/link_table.h"
 
-struct link;
 struct net;
 
 enum {
-    SOCKET_BUDGET_COUNT = 224,   // below LIMIT_STREAM_COUNT_MAX, because closing a socket takes a moment
-    SOCKET_BUDGET_IDLE_MS = 500, // a link gives way to a dial after this long without traffic
-    SOCKET_BUDGET_DIAL_COUNT =
-        96,                       // dials in progress; those to unreachable nodes must not displace all links
-    SOCKET_BUDGET_DIAL_MS = 1500, // a dial gives way to another after this long
+    SOCKET_BUDGET_SHARE_MAX = 512,
+    SOCKET_BUDGET_WORKER_COUNT = 32, // the reserve for workers
+    SOCKET_BUDGET_IDLE_MS = 500,     // a link gives way to a dial after this long without traffic
+    // Dials in progress, to peers and to workers each. Those to unreachable nodes must not displace all
+    // links.
+    SOCKET_BUDGET_DIAL_COUNT = 96,
+    SOCKET_BUDGET_DIAL_MS = 1500,               // a dial gives way to another after this long
+    SOCKET_BUDGET_SEARCH_COUNT = BOUND(128, 2), // least recently used links among which one is chosen
+    SOCKET_BUDGET_LARGE_COUNT = 64,             // nodes that any node can accept at the same moment
 };
 
-size_t socket_count(const struct net *net); // direct links, open or not
-// Returns the open, direct link that is needed least, or NULL. `spared` is never chosen.
-struct link *socket_find_least_needed(const struct net *net, bool is_inbound_only, const struct link *spared);
-// Returns whether this node may dial now. If so, sets *ret_victim to a link that must be closed first, or
-// NULL.
-bool socket_may_dial(const struct net *net, struct link **ret_victim);
+struct socket_budget {
+    size_t count;     // from struct event_boot; LIMIT_STREAM_COUNT_MIN applies if that is more
+    uint64_t full_ms; // when a node that depends on its link last lost it for lack of sockets, or 0
+};
+
+size_t socket_share(const struct net *net);          // the size of one of the four shares; at least 64
+size_t socket_link_count_max(const struct net *net); // sockets for links and dials
+// Return the pool of a dial to `node`, and of an open, direct link with it. A joining node has the zero id.
+enum link_pool socket_dial_pool(const struct net *net, const struct node_id *node);
+enum link_pool socket_open_pool(const struct net *net, const struct node_id *node);
+// Returns whether this node may dial `node` now. May close one other link for it.
+bool socket_reserve(struct net *net, const struct node_id *node);
+// Closes another link if the inbound `link`, which has just opened, exceeds the budget.
+void socket_on_open(struct net *net, const struct link *link);
 // Returns whether the fleet has more nodes than one of them can accept at the same moment.
 bool socket_is_fleet_large(const struct net *net);
+// Returns whether it has, or this node is a worker and cannot tell.
+bool socket_expects_crowd(const struct net *net);
 // Returns whether the peer has probably hung up on the closed `link` because too many nodes were dialling it.
 bool socket_was_peer_busy(const struct net *net, const struct link *link);
 

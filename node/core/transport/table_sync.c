@@ -255,9 +255,8 @@ bool sync_on_members_want(struct net *net, const struct node_id *from, struct by
 
 bool sync_members(struct net *net, const struct node_id *from, struct bytes body)
 {
-    for (size_t i = 0; i < net->links.count; i++)
-        if (node_id_equal(&net->links.items[i]->node, from))
-            net->links.items[i]->topics &= ~(1u << SYNC_MEMBERS);
+    LINKS_FOR_NODE (link, &net->links, LINK_BY_NODE, *from)
+        link->topics &= ~(1u << SYNC_MEMBERS);
     struct reader reader = reader_of(body);
     while (reader.rest.size && !reader.failed) {
         size_t size = reader_u16(&reader);

@@ -50,6 +50,7 @@ struct sim_net *sim_net_new(size_t node_count)
 {
     struct sim_net *net = base_alloc(1, sizeof *net);
     net->node_count = node_count;
+    net->stream_count_max = LIMIT_STREAM_COUNT_MIN;
     net->min_ms = LATENCY_MIN_MS;
     net->max_ms = LATENCY_MAX_MS;
     net->datagram_max = LIMIT_DATAGRAM_SIZE_MAX;
@@ -201,8 +202,9 @@ static bool has_socket(const struct sim_node *node, int new_end)
     for (size_t i = 0; i < streams->count; i++)
         for (int end = 0; end < 2; end++)
             counts[end] += streams->items[i]->nodes[end] == node && streams->items[i]->is_open[end];
-    const bool is_free = counts[0] + counts[1] < LIMIT_STREAM_COUNT_MAX &&
-                         (!new_end || counts[1] < LIMIT_ACCEPTED_STREAM_COUNT_MAX);
+    const size_t count_max = node->sim->net->stream_count_max;
+    const bool is_free =
+        counts[0] + counts[1] < count_max && (!new_end || counts[1] < count_max - LIMIT_DIALED_STREAM_COUNT);
     node->sim->net->refused_count += !is_free;
     return is_free;
 }

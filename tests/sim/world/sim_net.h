@@ -35,6 +35,7 @@ struct sim_net {
     size_t datagram_max;         // larger datagrams are silently dropped
     struct sim_streams streams;  // owned; [stream number / 2], NULL once closed
     struct sim_streams *of_node; // owned; [node]: the streams that have an end there, oldest first
+    size_t stream_count_max;     // sockets of each node; set it before they boot
     uint64_t refused_count;      // connections that failed because one end had no free socket
     uint64_t accepted;           // last number given to an accepted stream; always even
     uint64_t broadcast_count;    // number of broadcast datagrams

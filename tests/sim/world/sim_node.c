@@ -399,6 +399,7 @@ void sim_node_start_network(struct sim_node *node)
                                         .capacity = node->capacity,
                                         .discipline = node->discipline,
                                         .profile = node->profile,
+                                        .stream_count_max = sim->net->stream_count_max,
                                         .seeds = seeds,
                                         .seed_count = seed_count};
     memcpy(event.is.boot.datagram_secret, node->identity->datagram_secret.b,

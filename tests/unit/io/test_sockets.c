@@ -145,7 +145,7 @@ static void close_flushes_pending_data(void **state)
     assert_int_equal(total, sizeof data);
     assert_int_equal(number_of(EVENT_STREAM_CLOSED, 0) % 2, 0); // only the accepting end gets an event
     support_feed_poll(&feed);
-    assert_int_equal(tcp.stream_count, 0);
+    assert_int_equal(tcp.streams.count, 0);
 }
 
 static void refused_connection_is_reported(void **state)
@@ -174,18 +174,20 @@ static void early_connection_is_accepted_after_start(void **state)
 static void incoming_limit_leaves_slots_for_outgoing(void **state)
 {
     (void)state;
-    int clients[LIMIT_ACCEPTED_STREAM_COUNT_MAX + 1];
+    enum { ACCEPTED_COUNT = 400 };
+    tcp.stream_count_max = ACCEPTED_COUNT + LIMIT_DIALED_STREAM_COUNT;
+    int clients[ACCEPTED_COUNT + 1];
     tcp_start(&tcp);
-    for (size_t i = 0; i < LIMIT_ACCEPTED_STREAM_COUNT_MAX; i++) {
+    for (size_t i = 0; i < ACCEPTED_COUNT; i++) {
         clients[i] = connect_client();
         support_feed_run(&feed, EVENT_STREAM_OPENED, i + 1);
     }
-    clients[LIMIT_ACCEPTED_STREAM_COUNT_MAX] = connect_client();
+    clients[ACCEPTED_COUNT] = connect_client();
     while (tcp.refused == 0)
         uv_run(&feed.loop, UV_RUN_ONCE);
-    assert_true(is_closed(clients[LIMIT_ACCEPTED_STREAM_COUNT_MAX]));
+    assert_true(is_closed(clients[ACCEPTED_COUNT]));
     tcp_connect(&tcp, 1, &here);
-    support_feed_run(&feed, EVENT_STREAM_OPENED, LIMIT_ACCEPTED_STREAM_COUNT_MAX + 1);
+    support_feed_run(&feed, EVENT_STREAM_OPENED, ACCEPTED_COUNT + 1);
     for (size_t i = 0; i < COUNT_OF(clients); i++)
         close(clients[i]);
 }
@@ -200,7 +202,7 @@ static void a_peer_that_does_not_read_is_cut_off(void **state)
     for (int i = 0; i < 200; i++) // 12 MiB
         tcp_send(&tcp, number_of(EVENT_STREAM_OPENED, 0), bytes_of(data, sizeof data));
     support_feed_run(&feed, EVENT_STREAM_CLOSED, 1);
-    assert_int_equal(tcp.stream_count, 0);
+    assert_int_equal(tcp.streams.count, 0);
     close(client);
 }
 
@@ -229,10 +231,10 @@ static void close_times_out_if_peer_does_not_read(void **state)
     tcp_finish(&tcp, number_of(EVENT_STREAM_OPENED, 0));
     tcp_tick(&tcp, clock_now_ms());
     support_feed_poll(&feed);
-    assert_int_equal(tcp.stream_count, 1);
+    assert_int_equal(tcp.streams.count, 1);
     tcp_tick(&tcp, clock_now_ms() + TCP_CLOSE_MS);
     support_feed_poll(&feed);
-    assert_int_equal(tcp.stream_count, 0);
+    assert_int_equal(tcp.streams.count, 0);
     assert_int_equal(support_feed_count(&feed, EVENT_STREAM_CLOSED), 0);
     close(client);
 }

@@ -165,6 +165,7 @@ void support_core_deinit(struct support_core *core)
     peers_deinit(&core->net.peers);
     links_deinit(&core->net.links);
     paths_deinit(&core->net.paths);
+    connection_limit_deinit(&core->net.callers);
     timer_queue_deinit(&core->net.timers);
     join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);

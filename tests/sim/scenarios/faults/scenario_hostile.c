@@ -90,11 +90,11 @@ static void idle_unauthenticated_connections_are_limited(void **state)
     for (int i = 0; i < 100; i++)
         sim_hostile_connect(sim->nodes[1], 1);
     sim_run(sim, 10);
-    assert_int_equal(count_unverified(sim->nodes[1]), CONNECTION_LIMIT_UNAUTH_PER_SOURCE);
+    assert_int_equal(count_unverified(sim->nodes[1]), 16);
     for (uint8_t i = 0; i < 200; i++)
         sim_hostile_connect(sim->nodes[1], i);
     sim_run(sim, 10);
-    assert_int_equal(count_unverified(sim->nodes[1]), CONNECTION_LIMIT_UNAUTH);
+    assert_int_equal(count_unverified(sim->nodes[1]), 64);
     sim_run(sim, 2 * LIMIT_HANDSHAKE_MS);
     assert_int_equal(count_unverified(sim->nodes[1]), 0);
     scenario_end(sim);

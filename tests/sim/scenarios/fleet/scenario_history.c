@@ -49,7 +49,11 @@ static void replica_with_failed_disk_accumulates_no_receipts(void **state)
     sim_run(sim, MINUTES(1));
     sim_disk_break(&sim->nodes[2]->disk);
     sim_run(sim, MINUTES(5));
-    assert_in_range(sim->nodes[2]->core->ledger.replication.receipt_count, 0, 10);
+    const struct replication *replication = &sim->nodes[2]->core->ledger.replication;
+    size_t receipt_count = 0;
+    for (size_t k = 0; k < replication->sender_count; k++)
+        receipt_count += replication->senders[k].count;
+    assert_in_range(receipt_count, 0, 10);
     scenario_end(sim);
 }
 

@@ -102,7 +102,7 @@ static void record_not_signed_by_a_fleet_node_is_rejected(void **state)
     buffer_deinit(&message);
     assert_int_equal(core->self.rejected, 2);
     assert_int_equal(count_written(), 0);
-    assert_int_equal(core->ledger.replication.receipt_count, 0);
+    assert_int_equal(core->ledger.replication.sender_count, 0);
     assert_int_equal(job->attempts.count, 0);
 }
 
@@ -112,7 +112,7 @@ static void node_with_failed_storage_sends_no_ack(void **state)
     const struct ledger_result result = result_at(SUPPORT_WALL_MS + 40000);
     core->self.storage = EVENT_STORAGE_FAILED;
     receive(OTHER, &result);
-    assert_int_equal(core->ledger.replication.receipt_count, 0);
+    assert_int_equal(core->ledger.replication.sender_count, 0);
     assert_int_equal(job->attempts.count, 1); // the record is still applied in memory
 }
 
@@ -123,7 +123,7 @@ static void record_of_unknown_job_is_not_acknowledged(void **state)
     strcpy(result.occurrence.job, "main/unknown");
     receive(OTHER, &result);
     assert_int_equal(count_written(), 0);
-    assert_int_equal(core->ledger.replication.receipt_count, 0);
+    assert_int_equal(core->ledger.replication.sender_count, 0);
 }
 
 static void future_record_is_acknowledged_but_not_stored(void **state)
@@ -132,7 +132,7 @@ static void future_record_is_acknowledged_but_not_stored(void **state)
     const struct ledger_result result = result_at(SUPPORT_WALL_MS + 24 * HOUR_MS);
     receive(OTHER, &result);
     assert_int_equal(count_written(), 0);
-    assert_int_equal(core->ledger.replication.receipt_count, 1);
+    assert_int_equal(core->ledger.replication.senders[0].count, 1);
 }
 
 static void provisional_result_is_applied_but_not_written(void **state)

@@ -162,17 +162,16 @@ static void acks_of_one_sync_are_batched_per_node(void **state)
     (void)state;
     const struct node_id first = support_core_add_peer(core, OTHER, NULL);
     const struct node_id second = support_core_add_peer(core, OTHER + 1, NULL);
-    const struct replication_receipt receipts[] = {
-        {.to = first, .ticket = 1}, {.to = second, .ticket = 2}, {.to = first, .ticket = 2},
-        {.to = first, .ticket = 5}, {.to = first, .ticket = 1},
-    };
+    const uint64_t tickets[] = {1, 2, 2, 5, 1};
     struct replication *keep = &core->ledger.replication;
-    keep->receipts = base_copy(receipts, sizeof receipts);
-    keep->receipt_count = keep->receipt_capacity = COUNT_OF(receipts);
+    for (size_t i = 0; i < COUNT_OF(tickets); i++)
+        replication_add_receipt(keep, i == 1 ? &second : &first,
+                                &(struct replication_receipt){.ticket = tickets[i]});
     core->self.settled_ticket = 2;
     replication_settled(&core->ledger);
-    assert_int_equal(keep->receipt_count, 1);
-    assert_int_equal(keep->receipts[0].ticket, 5);
+    assert_int_equal(keep->sender_count, 1);
+    assert_int_equal(keep->senders[0].count, 1);
+    assert_int_equal(keep->senders[0].receipts[0].ticket, 5);
     assert_int_equal(support_core_count_sent(core, &first, MESSAGE_STORED), 1);
     assert_int_equal(support_core_count_sent(core, &second, MESSAGE_STORED), 1);
 }

@@ -54,7 +54,7 @@ static void most_recently_active_link_is_used(void **state)
     struct link *links[3];
     for (uint64_t i = 0; i < COUNT_OF(links); i++) {
         links[i] = links_add(&core->net, 2 * i + 2, false);
-        links[i]->node = other;
+        links_set_open(&core->net, links[i], &other);
         links[i]->received_ms = 10 * (i + 1);
         links[i]->is_open = i < 2;
     }
@@ -155,7 +155,7 @@ static void message_outlives_a_failed_dial_until_it_expires(void **state)
     assert_int_equal(paths_unreachable_ms(&core->net, &far), PATHS_QUEUE_MS - 1);
     advance(PATHS_ROUND_MS);
     assert_int_equal(support_core_count_sent(core, &far, MESSAGE_PROBE), 0);
-    assert_int_equal(timer_expiry_ms(&core->net.timers, &core->net.paths.timer), UINT64_MAX);
+    assert_int_equal(timer_expiry_ms(&core->net.timers, &paths_find(&core->net, &far)->timer), UINT64_MAX);
     advance(PATHS_PAUSE_MS); // nothing is known about a node that nobody tries to reach
     assert_int_equal(paths_unreachable_ms(&core->net, &far), 0);
 }
