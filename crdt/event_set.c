@@ -296,6 +296,28 @@ static int verify(const struct event_set *set, const struct arrival *arrival)
 
 // Validates and inserts an event, running the cheapest checks first. `wall_ms` is non-NULL only for events
 // from a local client.
+void event_set_withdraw(struct event_set *set, const struct hash *id)
+{
+    const struct event_set_item *item = event_set_find(set, id);
+    for (size_t i = item ? set->count : 0; i-- > 0;)
+        if (set->items[i] == item)
+            retire(set, unlist(set, i));
+}
+
+// Discards a withdrawn copy of the unexpired event that has arrived.
+static void discard_withdrawn(struct event_set *set, struct arrival *arrival)
+{
+    if (!set->retired_count || identify(set, arrival) != EVENT_SET_KNOWN)
+        return;
+    for (size_t i = set->retired_count; i-- > 0;) {
+        struct event_set_item *item = set->retired[i];
+        if (!hash_equal(&item->id.hash, &arrival->item.id.hash))
+            continue;
+        set->retired[i] = set->retired[--set->retired_count];
+        discard(set, item);
+    }
+}
+
 static int add_event(struct event_set *set, struct arrival *arrival, struct bytes input,
                      const int64_t *wall_ms, struct record_id *ret_id)
 {
@@ -305,6 +327,8 @@ static int add_event(struct event_set *set, struct arrival *arrival, struct byte
         outcome = EVENT_SET_EXPIRED;
     if (!outcome && wall_ms && arrival->item.stamp > stamp_of_wall_ms(*wall_ms + LIMIT_STAMP_AHEAD_MS))
         outcome = EVENT_SET_AHEAD;
+    if (!outcome && !is_expired)
+        discard_withdrawn(set, arrival);
     if (!outcome)
         outcome = identify(set, arrival);
     if (!outcome && !is_expired)

@@ -111,6 +111,8 @@ void event_set_prune(struct event_set *set, int64_t wall_ms);
 // pruning retires it instead of dropping it, and event_set_add() accepts it as retired.
 void event_set_keep(struct event_set *set, const struct hash *id);
 
+// For a node that holds only part of the set: treats the event as expired, until it is added again.
+void event_set_withdraw(struct event_set *set, const struct hash *id);
 // Returns the event with this record id, or NULL.
 const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id);
 // Returns the signed record of an item in the set. It is valid for as long as the item.

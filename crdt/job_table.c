@@ -511,6 +511,19 @@ static void drop(struct table *table, struct table_record *record)
     request_free(request);
 }
 
+void table_set_withdrawn(struct table *table, struct table_job *job, bool is_withdrawn)
+{
+    job->is_withdrawn = is_withdrawn;
+    mark_job(table, job);
+}
+
+void table_forget(struct table *table, const struct record_id *id)
+{
+    struct table_record *record = tree_find(&table->records, id);
+    if (record)
+        drop(table, record);
+}
+
 static bool is_old(const struct table *table, const struct table_record *record)
 {
     return old_ms(record) <= table->pruned_ms;

@@ -109,6 +109,11 @@ void table_recheck(struct table *table, const struct authority_log *log);
 // again soon while `pruning` is set.
 void table_prune(struct table *table, int64_t wall_ms);
 
+// For a node that holds only part of the table: marks a job as no longer its own, until another definition
+// takes effect; and drops a record, if it is stored. Other nodes are not affected.
+void table_set_withdrawn(struct table *table, struct table_job *job, bool is_withdrawn);
+void table_forget(struct table *table, const struct record_id *id);
+
 // --- queries ---
 
 // Returns the active definition of `job`. See table_job_definition for the pointer's lifetime.

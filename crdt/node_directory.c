@@ -2,6 +2,7 @@
 
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
+#include "proto/base/sorted_array.h"
 #include "proto/record/admission_proof.h"
 
 #include <stdlib.h>
@@ -289,6 +290,24 @@ void directory_recheck(struct directory *directory, const struct authority_log *
     directory->live = (struct fingerprint){0};
     directory->generation++;
     revive(directory, log);
+}
+
+void directory_retain(struct directory *directory, const struct authority_log *log, struct record_queue *kept)
+{
+    const size_t count = directory->records.count;
+    qsort(kept->ids, kept->count, sizeof *kept->ids, sorted_by_hash);
+    for (struct directory_record *record = tree_find_first(&directory->records), *next; record;
+         record = next) {
+        next = tree_find_after(&directory->records, &record->id);
+        if (is_final_revocation(record) ||
+            bsearch(&record->id, kept->ids, kept->count, sizeof *kept->ids, sorted_by_hash))
+            continue;
+        tree_remove(&directory->records, &record->id);
+        record_queue_add(&directory->dropped, &record->id);
+        directory_record_free(record);
+    }
+    if (directory->records.count < count)
+        directory_recheck(directory, log);
 }
 
 // --- adding ------------------------------------------------------------------

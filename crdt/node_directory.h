@@ -13,7 +13,7 @@
 //
 // Among the records that are valid under the current authority log, these win:
 // - the node record with the highest serial; else an admission, ranked as in directory_node.c
-// - of two keys records, the higher serial, then the higher record id
+// - of two keys records, one with `has_views`, then the higher serial, then the higher record id
 //
 // Equal sets of records therefore give equal directories. A node record can expel a node permanently. Its
 // name becomes free, and the admissions it signed become invalid unless that record lists them (the node
@@ -82,6 +82,11 @@ int directory_restore(struct directory *directory, const struct authority_log *l
                       struct bytes envelope) WARN_UNUSED;
 // Revalidates all records after the authority log changed. Invalid records are moved to `inactive`.
 void directory_recheck(struct directory *directory, const struct authority_log *log);
+
+// For a node that holds only part of the directory: drops the valid records that are not in `kept`, except
+// final revocations of tokens. Sorts `kept`.
+void directory_retain(struct directory *directory, const struct authority_log *log,
+                      struct record_queue *kept);
 
 const struct directory_node *directory_find(const struct directory *directory, const struct node_id *id);
 // Iterates over the nodes in id order. Pass NULL to get the first.

@@ -267,6 +267,7 @@ bool table_job_update(struct table_job *job, struct fingerprint *live)
     bool is_changed = job->incarnation != derived.incarnation || job->active != derived.active;
     if (job->active != derived.active)
         cache_evict(job);
+    job->is_withdrawn &= job->active == derived.active && job->records;
     job->incarnation = derived.incarnation;
     job->active = derived.active;
     job->open_pause_count = 0;

@@ -43,7 +43,8 @@ static uint64_t startup_end_ms(const struct gossip *gossip)
 
 bool bootstrap_is_startup(const struct gossip *gossip)
 {
-    return fleet_count(gossip) >= BOOTSTRAP_FLEET_MIN && gossip->now_ms < startup_limit_ms(gossip);
+    return !gossip->home.is_active && fleet_count(gossip) >= BOOTSTRAP_FLEET_MIN &&
+           gossip->now_ms < startup_limit_ms(gossip);
 }
 
 uint64_t bootstrap_left_ms(const struct gossip *gossip)

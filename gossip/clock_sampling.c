@@ -13,8 +13,9 @@ enum {
 static void break_tie(struct gossip *gossip, const struct members_node *peer)
 {
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
-    if (self->profile == PROFILE_LAN || self->monitors.count != 1 || !monitors_include(self, &peer->id) ||
-        !self->clock_trusted || peer->clock_doubted || llabs(peer->clock.offset_ms) <= DISPUTE_MS)
+    if ((self->profile == PROFILE_LAN && !gossip->home.is_active) || self->monitors.count != 1 ||
+        !monitors_include(self, &peer->id) || !self->clock_trusted || peer->clock_doubted ||
+        llabs(peer->clock.offset_ms) <= DISPUTE_MS)
         return;
     for (size_t i = 0, count = 0; i < gossip->members.count && count < TIE_BREAKER_COUNT; i++) {
         struct members_node *node = gossip->members.nodes[i];

@@ -78,8 +78,10 @@ static bool has_lasted(struct gossip *gossip, const struct node_id *peer)
 void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const struct packet_summary *theirs)
 {
     struct mismatch *mismatch = &gossip->mismatch;
-    struct packet_summary ours = packet_builder_summary(gossip);
+    struct packet_summary ours = packet_builder_summary(gossip, peer);
     bool any = false, lasted = false;
+    if (gossip->home.is_active && !node_id_equal(peer, &gossip->home.id))
+        return;
     for (enum gossip_what what = 0; what < GOSSIP_WHAT_COUNT; what++) {
         if (!theirs || !is_different(what, &ours, theirs)) {
             mismatch_equal(gossip, peer, what);
@@ -99,11 +101,11 @@ void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const s
 
 void mismatch_compare_digest(struct gossip *gossip, const struct node_id *peer, struct bytes digest)
 {
-    const struct packet_summary summary = packet_builder_summary(gossip);
+    const struct packet_summary summary = packet_builder_summary(gossip, peer);
     const struct packet_fingerprint ours = packet_summary_digest(&summary);
     if (bytes_equal(digest, bytes_of(ours.b, sizeof ours.b)))
         mismatch_compare(gossip, peer, NULL);
-    else
+    else if (!gossip->home.is_active)
         (void)has_lasted(gossip, peer);
 }
 

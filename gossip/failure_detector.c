@@ -104,7 +104,9 @@ static void set_suspicion_timer(struct gossip *gossip, struct members_node *node
 
 void detector_reset_timer(struct gossip *gossip, struct members_node *node)
 {
-    if (members_is_self(&gossip->members, node))
+    if (node->is_attached)
+        roster_on_change(gossip, node);
+    if (node->is_attached || members_is_self(&gossip->members, node))
         return;
     switch (node->state) {
     case MEMBERS_ALIVE:
@@ -130,7 +132,10 @@ void detector_reset_timer(struct gossip *gossip, struct members_node *node)
 void detector_check(struct gossip *gossip, struct members_node *node, const struct address *at)
 {
     enum probe_kind kind = members_is_live(node) ? PROBE_CHECK : PROBE_CONTACT;
-    probe_start(&gossip->probe, node, kind, (struct probe_time){gossip->now_ms, gossip->wall_ms}, at);
+    if (node->is_attached)
+        roster_ping(gossip, node, at);
+    else
+        probe_start(&gossip->probe, node, kind, (struct probe_time){gossip->now_ms, gossip->wall_ms}, at);
 }
 
 // Updates the path MTU state from an ack. One lost large ping may be chance, so the test is repeated
@@ -228,7 +233,7 @@ void detector_vouched(struct gossip *gossip, struct members_node *node, const st
                       uint64_t age_ms)
 {
     const struct members_node *voucher = members_find(&gossip->members, from);
-    if (!voucher || !members_is_witness(voucher) || voucher == node ||
+    if (!voucher || !members_is_witness(voucher) || voucher == node || node->is_attached ||
         members_is_self(&gossip->members, node) || age_ms > detector_fresh_ms(gossip) ||
         age_ms > gossip->now_ms || node->state == MEMBERS_LEFT)
         return;
@@ -323,6 +328,8 @@ static bool may_accuse(const struct gossip *gossip, const struct members_node *n
 // cut off. Workers and slow members are always reported, since few other nodes could do it.
 static bool is_local_suspicion(const struct gossip *gossip, const struct members_node *node)
 {
+    if (gossip->home.is_active)
+        return true;
     return gossip->now_ms < gossip->cut_off_until_ms && !node->accusation_count && !node->is_worker &&
            node->profile == PROFILE_LAN;
 }
@@ -337,7 +344,8 @@ static void suspect_locally(struct gossip *gossip, struct members_node *node)
 void detector_failed(struct gossip *gossip, struct probe_action *action)
 {
     struct members_node *node = members_find(&gossip->members, &action->target);
-    if (action->probe != PROBE_CONTACT && ++gossip->failures == DETECTOR_ISOLATED_COUNT)
+    if (action->probe != PROBE_CONTACT &&
+        ++gossip->failures == (gossip->home.is_active ? 1 : DETECTOR_ISOLATED_COUNT))
         // The network may be partitioned. Probe everyone, so that the reachable nodes can carry on sooner.
         check_all(gossip);
     if (gossip->failures >= DETECTOR_CUT_OFF_COUNT && gossip->members.count > DETECTOR_LARGE_COUNT)
@@ -414,7 +422,7 @@ static void suspect_due(struct gossip *gossip, struct members_node *node)
         return;
     }
     // A slow node gets few copies of a rumor, and may have lost those of the refutation.
-    const bool may_miss = gossip->members.monitors.profile != PROFILE_LAN &&
+    const bool may_miss = (gossip->members.monitors.profile != PROFILE_LAN || gossip->home.is_active) &&
                           end_ms - gossip->now_ms <= probe_limit_ms(&gossip->probe, node);
     // Only a probe can end a local suspicion. Nodes that are cut off are too few to confirm a signed one by
     // chance.
@@ -429,6 +437,10 @@ static void suspect_due(struct gossip *gossip, struct members_node *node)
 
 static void node_due(struct gossip *gossip, struct members_node *node)
 {
+    if (node->is_attached) {
+        roster_on_timer(gossip, node);
+        return;
+    }
     switch (node->state) {
     case MEMBERS_ALIVE:
         if ((bootstrap_left_ms(gossip) && bootstrap_introducer(gossip, 0) != node) ||
@@ -455,12 +467,13 @@ static void node_due(struct gossip *gossip, struct members_node *node)
     assert(false);
 }
 
-// A hidden node cannot be contacted, so once it has lost every peer that accepts connections, it probes one
-// of those per interval. contact_dead() would spend most of its rare probes on other hidden nodes.
+// A hidden node or attached worker is rarely contacted, so once it has lost every peer that accepts
+// connections, it probes one of those per interval. contact_dead() would spend most of its rare probes on
+// other hidden nodes.
 static void contact_dialable(struct gossip *gossip)
 {
     struct members_node *chosen = NULL;
-    if (!monitors_is_hidden(gossip_find(gossip, &gossip->members.self)))
+    if (!gossip->home.is_active && !monitors_is_hidden(gossip_find(gossip, &gossip->members.self)))
         return;
     for (size_t i = 0, seen = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
@@ -480,7 +493,8 @@ static void contact_dialable(struct gossip *gossip)
 static void contact_dead(struct gossip *gossip)
 {
     size_t dead = gossip->members.in_state[MEMBERS_DEAD];
-    if (!dead || random_below(&gossip->random, members_live_count(&gossip->members)) >= dead)
+    if (!dead || !node_id_is_zero(&gossip->home.id) ||
+        random_below(&gossip->random, members_live_count(&gossip->members)) >= dead)
         return;
     uint64_t chosen = random_below(&gossip->random, dead);
     for (size_t i = 0; i < gossip->members.count; i++) {
@@ -564,7 +578,7 @@ static void check_settled(struct gossip *gossip)
     if (overload_backoff_ms(gossip) >= OVERLOAD_SEVERE_MS && bootstrap_is_startup(gossip))
         gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + spread_ms(gossip));
     bool is_over = gossip->now_ms >= gossip->settle_ms;
-    bool is_waiting = awaits_members(gossip);
+    bool is_waiting = awaits_members(gossip) || roster_is_awaited(gossip);
     for (size_t i = 0; i < gossip->members.count && (is_over || !is_waiting); i++) {
         struct members_node *node = gossip->members.nodes[i];
         if (!members_is_live(node) || node->confirmed)
@@ -611,6 +625,7 @@ void detector_tick(struct gossip *gossip)
         gossip->recount_ms = gossip->now_ms + gossip->members.count / RECOUNT_MEMBERS * RECOUNT_MS;
         gossip->seen_changes = gossip->members.change_count;
         monitors_choose(gossip);
+        roster_follow_peers(gossip);
         recount_accusers(gossip);
         routes_recount(&gossip->members);
     }
@@ -626,6 +641,7 @@ void detector_tick(struct gossip *gossip)
         contact_dead(gossip);
         contact_dialable(gossip);
         contact_seed(gossip);
+        roster_contact_dead(gossip);
     }
     monitors_tick(gossip);
     bootstrap_tick(gossip);
@@ -645,6 +661,7 @@ uint64_t detector_deadline_ms(const struct gossip *gossip)
 
 void detector_late(struct gossip *gossip)
 {
+    gossip->roster.late_ms = gossip->now_ms;
     probe_extend(&gossip->probe, gossip->now_ms);
     relay_cancel_all(&gossip->relays);
 }
@@ -669,6 +686,7 @@ void detector_gap(struct gossip *gossip)
     gossip->resumed_ms = gossip->members.routes.datagram_ms = gossip->now_ms;
     detector_start(gossip);
     mismatch_restart(&gossip->mismatch);
+    roster_on_gap(gossip);
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
         if (members_is_self(&gossip->members, node) || !members_is_live(node))

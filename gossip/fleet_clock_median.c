@@ -9,7 +9,8 @@ enum { SAMPLE_INTERVALS = 5 };
 // nodes is slow and probes only a few others.
 static bool is_measured(const struct gossip *gossip, const struct members_node *node)
 {
-    const enum profile pace = monitors_pace(&gossip->members, node);
+    const enum profile pace =
+        gossip->home.is_active ? PROFILE_METERED : monitors_pace(&gossip->members, node);
     if (pace == PROFILE_LAN)
         return true;
     if (node->clock.known)

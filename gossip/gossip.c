@@ -20,12 +20,15 @@ struct gossip *gossip_new(const struct gossip_options *options)
     gossip->pair_key = options->pair_key;
     gossip->pair_key_context = options->pair_key_context;
     members_init(&gossip->members, &options->self, gossip->now_ms);
+    gossip->members.role_of = options->role_of;
+    gossip->members.role_context = options->role_context;
     gossip->members.monitors.profile = options->profile;
     probe_init(&gossip->probe, &gossip->members, &gossip->random, gossip->interval_ms, gossip->now_ms);
     gossip->round_ms = gossip->now_ms + random_below(&gossip->random, GOSSIP_ROUND_MS);
     gossip->contact_ms = gossip->now_ms + random_below(&gossip->random, GOSSIP_FIRST_CONTACT_MS);
     gossip->sign_ms = gossip->now_ms + GOSSIP_UNREADY_MS;
     gossip->needed = 1;
+    gossip_update_roles(gossip);
     detector_start(gossip);
     return gossip;
 }
@@ -39,6 +42,7 @@ void gossip_free(struct gossip *gossip)
     rumor_deinit(&gossip->rumors);
     outputs_deinit(&gossip->outbox);
     members_deinit(&gossip->members);
+    free(gossip->roster.changes);
     free(gossip);
 }
 
@@ -54,6 +58,8 @@ uint64_t gossip_deadline_ms(const struct gossip *gossip)
     deadline_ms = MIN_OF(deadline_ms, relay_deadline_ms(&gossip->relays));
     deadline_ms = MIN_OF(deadline_ms, mismatch_deadline_ms(&gossip->mismatch));
     deadline_ms = MIN_OF(deadline_ms, monitors_deadline_ms(&gossip->members.monitors));
+    deadline_ms = MIN_OF(deadline_ms,
+                         MIN_OF(roster_deadline_ms(&gossip->roster), home_peer_deadline_ms(&gossip->home)));
     if (gossip->rumors.count || gossip->flood_rounds)
         deadline_ms = MIN_OF(deadline_ms, gossip->round_ms);
     if (has_urgent(gossip))
@@ -104,7 +110,10 @@ static void spread_record(struct gossip *gossip, uint8_t class, const struct gos
 {
     const struct rumor_input input = {
         .class = class, .key = key, .data = record->envelope, .from = record->from, .urgent = true};
-    rumor_add(&gossip->rumors, &input, gossip->now_ms);
+    const bool is_own =
+        node_id_is_zero(&record->from) && node_id_equal(&record->signer, &gossip->members.self);
+    if (gossip->home.is_active ? is_own : !gossip_find(gossip, &record->signer)->is_attached)
+        rumor_add(&gossip->rumors, &input, gossip->now_ms);
 }
 
 // Handles an alive record that is signed with our key but is not our current one. It is either outdated
@@ -155,6 +164,12 @@ static enum novelty novelty_of(const struct members_node *node, const struct mem
 static void on_alive_accepted(struct gossip *gossip, const struct gossip_record *record, enum novelty novelty)
 {
     struct members_node *node = members_find(&gossip->members, &record->signer);
+    if (node->is_attached) {
+        roster_on_change(gossip, node);
+        if (node_id_equal(&record->from, &record->signer))
+            roster_on_heartbeat(gossip, node, false);
+        return;
+    }
     // Count the members that joined or restarted, to detect that the whole fleet is starting. Records loaded
     // from disk have no sender and do not count.
     if (novelty != NOVELTY_VERSION && !node_id_is_zero(&record->from)) {
@@ -203,6 +218,8 @@ static void apply_sender_info(struct gossip *gossip, struct members_node *node,
                               const struct gossip_record *record)
 {
     bool is_listed = record->is_repair && !node_id_is_zero(&record->from);
+    if (node->is_attached)
+        return;
     if (is_listed)
         bootstrap_listed(gossip, &record->from);
     if (record->vouched_ms != GOSSIP_NOT_VOUCHED)
@@ -373,18 +390,54 @@ void gossip_check(struct gossip *gossip, const struct node_id *id)
         detector_check(gossip, node, NULL);
 }
 
-void gossip_set_worker(struct gossip *gossip, const struct node_id *id, bool is_worker)
+static void update_role(struct gossip *gossip, struct members_node *node)
 {
-    struct members_node *node = members_find(&gossip->members, id);
-    if (!node || node->is_worker == is_worker)
+    struct members *members = &gossip->members;
+    const bool has_changed = members_update_role(members, node);
+    const bool is_foreign = gossip->home.is_active && node->is_worker && !members_is_self(members, node);
+    if (!has_changed && !is_foreign)
         return;
-    node->is_worker = is_worker;
-    members_touch(&gossip->members, node);
+    const struct hash key = rumor_key(&node->id, NULL);
+    rumor_remove(&gossip->rumors, RUMOR_ALIVE, &key);
+    probe_cancel(&gossip->probe, &node->id);
+    members_drop_accusations(node);
+    node->answered = false;
+    roster_on_change(gossip, node);
+    timers_remove(&members->timers, &node->timer);
+    if (is_foreign) {
+        roster_remove(gossip, node);
+        return;
+    }
+    detector_reset_timer(gossip, node);
 }
 
-void gossip_set_admitted(struct gossip *gossip, size_t count)
+void gossip_update_roles(struct gossip *gossip)
+{
+    struct members *members = &gossip->members;
+    const bool is_attached =
+        members->role_of && members->role_of(members->role_context, &members->self) == MEMBERS_ATTACHED;
+    if (is_attached != gossip->home.is_active) {
+        gossip->home = (struct home_peer){.is_active = is_attached};
+        gossip->probe.is_on_demand = is_attached;
+        rumor_drop_app(&gossip->rumors);
+        mismatch_restart(&gossip->mismatch);
+        detector_start(gossip);
+        if (gossip->signed_ms)
+            gossip_refute(gossip);
+    }
+    for (size_t i = members->all_count; i-- > 0;)
+        update_role(gossip, members->all[i]);
+}
+
+const struct node_id *gossip_home(const struct gossip *gossip)
+{
+    return &gossip->home.id;
+}
+
+void gossip_set_admitted(struct gossip *gossip, size_t count, size_t attached_count)
 {
     gossip->admitted_count = count;
+    gossip->roster.enrolled_count = attached_count;
 }
 
 void gossip_add_seed(struct gossip *gossip, const struct address *address)
@@ -438,8 +491,10 @@ void gossip_set_free_slots(struct gossip *gossip, size_t count)
 void gossip_set_peer_slots(struct gossip *gossip, const struct node_id *id, uint8_t count)
 {
     struct members_node *node = members_find(&gossip->members, id);
-    if (node)
-        node->free_slots = count;
+    if (!node)
+        return;
+    node->free_slots = count;
+    roster_on_estimate(gossip, node);
 }
 
 void gossip_set_table(struct gossip *gossip, const struct packet_fingerprint *table)
@@ -482,7 +537,7 @@ void gossip_send_to(struct gossip *gossip, const struct node_id *to, uint8_t cla
 
 void gossip_flood(struct gossip *gossip)
 {
-    gossip->flood_rounds = PACKET_BUILDER_FLOOD_ROUNDS;
+    gossip->flood_rounds = gossip->home.is_active ? 0 : PACKET_BUILDER_FLOOD_ROUNDS;
     rumor_drop_app(&gossip->rumors);
 }
 
@@ -520,6 +575,9 @@ static void run_due_work(struct gossip *gossip)
 {
     detector_tick(gossip);
     perform_probes(gossip);
+    home_peer_tick(gossip);
+    perform_probes(gossip);
+    roster_tick(gossip);
     if (has_urgent(gossip) && gossip->now_ms >= gossip->pushed_ms + PACKET_BUILDER_PUSH_MS) {
         gossip->pushed_ms = gossip->now_ms;
         gossip->pushed_serial = gossip->rumors.urgent_serial;
@@ -613,8 +671,8 @@ bool gossip_is_alone(const struct gossip *gossip)
 {
     const struct members *members = &gossip->members;
     bool has_others = false;
-    for (size_t i = 0; i < members->count; i++) {
-        const struct members_node *node = members->nodes[i];
+    for (size_t i = 0; i < members->all_count; i++) {
+        const struct members_node *node = members->all[i];
         if (members_is_self(members, node) || node->state == MEMBERS_LEFT)
             continue;
         has_others = true;

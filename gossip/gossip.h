@@ -64,6 +64,8 @@ struct gossip_options {
     int64_t wall_ms;
     gossip_pair_key *pair_key; // authenticates relayed acks; if NULL, none can be proven
     void *pair_key_context;
+    members_role_of *role_of; // if NULL, all members are peers
+    void *role_context;
 };
 
 struct gossip *gossip_new(const struct gossip_options *options) WARN_UNUSED;
@@ -88,8 +90,10 @@ void gossip_set_linked(struct gossip *gossip, const struct node_id *id, bool has
 void gossip_send_failed(struct gossip *gossip, const struct node_id *to);
 // Probes a member that is considered alive, unless it has answered within GOSSIP_RETRY_MS.
 void gossip_check(struct gossip *gossip, const struct node_id *id);
-// Sets the role of a member, if it is in the list.
-void gossip_set_worker(struct gossip *gossip, const struct node_id *id, bool is_worker);
+// Applies the roles that `role_of` returns now. An attached worker forgets the other workers.
+void gossip_update_roles(struct gossip *gossip);
+// Returns the home of this node if it is an attached worker and a peer answers, or else zero.
+const struct node_id *gossip_home(const struct gossip *gossip);
 
 // A verified membership record: from a peer, from storage or just signed locally.
 struct gossip_record {
@@ -117,7 +121,8 @@ int gossip_add_suspicion(struct gossip *gossip, const struct gossip_record *reco
 void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const struct address *address);
 // Sets the number of nodes that have joined the fleet, including this one. In a new fleet this can far exceed
 // the number of members that gossip has discovered.
-void gossip_set_admitted(struct gossip *gossip, size_t count);
+// Attached workers other than this node are counted separately.
+void gossip_set_admitted(struct gossip *gossip, size_t count, size_t attached_count);
 // Adds a seed address. Seeds beyond GOSSIP_SEED_COUNT_MAX are ignored.
 void gossip_add_seed(struct gossip *gossip, const struct address *address);
 // Marks an expelled node as having left the fleet.
@@ -160,7 +165,9 @@ enum gossip_output_kind {
     GOSSIP_CHANGED, // member `node` has changed or was removed
     GOSSIP_DIFFERS, // the digest of `what` on `node` keeps differing from ours; sync with that node
     GOSSIP_CLONE,   // `data` is a current alive record that another machine signed with our key
-    GOSSIP_SETTLED, // every member has answered or timed out since this process started or resumed
+    GOSSIP_ROSTER_CHANGED, // send every peer the entries of roster_next_change()
+    GOSSIP_ROSTER_DIFFERS, // ask `node` for the list of its workers
+    GOSSIP_SETTLED,        // every member has answered or timed out since this process started or resumed
 };
 
 enum gossip_what { GOSSIP_MEMBERS, GOSSIP_TABLE, GOSSIP_AUTHORITY, GOSSIP_WHAT_COUNT };

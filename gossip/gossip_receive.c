@@ -161,17 +161,49 @@ static void handle_nack(struct gossip *gossip, const struct packet_builder_targe
     probe_nacked(&gossip->probe, &peer->node, nack->sequence, suspicion);
 }
 
+// A ping or ack of an attached worker is a heartbeat. The worker compares the digests.
+static void handle_worker_packet(struct gossip *gossip, const struct packet_builder_target *peer,
+                                 struct members_node *node, const struct packet *packet)
+{
+    handle_items(gossip, &peer->node, packet->items);
+    if (packet->type == PACKET_PING || packet->type == PACKET_ACK)
+        roster_on_heartbeat(gossip, node, peer->over_stream);
+    if (packet->type == PACKET_PING)
+        packet_builder_ack(gossip, peer, packet);
+    if (packet->type == PACKET_PING_REQ)
+        relay_begin(gossip, peer, packet);
+}
+
+// Returns the sender of a packet, or NULL. An attached worker is added, so that it never passes for a peer.
+static struct members_node *get_sender(struct gossip *gossip, const struct node_id *id)
+{
+    struct members *members = &gossip->members;
+    struct members_node *node = members_find(members, id);
+    if (node || !members->role_of || members->role_of(members->role_context, id) != MEMBERS_ATTACHED)
+        return node;
+    node = members_add(members, id, gossip->now_ms);
+    if (node)
+        roster_on_change(gossip, node);
+    return node;
+}
+
 static void handle_packet(struct gossip *gossip, const struct packet_builder_target *peer, struct bytes bytes)
 {
     struct packet packet;
     struct bytes unused;
-    struct members_node *node = members_find(&gossip->members, &peer->node);
+    struct members_node *node = get_sender(gossip, &peer->node);
     if (packet_decode(bytes, &packet) != 0 || node_id_equal(&peer->node, &gossip->members.self))
         return;
     if (!peer->over_stream)
         gossip->members.routes.datagram_ms = gossip->now_ms;
     if (node && !peer->over_stream)
         node->source = peer->address;
+    if (node && node->is_attached) {
+        handle_worker_packet(gossip, peer, node, &packet);
+        return;
+    }
+    if (node && (packet.type == PACKET_PING || packet.type == PACKET_ACK))
+        roster_compare(gossip, node, packet.items);
     if (node && (packet.type == PACKET_PING || packet.type == PACKET_ACK || packet.type == PACKET_PING_REQ))
         node->route.is_dependent = packet_find_item(packet.items, PACKET_DEPENDS, &unused);
     switch (packet.type) {

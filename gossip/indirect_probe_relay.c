@@ -104,7 +104,7 @@ static void send_nack(struct gossip *gossip, const struct relay *relay, struct b
 static void send_relayed(struct gossip *gossip, const struct relay *relay, const struct packet *ack)
 {
     CLEANUP(buffer_deinit) struct buffer items = {0};
-    const struct packet_summary summary = packet_builder_summary(gossip);
+    const struct packet_summary summary = packet_builder_summary(gossip, &relay->requester.node);
     const struct packet_fingerprint digest = packet_summary_digest(&summary);
     const struct members_node *target = members_find(&gossip->members, &relay->target);
     struct bytes proof;
@@ -161,7 +161,10 @@ void relay_begin(struct gossip *gossip, const struct packet_builder_target *requ
     if (members_find(&gossip->members, &gossip->members.self)->is_worker)
         return; // the requester would refuse the reply
     struct members_node *node = members_find(&gossip->members, &request->target);
-    if (!node || members_is_self(&gossip->members, node) || !members_address(node, &relay.ping.pinged) ||
+    const struct members_node *sender = members_find(&gossip->members, &requester->node);
+    relay.is_search |= sender && sender->is_attached; // it has no use for a signed suspicion
+    if (!node || node->is_attached || (sender && !members_may_know(sender, node)) ||
+        members_is_self(&gossip->members, node) || !members_address(node, &relay.ping.pinged) ||
         relays->count == RELAY_COUNT_MAX) {
         send_nack(gossip, &relay, (struct bytes){0});
         return;

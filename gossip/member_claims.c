@@ -89,6 +89,8 @@ static void apply_alive(struct members *members, struct members_node *node, cons
     store_addresses(node, alive);
     memcpy(node->instance, alive->instance, sizeof node->instance);
     node->has_instance = true;
+    node->home = alive->home;
+    monitors_follow_home(node);
     node->profile = alive->profile;
     node->slots = alive->slots;
     store_capacity(node, &alive->capacity);
@@ -166,7 +168,8 @@ int claims_add_suspicion(struct members *members, const struct claims_claim *cla
 {
     struct members_node *node = members_find(members, &suspicion->target);
     const struct members_node *accuser = members_find(members, &claim->signer);
-    if (!node || !node->record.size || !accuser || accuser == node || accuser->state == MEMBERS_LEFT)
+    if (!node || node->is_attached || !node->record.size || !accuser || accuser == node ||
+        accuser->state == MEMBERS_LEFT)
         return CLAIMS_UNKNOWN;
     int order = claims_compare(suspicion->generation, suspicion->incarnation, node);
     if (order)

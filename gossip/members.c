@@ -31,8 +31,9 @@ static void node_free(struct members_node *node)
 
 void members_deinit(struct members *members)
 {
-    for (size_t i = 0; i < members->count; i++)
-        node_free(members->nodes[i]);
+    for (size_t i = 0; i < members->all_count; i++)
+        node_free(members->all[i]);
+    free(members->all);
     free(members->nodes);
     free(members->prefixes);
     free(members->changes);
@@ -48,11 +49,11 @@ static uint32_t prefix_of(const struct node_id *id)
 static bool find(const struct members *members, const struct node_id *id, size_t *ret_at)
 {
     const uint32_t prefix = prefix_of(id);
-    size_t low = 0, high = members->count;
+    size_t low = 0, high = members->all_count;
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
         const uint32_t other = members->prefixes[middle];
-        const int order = other == prefix  ? sorted_by_node(members->nodes[middle], id)
+        const int order = other == prefix  ? sorted_by_node(members->all[middle], id)
                           : other < prefix ? -1
                                            : 1;
         if (!order) {
@@ -69,24 +70,91 @@ static bool find(const struct members *members, const struct node_id *id, size_t
 struct members_node *members_find(const struct members *members, const struct node_id *id)
 {
     size_t at;
-    return find(members, id, &at) ? members->nodes[at] : NULL;
+    return find(members, id, &at) ? members->all[at] : NULL;
+}
+
+size_t members_index_after(const struct members *members, const struct node_id *id)
+{
+    size_t at;
+    return find(members, id, &at) ? at + 1 : at;
+}
+
+static void set_digest(struct members *members, struct members_node *node, uint64_t digest)
+{
+    // The list's digest is the sum of the members' digests, so the order of updates does not matter.
+    members->digest += digest - node->digest;
+    members->peers_digest += node->is_worker ? 0 : digest - node->digest;
+    node->digest = digest;
+}
+
+// Adds the member to those that gossip, or removes it.
+static void set_gossiping(struct members *members, struct members_node *node, bool is_gossiping)
+{
+    size_t at;
+    if (sorted_find(SORTED(members->nodes, members->count, sorted_pointers_by_node), &node->id, &at) ==
+        is_gossiping)
+        return;
+    if (is_gossiping) {
+        *SORTED_INSERT(members->nodes, members->count, members->capacity, at) = node;
+        members->in_state[node->state]++;
+    } else {
+        SORTED_REMOVE(members->nodes, members->count, at);
+        members->in_state[node->state]--;
+    }
+}
+
+bool members_update_role(struct members *members, struct members_node *node)
+{
+    const enum members_role role =
+        members->role_of ? members->role_of(members->role_context, &node->id) : MEMBERS_PEER;
+    const bool was_attached = node->is_attached,
+               is_attached = role == MEMBERS_ATTACHED && !members_is_self(members, node);
+    if (node->is_worker == (role != MEMBERS_PEER) && was_attached == is_attached)
+        return false;
+    set_digest(members, node, 0);
+    node->is_worker = role != MEMBERS_PEER;
+    node->is_attached = is_attached;
+    set_gossiping(members, node, !is_attached);
+    members_touch(members, node);
+    return was_attached != is_attached;
+}
+
+bool members_may_know(const struct members_node *to, const struct members_node *about)
+{
+    return to == about || !to->is_worker || !about->is_worker || !(to->is_attached || about->is_attached);
+}
+
+uint64_t members_version_digest(const struct members_node *node)
+{
+    uint8_t version[2 * sizeof(uint64_t)];
+    bytes_store(node->generation, version, sizeof(uint64_t));
+    bytes_store(node->incarnation, version + sizeof(uint64_t), sizeof(uint64_t));
+    return short_hash(node->id.b, bytes_of(version, sizeof version)) | 1;
+}
+
+uint64_t members_contact_ms(const struct members *members, const struct members_node *node)
+{
+    const struct members_node *peer =
+        node->worker.mark && node->state == MEMBERS_ALIVE ? members_find(members, &node->worker.peer) : NULL;
+    return MAX_OF(node->contact_ms, peer ? peer->contact_ms : 0);
 }
 
 struct members_node *members_add(struct members *members, const struct node_id *id, uint64_t now_ms)
 {
     size_t at;
     if (find(members, id, &at))
-        return members->nodes[at];
-    if (members->count == LIMIT_MEMBER_COUNT_MAX)
+        return members->all[at];
+    if (members->all_count == LIMIT_MEMBER_COUNT_MAX)
         return NULL;
     struct members_node *node = base_alloc(1, sizeof *node);
     node->id = *id;
     node->state = MEMBERS_ALIVE;
     node->state_ms = node->unconfirmed_ms = now_ms;
-    size_t prefix_count = members->count;
+    size_t prefix_count = members->all_count;
     *SORTED_INSERT(members->prefixes, prefix_count, members->prefix_capacity, at) = prefix_of(id);
-    *SORTED_INSERT(members->nodes, members->count, members->capacity, at) = node;
-    members->in_state[MEMBERS_ALIVE]++;
+    *SORTED_INSERT(members->all, members->all_count, members->all_capacity, at) = node;
+    set_gossiping(members, node, true);
+    (void)members_update_role(members, node);
     members_touch(members, node);
     return node;
 }
@@ -97,11 +165,11 @@ void members_remove(struct members *members, struct members_node *node)
     bool found = find(members, &node->id, &at);
     assert(found);
     members_touch(members, node);
-    members->in_state[node->state]--;
-    members->digest -= node->digest;
+    set_gossiping(members, node, false);
+    set_digest(members, node, 0);
     timers_remove(&members->timers, &node->timer);
-    sorted_close(members->prefixes, members->count, at, sizeof *members->prefixes);
-    SORTED_REMOVE(members->nodes, members->count, at);
+    sorted_close(members->prefixes, members->all_count, at, sizeof *members->prefixes);
+    SORTED_REMOVE(members->all, members->all_count, at);
     node_free(node);
 }
 
@@ -155,8 +223,8 @@ void members_move(struct members *members, struct members_node *node, enum membe
     if (node->state == state)
         return;
     assert(allowed[node->state][state]);
-    members->in_state[node->state]--;
-    members->in_state[state]++;
+    members->in_state[node->state] -= !node->is_attached;
+    members->in_state[state] += !node->is_attached;
     node->state = state;
     node->state_ms = now_ms;
     if (!node->confirmed)
@@ -198,7 +266,7 @@ void members_unconfirm(struct members *members, struct members_node *node, uint6
 static uint64_t node_digest(const struct members_node *node)
 {
     struct hasher hasher;
-    if (!members_is_live(node) || !node->record.size)
+    if (!members_is_live(node) || !node->record.size || node->is_attached)
         return 0;
     hasher_start(&hasher, "katydid-member-1");
     hasher_add(&hasher, node->id.b, sizeof node->id.b);
@@ -222,10 +290,7 @@ static uint64_t node_digest(const struct members_node *node)
 
 void members_touch(struct members *members, struct members_node *node)
 {
-    uint64_t digest = node_digest(node);
-    // The list's digest is the sum of the members' digests, so the order of updates does not matter.
-    members->digest += digest - node->digest;
-    node->digest = digest;
+    set_digest(members, node, node_digest(node));
     node->app_digest = 0;
     members->change_count++;
     if (node->changed)

@@ -24,6 +24,7 @@
 
 #include "gossip/clock_offset.h"
 #include "gossip/monitors.h"
+#include "gossip/roster.h"
 #include "gossip/roundtrip_estimate.h"
 #include "gossip/routes.h"
 #include "gossip/suspicion_timeout.h"
@@ -49,6 +50,7 @@ struct members_node {
     bool is_behind;
     bool confirmed;
     bool is_worker;      // from the node directory; see members_is_witness()
+    bool is_attached;    // another node that is an attached worker (gossip/roster.h)
     uint64_t contact_ms; // time of the member's last ack, to us or as reported by another member; 0 if none
     // Time at which the member last went from unheard to known to be alive (`confirmed`)
     uint64_t confirmed_ms;
@@ -63,7 +65,8 @@ struct members_node {
     bool has_instance;
     struct address *addresses; // owned
     size_t address_count;
-    uint64_t moves; // number of times the member withdrew an advertised address
+    uint64_t moves;      // number of times the member withdrew an advertised address
+    struct node_id home; // of an attached worker, or zero
     enum profile profile;
     uint32_t slots;
     struct resources capacity; // owned
@@ -97,6 +100,8 @@ struct members_node {
     unsigned stream_acks;   // consecutive acks that arrived over a stream instead of UDP; for display only
     struct routes_member route;
     struct monitors_member monitors;
+    struct roster_worker worker;
+    struct roster_peer roster;
     // Time of the last traffic that shows that the member both hears and sends: an ack, or data on a stream.
     // Other datagrams do not show this, since a node that receives nothing keeps sending them.
     uint64_t evidence_ms;
@@ -118,15 +123,23 @@ struct members_node {
     uint64_t digest;   // the member's contribution to the list's fingerprint
 };
 
+enum members_role { MEMBERS_PEER, MEMBERS_WORKER, MEMBERS_ATTACHED };
+typedef enum members_role members_role_of(void *context, const struct node_id *id);
+
 struct members {
     struct node_id self;
-    struct members_node **nodes; // owned; sorted by id
+    members_role_of *role_of; // if NULL, all members are peers
+    void *role_context;
+    struct members_node **all; // owned; sorted by id
     uint32_t *prefixes; // owned; the first bytes of their ids, so that a search need not visit the nodes
-    size_t count;
-    size_t capacity, prefix_capacity;
-    size_t in_state[MEMBERS_STATE_COUNT];
-    uint64_t change_count;   // incremented by every members_touch()
-    struct node_id *changes; // owned
+    size_t all_count, all_capacity, prefix_capacity;
+    struct members_node *
+        *nodes; // those of them that gossip, which are all but the attached workers; sorted by id
+    size_t count, capacity;
+    size_t in_state[MEMBERS_STATE_COUNT]; // of `nodes`
+    uint64_t peers_digest;                // the part of `digest` that belongs to peers
+    uint64_t change_count;                // incremented by every members_touch()
+    struct node_id *changes;              // owned
     size_t changes_count;
     size_t changes_capacity;
     uint64_t digest;
@@ -144,6 +157,17 @@ struct members_node *members_find(const struct members *members, const struct no
 // entries.
 struct members_node *members_add(struct members *members, const struct node_id *id, uint64_t now_ms);
 void members_remove(struct members *members, struct members_node *node);
+// Gives the member the role that `role_of` returns now. Returns true if `is_attached` has changed.
+bool members_update_role(struct members *members, struct members_node *node);
+// Returns the index in `all` of the first member whose id is greater than `id`.
+size_t members_index_after(const struct members *members, const struct node_id *id);
+// Returns false if records about `about` must not go to `to`: an attached worker and other workers do not
+// know each other.
+bool members_may_know(const struct members_node *to, const struct members_node *about);
+// Returns a digest of the member's id and the version of its record. It is never 0.
+uint64_t members_version_digest(const struct members_node *node);
+// Returns when the member was last heard from. For another peer's worker, that peer counts.
+uint64_t members_contact_ms(const struct members *members, const struct members_node *node);
 bool members_is_self(const struct members *members, const struct members_node *node);
 
 // Returns the number of alive or suspect members, including this node.

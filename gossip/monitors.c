@@ -13,7 +13,7 @@ enum profile monitors_pace(const struct members *members, const struct members_n
 
 bool monitors_is_hidden(const struct members_node *node)
 {
-    return node->profile != PROFILE_LAN && node->is_outbound_only;
+    return (node->profile != PROFILE_LAN || node->is_attached) && node->is_outbound_only;
 }
 
 bool monitors_is_leaf(const struct members *members, const struct members_node *node)
@@ -35,6 +35,8 @@ static uint64_t period_ms(const struct members *members, const struct members_no
 uint64_t monitors_probes_per_day(const struct members *members)
 {
     const struct monitors *state = &members->monitors;
+    if (!node_id_is_zero(&members_find(members, &members->self)->home))
+        return DAY_MS / profile_interval_ms(state->profile);
     if (members_live_count(members) < 2)
         return 0;
     const uint64_t received = DAY_MS / profile_interval_ms(MAX_OF(state->profile, state->fastest_other));
@@ -110,6 +112,12 @@ static void plan_turn(struct gossip *gossip, struct members_node *node)
     members->monitors.turn_ms = gossip->now_ms; // monitors_tick() finds the earliest
 }
 
+void monitors_follow_home(struct members_node *node)
+{
+    if (node->is_worker && !node_id_is_zero(&node->home))
+        node->monitors = (struct monitors_member){.ids = {node->home}, .count = 1};
+}
+
 void monitors_choose(struct gossip *gossip)
 {
     struct members *members = &gossip->members;
@@ -119,6 +127,7 @@ void monitors_choose(struct gossip *gossip)
     for (size_t i = 0; i < members->count; i++) {
         struct members_node *node = members->nodes[i];
         node->monitors.count = 0;
+        monitors_follow_home(node);
         has_slow |= node->profile != PROFILE_LAN;
         if (node->profile < state->fastest_other && members_is_live(node) && !members_is_self(members, node))
             state->fastest_other = node->profile;

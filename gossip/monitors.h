@@ -56,6 +56,8 @@ bool monitors_include(const struct members_node *node, const struct node_id *id)
 // Returns how many probes this node sends and answers in a day while nothing fails.
 uint64_t monitors_probes_per_day(const struct members *members);
 
+// Makes the home of an attached worker its only monitor.
+void monitors_follow_home(struct members_node *node);
 // Chooses the monitors of all members, in linear time. Call after the member list has changed.
 void monitors_choose(struct gossip *gossip);
 void monitors_on_table_change(struct gossip *gossip);

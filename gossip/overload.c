@@ -5,7 +5,8 @@
 
 static bool is_large(const struct gossip *gossip)
 {
-    return MAX_OF(gossip->members.count, gossip->admitted_count) > DETECTOR_LARGE_COUNT;
+    return MAX_OF(gossip->members.count, gossip->admitted_count) + gossip->roster.enrolled_count >
+           DETECTOR_LARGE_COUNT;
 }
 
 void overload_on_lag(struct gossip *gossip, uint64_t lag_ms)

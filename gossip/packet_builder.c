@@ -11,6 +11,7 @@ enum {
     // About this many nodes send a member's new record to its old address, in case a second machine with the
     // same key is still running there
     WARNER_COUNT = 8,
+    HOME_SEND_COUNT = 2, // how often an attached worker sends its own record to its home
 };
 
 struct draft {
@@ -21,10 +22,18 @@ struct draft {
     struct buffer items; // owned
 };
 
-struct packet_summary packet_builder_summary(const struct gossip *gossip)
+struct packet_summary packet_builder_summary(const struct gossip *gossip, const struct node_id *to)
 {
+    const struct members_node *worker =
+        gossip_find(gossip, gossip->home.is_active ? &gossip->members.self : to);
     struct packet_summary summary = gossip->summary;
     summary.members = members_fingerprint(&gossip->members);
+    if (!worker || !(gossip->home.is_active || worker->is_attached))
+        return summary;
+    bytes_store(gossip->members.peers_digest + members_version_digest(worker), summary.members.b,
+                sizeof summary.members.b);
+    if (worker->is_attached)
+        summary.table = worker->worker.view;
     return summary;
 }
 
@@ -93,6 +102,15 @@ static void draft_add_load(struct draft *draft)
         draft_add(draft, PACKET_PADDING, bytes_of(&draft->gossip->load, 1));
 }
 
+static void draft_add_roster(struct draft *draft, const struct members_node *to)
+{
+    const uint64_t digest = gossip_find(draft->gossip, &draft->gossip->members.self)->roster.digest;
+    uint8_t data[sizeof digest];
+    bytes_store(digest, data, sizeof data);
+    if (digest && !(to && to->is_worker))
+        draft_add(draft, PACKET_ROSTER, bytes_of(data, sizeof data));
+}
+
 static void draft_add_dependence(struct draft *draft)
 {
     const struct members_node *node = members_find(&draft->gossip->members, &draft->to.node);
@@ -126,7 +144,8 @@ static size_t draft_add_rumors(struct draft *draft, bool is_continued)
         .space_bytes = draft_space(draft),
         .is_own_only = monitors_is_leaf(&gossip->members, gossip_find(gossip, &gossip->members.self)),
         .is_continued = is_continued,
-        .sends_needed = rumor_sends_needed(members_live_count(&gossip->members)),
+        .sends_needed = gossip->home.is_active ? HOME_SEND_COUNT
+                                               : rumor_sends_needed(members_live_count(&gossip->members)),
     };
     return rumor_pick(&gossip->rumors, &plan, draft_put, draft);
 }
@@ -157,6 +176,12 @@ static bool accepts_rumors(const struct members *members, const struct members_n
            (node->reached.ip_size || (node->confirmed && (!node->answered || route == ROUTES_STREAM)));
 }
 
+// An attached worker gets no random gossip, and sends its rumors to its home only.
+static bool is_partner(const struct gossip *gossip, const struct members_node *node)
+{
+    return gossip->home.is_active ? node_id_equal(&node->id, &gossip->home.id) : !node->is_attached;
+}
+
 // Adds queued gossip messages (rumors) to the packet. If the receiver is suspected of being dead, also adds
 // the suspicion so that the receiver can refute it. Rumors normally go only to verified addresses, but a peer
 // that is authenticated over a stream needs none.
@@ -166,7 +191,7 @@ static void draft_piggyback(struct draft *draft, const struct members_node *node
         draft_add(draft, RUMOR_SUSPICION, buffer_view(&node->accusations[0].envelope));
     const struct members *members = &draft->gossip->members;
     bool is_usable = accepts_rumors(members, node) && routes_kind_of(members, node) == ROUTES_DATAGRAM;
-    if (draft->to.over_stream ? members_is_live(node) : is_usable)
+    if (is_partner(draft->gossip, node) && (draft->to.over_stream ? members_is_live(node) : is_usable))
         draft_add_rumors(draft, false);
 }
 
@@ -174,7 +199,7 @@ void packet_builder_ping(struct gossip *gossip, const struct packet_builder_targ
 {
     const struct members_node *node = members_find(&gossip->members, &target->node);
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
-    struct packet_summary summary = packet_builder_summary(gossip);
+    struct packet_summary summary = packet_builder_summary(gossip, &target->node);
     struct draft draft = {.gossip = gossip,
                           .to = *target,
                           .packet = {.type = PACKET_PING, .sequence = sequence, .summary = summary}};
@@ -187,6 +212,7 @@ void packet_builder_ping(struct gossip *gossip, const struct packet_builder_targ
     if (is_mtu_probe)
         draft.size_max = PACKET_SIZE_MAX;
     draft_add_load(&draft);
+    draft_add_roster(&draft, node);
     draft_add_dependence(&draft);
     if (target->challenge.size)
         draft_add(&draft, PACKET_CHALLENGE, target->challenge);
@@ -211,7 +237,7 @@ void packet_builder_ack(struct gossip *gossip, const struct packet_builder_targe
                         const struct packet *ping)
 {
     const struct members_node *node = members_find(&gossip->members, &target->node);
-    struct packet_summary summary = packet_builder_summary(gossip);
+    struct packet_summary summary = packet_builder_summary(gossip, &target->node);
     struct draft draft = {.gossip = gossip,
                           .to = *target,
                           .packet = {.type = PACKET_ACK, .sequence = ping->sequence, .summary = summary}};
@@ -219,6 +245,7 @@ void packet_builder_ack(struct gossip *gossip, const struct packet_builder_targe
     draft.packet.wall_ms = (uint64_t)MAX_OF(gossip->wall_ms, 0) & UINT64_C(0x7fffffffffff);
     draft.packet.is_doubted = !members_find(&gossip->members, &gossip->members.self)->clock_trusted;
     draft_add_load(&draft);
+    draft_add_roster(&draft, node);
     draft_add_dependence(&draft);
     struct packet_fingerprint proof;
     if (relay_prove(gossip, ping, &proof))
@@ -284,6 +311,7 @@ void packet_builder_correct(struct gossip *gossip, const struct node_id *to, con
 {
     struct members_node *node = members_find(&gossip->members, to);
     if (!node || members_is_self(&gossip->members, node) || !about->record.size ||
+        !members_may_know(node, about) ||
         (node->corrected_ms && gossip->now_ms < node->corrected_ms + CORRECTION_MS))
         return;
     struct packet_builder_target target = {.node = node->id, .address = node->source};
@@ -304,7 +332,7 @@ void packet_builder_warn(struct gossip *gossip, const struct members_node *node,
 void packet_builder_accuse(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
 {
     struct members_node *node = members_find(&gossip->members, to);
-    for (size_t i = 0; node && i < about->accusation_count; i++)
+    for (size_t i = 0; node && members_may_know(node, about) && i < about->accusation_count; i++)
         packet_builder_send_item(gossip, node, RUMOR_SUSPICION, buffer_view(&about->accusations[i].envelope));
 }
 
@@ -323,7 +351,8 @@ static size_t choose_introducers(const struct gossip *gossip, struct members_nod
 
 static bool gets_random_gossip(const struct gossip *gossip, const struct members_node *node)
 {
-    return accepts_rumors(&gossip->members, node) && !monitors_is_leaf(&gossip->members, node);
+    return accepts_rumors(&gossip->members, node) && is_partner(gossip, node) &&
+           (gossip->home.is_active || !monitors_is_leaf(&gossip->members, node));
 }
 
 // Tries to pick the members of a round by rejection sampling, which spares a large fleet a pass over all.
@@ -373,6 +402,15 @@ static bool send_rumors(struct gossip *gossip, const struct members_node *node)
     return true;
 }
 
+// Returns true for the rumors that every attached worker gets: those about peers, and the authority log.
+static bool concerns_workers(const struct gossip *gossip, const struct rumor *rumor)
+{
+    struct node_id id;
+    memcpy(id.b, rumor->key.b, sizeof id.b);
+    const struct members_node *about = rumor->class < RUMOR_APP ? gossip_find(gossip, &id) : NULL;
+    return about ? !about->is_worker : rumor->is_vital;
+}
+
 // Sends a member the rumors that are newer than those forwarded to it before. What does not fit into
 // PACKET_BUILDER_FORWARD_COUNT_MAX packets is left to random gossip and anti-entropy.
 static void forward_rumors(struct gossip *gossip, struct members_node *node)
@@ -383,7 +421,8 @@ static void forward_rumors(struct gossip *gossip, struct members_node *node)
         return;
     for (size_t i = 0; i < gossip->rumors.count && sent < PACKET_BUILDER_FORWARD_COUNT_MAX; i++) {
         const struct rumor *rumor = gossip->rumors.index[i];
-        if (rumor->serial <= node->route.rumor_serial || !rumor_is_for(rumor, &node->id))
+        if (rumor->serial <= node->route.rumor_serial || !rumor_is_for(rumor, &node->id) ||
+            (node->is_attached && !concerns_workers(gossip, rumor)))
             continue;
         if (draft.items.size && rumor_wire_size(rumor) > draft_space(&draft)) {
             draft_send(&draft);
@@ -396,8 +435,21 @@ static void forward_rumors(struct gossip *gossip, struct members_node *node)
     node->route.rumor_serial = gossip->rumors.serial;
 }
 
+static void forward_to_workers(struct gossip *gossip)
+{
+    bool has_new = false;
+    for (size_t i = 0; gossip->roster.enrolled_count && i < gossip->rumors.count; i++)
+        has_new |= gossip->rumors.index[i]->serial > gossip->roster.rumor_serial &&
+                   concerns_workers(gossip, gossip->rumors.index[i]);
+    gossip->roster.rumor_serial = gossip->rumors.serial;
+    for (size_t i = 0; has_new && i < gossip->members.all_count; i++)
+        if (roster_is_own(gossip, gossip->members.all[i]))
+            forward_rumors(gossip, gossip->members.all[i]);
+}
+
 static void forward_all(struct gossip *gossip)
 {
+    forward_to_workers(gossip);
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
         if ((node->route.is_relay || node->route.is_dependent || node->monitors.turn_ms) &&

@@ -34,7 +34,8 @@ struct packet_builder_target { // destination of a packet
 // is known.
 bool packet_builder_route(const struct gossip *gossip, const struct members_node *node,
                           struct packet_builder_target *ret_target);
-struct packet_summary packet_builder_summary(const struct gossip *gossip);
+// Returns the digests that this node and `to` should have in common.
+struct packet_summary packet_builder_summary(const struct gossip *gossip, const struct node_id *to);
 void packet_builder_ping(struct gossip *gossip, const struct packet_builder_target *target,
                          uint32_t sequence);
 void packet_builder_ack(struct gossip *gossip, const struct packet_builder_target *target,

@@ -408,6 +408,8 @@ static void begin_round(struct probe *probe)
 static bool is_in_round(const struct probe *probe, const struct members_node *node, uint64_t now_ms)
 {
     const struct members *members = probe->members;
+    if (node->is_attached)
+        return false;
     if (monitors_pace(members, node) == PROFILE_LAN)
         return true;
     const bool is_monitor = monitors_include(members_find(members, &members->self), &node->id);
@@ -441,10 +443,15 @@ static void probe_one(struct probe *probe, struct probe_time time)
     }
 }
 
+static uint64_t round_ms(const struct probe *probe)
+{
+    return probe->is_on_demand && !probe->hurry_count ? UINT64_MAX : probe->next_ms;
+}
+
 void probe_tick(struct probe *probe, struct probe_time time)
 {
     time_out(probe, time.now_ms);
-    if (probe->next_ms > time.now_ms)
+    if (round_ms(probe) > time.now_ms)
         return;
     probe_one(probe, time);
     probe->hurry_count -= probe->hurry_count > 0;
@@ -463,7 +470,7 @@ void probe_hurry(struct probe *probe, uint64_t now_ms)
 
 uint64_t probe_deadline_ms(const struct probe *probe)
 {
-    uint64_t deadline_ms = probe->next_ms;
+    uint64_t deadline_ms = round_ms(probe);
     for (size_t i = 0; i < probe->pending_count; i++) {
         const struct probe_pending *pending = &probe->pending[i];
         deadline_ms = MIN_OF(deadline_ms, pending->search_ms ? pending->search_ms : pending->deadline_ms);

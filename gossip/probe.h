@@ -102,6 +102,7 @@ struct probe {
     uint64_t backoff_ms;           // set by the caller from overload.h
     uint64_t lag_ms, lag_since_ms; // recent event loop lag, and when it was recorded
     uint64_t next_ms;              // time of the next round-robin probe
+    bool is_on_demand;             // the round runs only after probe_hurry(), as on an attached worker
     unsigned hurry_count;          // remaining probes at the pace of the lan profile
     uint64_t slow_ms;              // earliest time of the next round-robin probe of a slow member
     struct rate_limiter searches;

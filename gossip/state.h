@@ -6,6 +6,7 @@
 
 #include "gossip/digest_mismatch.h"
 #include "gossip/gossip.h"
+#include "gossip/home_peer.h"
 #include "gossip/indirect_probe_relay.h"
 #include "gossip/outputs.h"
 #include "gossip/overload.h"
@@ -32,6 +33,8 @@ struct gossip {
     struct rumors rumors;
     struct mismatch mismatch;
     struct overload overload;
+    struct roster roster;
+    struct home_peer home;
     struct state_seen seen[STATE_SEEN_COUNT];
     struct outputs outbox;
 

@@ -40,11 +40,12 @@
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/triggers.h"
+#include "node/core/workers/keys_record.h"
+#include "node/core/workers/withdrawals.h"
 #include "proto/base/time_units.h"
 #include "proto/base/timer_heap.h"
 #include "proto/reason/reason.h"
 
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -118,6 +119,8 @@ static void load_row(struct core *core, const struct event_row *row)
         takeover_load(&core->takeovers, row->is.meta.key, row->is.meta.value);
     else if (strcmp(row->is.meta.key, BACKLOG_META) == 0)
         backlog_load(&core->schedule.backlogs, row->is.meta.value);
+    else if (strncmp(row->is.meta.key, WITHDRAWALS_META_PREFIX, strlen(WITHDRAWALS_META_PREFIX)) == 0)
+        withdrawals_load(&core->ingest, row->is.meta.value);
     else if (strcmp(row->is.meta.key, "boot") == 0)
         sources_load(&core->sources, row->is.meta.value);
     else if (strncmp(row->is.meta.key, "clock/", 6) == 0)
@@ -307,6 +310,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_SAVED:
     case FRAME_FILE_SETTLED:
     case FRAME_FILE_CANCEL:
+    case FRAME_WITHDRAW:
     case FRAME_ZONE_REQUEST:
     case FRAME_RESUME:
     case FRAME_VOTES:
@@ -354,28 +358,10 @@ static void handle_stored(struct core *core, uint64_t ticket)
     join_server_settled(&core->ingest);
 }
 
-// Signs the record of this node's datagram key again if damage has destroyed it. Peers need it to open a
-// link.
-static void restore_keys_record(struct core *core)
-{
-    const struct directory_node *node = directory_find(&core->self.directory, &core->self.id);
-    if (!node || node->has_keys)
-        return;
-    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
-    struct node_keys keys = {.serial = 1, .admission = node->records->id.hash};
-    struct ingest_result result;
-    const int error = crypto_scalarmult_base(keys.datagram_key.b, core->self.datagram_secret);
-    assert(!error);
-    snprintf(keys.version, sizeof keys.version, "%s", core->self.version);
-    node_keys_encode(&keys, &body);
-    envelope_sign(&core->self.signer, ENVELOPE_KEYS, buffer_view(&body), &envelope);
-    ingest_record(&core->ingest, buffer_view(&envelope), INGEST_JOINING, &result);
-}
-
 static void finish_loading(struct core *core)
 {
     ingest_retry(&core->ingest);
-    restore_keys_record(core);
+    keys_record_update(&core->ingest);
     fleet_loaded(core);
     core->self.is_loaded = true;
     runner_feed_all(&core->self);

@@ -37,7 +37,7 @@ static void connect(struct core *core)
     struct self *self = &core->self;
     core->fleet.self = core->net.self = core->jobs.self = core->ledger.self = core->answers.self = self;
     core->sources.self = core->runs.self = core->schedule.self = core->takeovers.self = self;
-    core->ingest.self = core->api.self = self;
+    core->ingest.self = core->api.self = core->net.views.self = self;
     core->net.fleet = core->jobs.fleet = core->ledger.fleet = core->sources.fleet = &core->fleet;
     core->schedule.fleet = core->takeovers.fleet = core->ingest.fleet = core->api.fleet = &core->fleet;
     core->schedule.net = core->ledger.net = core->takeovers.net = core->ingest.net = core->api.net =
@@ -86,6 +86,8 @@ void core_free(struct core *core)
     timer_queue_deinit(&core->net.timers);
     join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);
+    views_deinit(&core->net.views);
+    view_sync_deinit(&core->net.view_sync);
     takeovers_deinit(&core->takeovers);
     replication_deinit(&core->ledger.replication);
     anti_entropy_deinit(&core->ledger.anti_entropy);

@@ -74,11 +74,13 @@ enum metrics_class metrics_class_of(uint8_t message_type)
     case MESSAGE_MEMBERS_WANT:
     case MESSAGE_CLONE:
     case MESSAGE_ECHO:
+    case MESSAGE_ROSTER:
         return METRICS_MEMBERSHIP;
     case MESSAGE_RECORDS:
     case MESSAGE_WANT:
     case MESSAGE_AUTHORITY:
     case MESSAGE_RECONCILE:
+    case MESSAGE_VIEW:
         return METRICS_TABLE;
     case MESSAGE_STORE:
     case MESSAGE_STORED:

@@ -258,6 +258,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_BALLOT] = {run, data},
     [FRAME_VOTES] = {data},
     [FRAME_FILE_CANCEL] = {due, data},
+    [FRAME_WITHDRAW] = {record, ok},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

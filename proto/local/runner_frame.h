@@ -73,6 +73,7 @@ enum frame_kind {
     FRAME_VOTES,       // the network process's answer, which it sends before it repeats the START
     FRAME_FILE_CANCEL, // cancels the files and lines of the job named in `data` that were seen by
                        // `start.due_ms`
+    FRAME_WITHDRAW,    // the definition `record` is no longer in this worker's view, or with `ok`, is again
     FRAME_KIND_COUNT,
 };
 

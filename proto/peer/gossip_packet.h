@@ -60,6 +60,8 @@ enum packet_class {
     PACKET_PROOF,   // in an ACK or RELAYED: the target's response to the challenge, 8 bytes
     PACKET_DIGEST,  // in a RELAYED: the hash of the helper's summary, 8 bytes
     PACKET_DEPENDS, // empty; in a PING, ACK or PING_REQ: the sender uses the receiver as a relay
+    PACKET_ROSTER,  // since 1.1; in a PING or ACK between peers: digest of the sender's workers, 8 bytes;
+                    // absent if 0
 };
 
 struct packet_fingerprint {

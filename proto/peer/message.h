@@ -92,6 +92,8 @@ enum message_type {
     MESSAGE_VOTE_COPY_WANT,
     MESSAGE_VOTE_COPY,
     MESSAGE_LIVE_RUN, // since 1.1 (proto/peer/live_run_message.h)
+    MESSAGE_VIEW,     // since 1.1; between an attached worker and a peer (node/core/workers/view_sync.h)
+    MESSAGE_ROSTER,   // since 1.1 (proto/peer/roster_message.h)
     MESSAGE_TYPE_COUNT,
 };
 

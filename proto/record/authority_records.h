@@ -125,6 +125,9 @@ struct node_keys {                  // envelope kind 0x12, signed by the node
     struct public_key datagram_key; // X25519
     uint64_t serial;
     struct hash admission; // id of the admission or node record that admitted the node
+    // Since 1.1. As a peer the node serves views, and as a worker it gets only its view. Such a record
+    // outranks all without the flag, so that a thief cannot pass a worker off as one of 1.0.
+    bool has_views;
     char version[NAME_SIZE];
 };
 

@@ -15,6 +15,7 @@ struct definition;
 #define FEATURES_LIVE_RUNS     "live-runs"     // since 1.1: MESSAGE_LIVE_RUN
 #define FEATURES_BACKLOG       "backlog"       // since 1.1: the runner has no default rate for dependent jobs
 #define FEATURES_OUTPUT_WINDOW "output-window" // since 1.1: the store applies ledger_segment.cut
+#define FEATURES_VIEWS         "views"         // since 1.1: a peer can be the home of attached workers
 #define FEATURES_TASK_CHANGES  "task-changes"  // since 1.1: struct task_change
 
 enum { FEATURES_COUNT_MAX = 32 };

@@ -73,6 +73,7 @@ struct member_alive {
     uint32_t slots; // maximum concurrent runs, at most LIMIT_RUNNING_COUNT_MAX
     struct resources capacity;
     bool accepts_work;
+    struct node_id home;   // of an attached worker: the peer that it pings, or zero
     bool is_outbound_only; // other nodes cannot dial this node
     bool clock_trusted;
     bool clock_synced;       // the clock is synchronized to a time source

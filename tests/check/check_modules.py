@@ -19,11 +19,11 @@ def modules(prefix, names):
 
 
 CORE_LAYERS = {  # lowest first, as in ARCHITECTURE.md
-    "fleet": "state+membership+transport+clock/clock_trust+clone/clone_state+join/join_sessions",
+    "fleet": "state+membership+transport+workers+clock/clock_trust+clone/clone_state+join/join_sessions",
     "jobs": "job+run+groups+voting+replication+triggers/sources+backlog/backlog+"
             "query/pending_answer+query/subscriptions+alerts/job_health+alerts/alert_policy",
     "scheduling": "triggers+backlog+scheduler+ownership+alerts",
-    "requests": "ingest+clock+join+query+api+reconcile",
+    "requests": "ingest+workers/withdrawals+workers/keys_record+clock+join+query+api+reconcile",
     "routing": "handlers+clone+core+core_setup+core_state",
 }
 # All modules, lowest first. A module may use itself and those before it. A part of a module is a folder (without

@@ -15,7 +15,7 @@ enum { NODE_SETUP_WEIGHT = 100 };
 // Signs the record that publishes a new node's public keys (ENVELOPE_KEYS) and appends it to `out`. It refers
 // to the record that admitted the node to the fleet. Returns the id of the new record.
 struct record_id node_setup_sign_keys(const struct agent_keys *keys, const struct record_id *admission,
-                                      struct buffer *out);
+                                      bool has_views, struct buffer *out);
 
 // Generates the runner's key and returns its public half.
 struct public_key node_setup_generate_runner_key(struct dh_secret *ret_secret);

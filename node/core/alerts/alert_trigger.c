@@ -311,8 +311,8 @@ static void add_nodes(struct scan *scan)
     const struct members *members = gossip_members(scan->schedule->fleet->gossip);
     if (!(trigger_of(scan)->changes & DEFINITION_OF_MACHINES) || !fleet_is_settled(scan->schedule->fleet))
         return;
-    for (size_t i = 0; i < members->count; i++)
-        add_node(scan, members->nodes[i]);
+    for (size_t i = 0; i < members->all_count; i++)
+        add_node(scan, members->all[i]);
     add_zones(scan);
 }
 

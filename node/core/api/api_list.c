@@ -96,7 +96,7 @@ static bool matches_owner(const struct step *step, const struct job *job)
 
 static bool is_in_graph(const struct step *step, const struct job *job)
 {
-    return job->spec.has_dependencies || completions_is_upstream(step->api->ingest->sources, job->name);
+    return job->spec.has_dependencies || completions_is_upstream(step->api->ingest->sources, job->name, true);
 }
 
 static bool is_below_limit(const struct step *step)

@@ -160,7 +160,8 @@ static void ingest_one(struct api *api, struct answer *answer, struct bytes reco
 static bool push_to(struct api *api, const struct node_id *id, struct bytes records)
 {
     return !node_id_equal(id, &api->self->id) && !fleet_is_offline(api->fleet, id) &&
-           fleet_profile(api->fleet, id) == PROFILE_LAN && links_send(api->net, id, MESSAGE_RECORDS, records);
+           !fleet_is_attached(api->fleet, id) && fleet_profile(api->fleet, id) == PROFILE_LAN &&
+           links_send(api->net, id, MESSAGE_RECORDS, records);
 }
 
 // Sends a request about a transient per-node job, with the definition, straight to the job's nodes. An

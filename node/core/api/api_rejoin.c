@@ -39,8 +39,8 @@ void api_rejoin(struct api *api, uint64_t client, const struct control_request *
 static const struct members_node *find_reached(const struct api *api)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
-    for (size_t i = 0; i < members->count; i++) {
-        const struct members_node *node = members->nodes[i];
+    for (size_t i = 0; i < members->all_count; i++) {
+        const struct members_node *node = members->all[i];
         if (members_is_self(members, node) || !members_is_counted(node) || node->is_behind)
             continue;
         if (address_is_among(&node->reached, api->net->discovery.wanted, api->net->discovery.wanted_count))

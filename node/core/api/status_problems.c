@@ -141,11 +141,11 @@ static void find_clones(const struct api *api, struct problem_list *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     char address[ADDRESS_TEXT_SIZE];
-    for (size_t i = 0; i < members->count; i++) {
-        if (!members->nodes[i]->clone.ip_size || !members_is_live(members->nodes[i]))
+    for (size_t i = 0; i < members->all_count; i++) {
+        if (!members->all[i]->clone.ip_size || !members_is_live(members->all[i]))
             continue;
-        const char *name = fleet_node_name(api->fleet, &members->nodes[i]->id);
-        address_print(&members->nodes[i]->clone, address);
+        const char *name = fleet_node_name(api->fleet, &members->all[i]->id);
+        address_print(&members->all[i]->clone, address);
         problem_add(found, problem_about(CONTROL_OF_CLONE, name),
                     reason_make(REASON_FINDING_NODE_CLONED, name, address));
     }
@@ -210,8 +210,8 @@ static bool find_excluded(const struct api *api, struct problem_list *found)
 static void find_dead(const struct api *api, struct problem_list *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
-    for (size_t i = 0; i < members->count; i++) {
-        const struct members_node *node = members->nodes[i];
+    for (size_t i = 0; i < members->all_count; i++) {
+        const struct members_node *node = members->all[i];
         if (fleet_state_of(api->fleet, &node->id) != FLEET_DEAD || fleet_may_sleep(api->fleet, &node->id))
             continue;
         const char *name = fleet_node_name(api->fleet, &node->id);
@@ -238,8 +238,8 @@ static enum reason_code degradation_of(const struct members_node *node)
 static void find_degraded(const struct api *api, struct problem_list *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
-    for (size_t i = 0; i < members->count; i++) {
-        const struct members_node *node = members->nodes[i];
+    for (size_t i = 0; i < members->all_count; i++) {
+        const struct members_node *node = members->all[i];
         bool is_live_peer = !members_is_self(members, node) && members_is_live(node) && node->record.size;
         if (is_live_peer && degradation_of(node))
             problem_add(found, problem_about_node(api, &node->id),
@@ -250,9 +250,9 @@ static void find_degraded(const struct api *api, struct problem_list *found)
 static void find_stalled(const struct api *api, struct problem_list *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
-    for (size_t i = 0; i < members->count; i++) {
-        const struct node_id *id = &members->nodes[i]->id;
-        if (stall_of(api->fleet, id) && members_is_live(members->nodes[i]))
+    for (size_t i = 0; i < members->all_count; i++) {
+        const struct node_id *id = &members->all[i]->id;
+        if (stall_of(api->fleet, id) && members_is_live(members->all[i]))
             problem_add(found, problem_about_node(api, id),
                         reason_make(REASON_FINDING_NODE_STALLED, fleet_node_name(api->fleet, id),
                                     stall_explain(stall_of(api->fleet, id)).packed));

@@ -2,6 +2,7 @@
 
 #include "node/core/core_state.h"
 #include "node/core/query/peer_reply_gathering.h"
+#include "node/core/transport/link_monitor.h"
 #include "node/core/transport/links.h"
 
 void links_closed(struct core *core, uint64_t id)
@@ -11,6 +12,11 @@ void links_closed(struct core *core, uint64_t id)
         return;
     struct node_id node = link->node;
     links_forget(&core->net, link);
+    if (link->is_open &&
+        node_id_equal(&node, gossip_home(core->fleet.gossip))) { // it may have restarted or died
+        gossip_check(core->fleet.gossip, &node);
+        link_monitor_review_soon(&core->net);
+    }
     // After a failed attempt the queries are still queued, and another path may deliver them.
     if (link->is_open && !node_id_is_zero(&node) && !links_is_open(&core->net, &node))
         peer_reply_disconnected(&core->api, &node);

@@ -26,6 +26,9 @@
 #include "node/core/transport/links.h"
 #include "node/core/transport/table_sync.h"
 #include "node/core/triggers/sources/member_events.h"
+#include "node/core/workers/keys_record.h"
+#include "node/core/workers/roster_sync.h"
+#include "node/core/workers/withdrawals.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -54,6 +57,21 @@ void fleet_deinit(struct fleet *fleet)
     *fleet = (struct fleet){0};
 }
 
+static struct packet_fingerprint digest_records(struct core *core)
+{
+    if (fleet_is_attached(&core->fleet, &core->self.id)) {
+        CLEANUP(view_set_deinit) struct view_set view = views_list_own(&core->net.views);
+        return view_set_digest(&view);
+    }
+    const struct hash parts[] = {table_fingerprint(&core->self.table),
+                                 directory_fingerprint(&core->self.directory),
+                                 event_set_fingerprint(&core->self.events)};
+    const struct hash combined = hash_tagged("katydid-both-1", bytes_of(parts, sizeof parts));
+    struct packet_fingerprint fingerprint;
+    memcpy(fingerprint.b, combined.b, sizeof fingerprint.b);
+    return fingerprint;
+}
+
 static void update_digests(struct core *core)
 {
     struct fleet *fleet = &core->fleet;
@@ -65,12 +83,8 @@ static void update_digests(struct core *core)
     fleet->directory_generation = core->self.directory.generation;
     fleet->event_generation = core->self.events.generation;
     ledger_apply_recheck(&core->ingest);
-    const struct hash parts[] = {table_fingerprint(&core->self.table),
-                                 directory_fingerprint(&core->self.directory),
-                                 event_set_fingerprint(&core->self.events)};
-    struct hash combined = hash_tagged("katydid-both-1", bytes_of(parts, sizeof parts));
-    struct packet_fingerprint fingerprint;
-    memcpy(fingerprint.b, combined.b, sizeof fingerprint.b);
+    view_sync_on_change(&core->net);
+    const struct packet_fingerprint fingerprint = digest_records(core);
     gossip_set_table(fleet->gossip, &fingerprint);
     struct hash summary = authority_log_summary(&core->self.authority);
     gossip_set_authority(fleet->gossip, authority_log_get_head(&core->self.authority).number, &summary);
@@ -121,9 +135,13 @@ static void apply_directory(struct core *core)
     if (!peers_update(&core->net))
         return;
     announce_change(core);
-    for (const struct directory_node *node = NULL; (node = directory_next(&core->self.directory, node));)
-        gossip_set_worker(core->fleet.gossip, &node->id, node->is_worker);
-    gossip_set_admitted(core->fleet.gossip, core->net.peers.count + 1);
+    size_t attached_count = 0;
+    for (size_t i = 0; i < core->net.peers.count; i++)
+        attached_count += fleet_is_attached(&core->fleet, &core->net.peers.items[i]->datagram.id);
+    gossip_set_admitted(core->fleet.gossip, core->net.peers.count - attached_count + 1,
+                        fleet_is_worker(&core->fleet, &core->self.id) ? 0 : attached_count);
+    gossip_update_roles(core->fleet.gossip);
+    withdrawals_follow_directory(&core->ingest);
     expulsion_update(core);
 }
 
@@ -134,6 +152,8 @@ void fleet_loaded(struct core *core)
                                      .profile = core->self.profile,
                                      .now_ms = core->self.now_ms,
                                      .wall_ms = core->self.clock.system_ms,
+                                     .role_of = fleet_role_of,
+                                     .role_context = fleet,
                                      .pair_key = peers_pair_key,
                                      .pair_key_context = &core->net.peers};
     random_fill(&core->self.random, options.seed, sizeof options.seed);
@@ -174,14 +194,14 @@ static void deliver(struct core *core, const struct gossip_output *output)
 }
 
 // Persists a member's record so that its addresses, or its departure, are known after a restart. Writes once
-// per boot of the member, on an address change, and when it leaves.
+// per boot of the member, on a change of its address or home, and when it leaves.
 static void persist_member(struct core *core, struct peer_state *peer, const struct members_node *member)
 {
     bool has_left = member->state == MEMBERS_LEFT;
     struct address first = member->address_count ? member->addresses[0] : (struct address){0};
     if (!member->record.size || (!member->address_count && !has_left) ||
         (peer->stored_generation == member->generation && peer->stored_left == has_left &&
-         address_equal(&peer->stored_address, &first)))
+         node_id_equal(&peer->stored_home, &member->home) && address_equal(&peer->stored_address, &first)))
         return;
     // A member's first record, and the record of its leaving, must be stored even on a full disk. Otherwise
     // this node would not know of them after a restart.
@@ -189,6 +209,7 @@ static void persist_member(struct core *core, struct peer_state *peer, const str
     peer->stored_generation = member->generation;
     peer->stored_address = first;
     peer->stored_left = has_left;
+    peer->stored_home = member->home;
     fleet_write_member(&core->fleet, &member->id, is_required ? EFFECT_WRITE_MUST : EFFECT_WRITE_MAY,
                        buffer_view(&member->record));
 }
@@ -201,7 +222,11 @@ static void member_changed(struct core *core, const struct node_id *id)
     struct peer_state *peer = peers_find(&core->net.peers, id);
     bool is_counted = member && members_is_counted(member);
     announce_change(core);
-    gossip_set_worker(core->fleet.gossip, id, fleet_is_worker(&core->fleet, id));
+    view_sync_on_member(&core->net, id);
+    if (!member && fleet_is_stranger(&core->fleet, id)) {
+        fleet_write_member(&core->fleet, id, EFFECT_WRITE_MAY, (struct bytes){0});
+        links_drop(core, id);
+    }
     contact_history_on_change(&core->fleet, id);
     member_events_on_change(&core->sources, id);
     if (peer && member)
@@ -276,6 +301,12 @@ static void perform(struct core *core, const struct gossip_output *output)
     case GOSSIP_CLONE:
         clone_on_record(core, output->data);
         return;
+    case GOSSIP_ROSTER_CHANGED:
+        roster_sync_report(&core->net);
+        return;
+    case GOSSIP_ROSTER_DIFFERS:
+        roster_sync_request(&core->net, &output->node, &(struct node_id){0});
+        return;
     case GOSSIP_SETTLED:
         core->fleet.is_dirty = true;
         return;
@@ -292,10 +323,14 @@ void fleet_pump(struct core *core)
     while (!fleet_is_out(&core->fleet) && gossip_next_output(core->fleet.gossip, &output))
         perform(core, &output);
     apply_directory(core);
+    if (core->fleet.has_upload)
+        sync_repair(&core->net, gossip_home(core->fleet.gossip), GOSSIP_TABLE);
+    core->fleet.has_upload = false;
     const uint64_t changes = gossip_members(core->fleet.gossip)->change_count +
                              core->self.directory.generation + fleet_is_out(&core->fleet);
     if (changes != core->fleet_changes) {
         core->fleet_changes = changes;
+        keys_record_update(&core->ingest);
         groups_follow_fleet(&core->groups);
         live_reports_follow_fleet(&core->schedule);
         timer_hasten(core->answers.watch.timers, &core->answers.watch.timer);

@@ -32,6 +32,8 @@
 #include "node/core/transport/links.h"
 #include "node/core/transport/relayed_links.h"
 #include "node/core/transport/table_sync.h"
+#include "node/core/workers/roster_sync.h"
+#include "node/core/workers/withdrawals.h"
 #include "proto/peer/link_hello.h"
 
 #include <string.h>
@@ -42,6 +44,8 @@
 // keys.
 static void note_contact(struct core *core, const struct node_id *node)
 {
+    if (fleet_is_attached(&core->fleet, node))
+        return;
     if (!core->net.peers.is_introduced)
         sync_on_first_peer(&core->net, node);
     core->net.peers.is_introduced = true;
@@ -202,6 +206,10 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
     switch ((enum message_type)type) {
     case MESSAGE_RECORDS:
         return ingest_peer_list(&core->ingest, from, body);
+    case MESSAGE_VIEW:
+        return withdrawals_receive(&core->ingest, from, body);
+    case MESSAGE_ROSTER:
+        return roster_sync_receive(&core->net, from, body);
     case MESSAGE_WANT:
         return sync_on_want(&core->net, from, body);
     case MESSAGE_AUTHORITY:
@@ -399,7 +407,8 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
         expulsion_notify(core, link, &node->id);
         return true;
     }
-    if (fleet_is_out(&core->fleet) && !node_id_equal(&node->id, &core->self.id))
+    if (fleet_is_stranger(&core->fleet, &node->id) ||
+        (fleet_is_out(&core->fleet) && !node_id_equal(&node->id, &core->self.id)))
         return false;
     finish_open(core, link, &node->id);
     connection_limit_authenticated(&core->net, link);

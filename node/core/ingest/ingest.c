@@ -23,6 +23,7 @@
 #include "node/core/triggers/manual_runs.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/triggers.h"
+#include "node/core/workers/withdrawals.h"
 #include "proto/base/arena.h"
 #include "proto/peer/message.h"
 #include "proto/record/signed_envelope.h"
@@ -344,6 +345,8 @@ void ingest_apply_changes(struct ingest *ingest)
 {
     const size_t decoded_count = jobs_decoded_count(ingest->jobs);
     for (struct table_job *job; (job = table_pop_changed_job(&ingest->self->table));) {
+        if (!job->is_secret)
+            views_on_job(&ingest->net->views, job);
         if (job->is_secret)
             fleet_dirty(ingest->fleet); // the nodes that can run the secret's jobs may have changed
         else
@@ -398,6 +401,22 @@ void ingest_retry(struct ingest *ingest)
 
 // --- records from peers ---
 
+// Handles a valid record that has passed between an attached worker and a peer. Returns true if it changes a
+// job.
+static bool follow_view(struct ingest *ingest, const struct node_id *from, struct bytes record,
+                        uint64_t ticket)
+{
+    struct envelope envelope;
+    const bool is_upload = fleet_is_attached(ingest->fleet, from);
+    if (is_upload == fleet_is_attached(ingest->fleet, &ingest->self->id) ||
+        envelope_parse(record, &envelope) || !find_key(ingest, &envelope))
+        return false;
+    const struct record_id id = ingest_id(ingest, &envelope);
+    if (is_upload)
+        view_sync_on_upload(ingest->net, from, &envelope, &id, ticket);
+    return !is_upload && withdrawals_lift(ingest, &id);
+}
+
 // Ingests a peer's record. Returns 0 if it is new, in which case the caller must apply the changes.
 static int add_from_peer(struct ingest *ingest, const struct node_id *from, struct bytes envelope,
                          bool should_gossip)
@@ -408,7 +427,8 @@ static int add_from_peer(struct ingest *ingest, const struct node_id *from, stru
         fleet_spread(ingest->fleet, &result.id, envelope, from);
     if (outcome == INGEST_SIGNER_UNKNOWN)
         sync_wait(ingest->net, from, envelope);
-    return outcome;
+    const bool is_valid = outcome == 0 || outcome == INGEST_KNOWN;
+    return is_valid && follow_view(ingest, from, envelope, result.ticket) ? 0 : outcome;
 }
 
 static void apply_and_retry(struct ingest *ingest)
@@ -456,7 +476,9 @@ void ingest_peer_introduction(struct ingest *ingest, struct bytes payload)
 // directory a dozen times.
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body)
 {
-    bool should_gossip = gossip_was_equal(ingest->fleet->gossip, GOSSIP_TABLE), has_new = false;
+    bool should_gossip =
+             gossip_was_equal(ingest->fleet->gossip, GOSSIP_TABLE) || fleet_is_attached(ingest->fleet, from),
+         has_new = false;
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;

@@ -405,7 +405,10 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
                                    !definition->need_count && !definition->secret_count;
     if (is_new_schedule)
         begin_schedule(ingest, job, definition);
-    if (is_new && !is_new_schedule && job->spec.is_per_node && ingest->self->is_ready &&
+    // An attached worker has not seen the versions that excluded it.
+    const bool may_be_selected =
+        !is_new_schedule || (definition->nodes_since && fleet_is_attached(ingest->fleet, &ingest->self->id));
+    if (is_new && may_be_selected && job->spec.is_per_node && ingest->self->is_ready &&
         !job->ranking.records_skips && jobs_runs_on(ingest->jobs, job, &ingest->self->id))
         pass_over(ingest, job, definition->nodes_since); // the edit has selected this node
     // A job that was not allowed to run is compiled again, because the reason may no longer apply

@@ -19,6 +19,8 @@
 #include "node/core/replication/replication.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/completion_delivery.h"
+#include "node/core/triggers/sources/job_completions.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
@@ -91,6 +93,9 @@ static bool is_job_known(const struct ingest *ingest, const struct event_row *ro
     const struct table_job *job = jobs_row(ingest->jobs, row_job(row));
     uint64_t incarnation =
         row->kind == EVENT_ROW_CURSOR ? row->is.cursor.incarnation : row_occurrence(row)->incarnation;
+    if (signer_is_judged_by_peers(ingest->jobs, row_job(row)) &&
+        completions_is_upstream(ingest->sources, row_job(row), false))
+        return true;
     return job && incarnation <= job->incarnation + max_ahead;
 }
 
@@ -228,6 +233,8 @@ static bool receive(struct ingest *ingest, const struct node_id *from, struct by
             ingest->self->rejected++;
             continue;
         }
+        if (fleet_is_worker(ingest->fleet, from)) // it may know neither the downstream jobs nor their nodes
+            completions_offer(ingest->sources, &batch.id, list.items[i]);
         if (!can_store || !batch.is_known) // not acknowledged, so the sender will offer it again
             continue;
         const struct replication_receipt receipt = {

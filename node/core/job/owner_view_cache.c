@@ -131,9 +131,10 @@ static struct hash hash_view(const struct jobs *jobs, bool has_workers)
                                 (uint64_t)clock_is_trusted(jobs->self) << 1 |
                                 (uint64_t)fleet_takes_work(jobs->fleet));
     uint64_t sum = 0;
-    for (size_t i = 0; i < members->count; i++)
-        if (!members_is_self(members, members->nodes[i]) && (has_workers || !members->nodes[i]->is_worker))
-            sum += digest_of(jobs, members->nodes[i]);
+    struct members_node **nodes = has_workers ? members->all : members->nodes;
+    for (size_t i = 0; i < (has_workers ? members->all_count : members->count); i++)
+        if (!members_is_self(members, nodes[i]) && (has_workers || !nodes[i]->is_worker))
+            sum += digest_of(jobs, nodes[i]);
     hasher_add_u64(&hasher, sum);
     return hasher_finish(&hasher);
 }

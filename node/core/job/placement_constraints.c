@@ -96,7 +96,9 @@ static bool follows_secrets(const struct jobs *jobs, const struct jobs_reach *re
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
 {
     struct jobs_reach reach = {.is_nowhere = !job->former && !(job->row && job->row->active),
-                               .excluded = fleet_is_out(jobs->fleet) ? &jobs->self->id : NULL,
+                               .excluded = fleet_is_out(jobs->fleet) || (job->row && job->row->is_withdrawn)
+                                               ? &jobs->self->id
+                                               : NULL,
                                .fleet = jobs->fleet};
     if (reach.is_nowhere)
         return reach;

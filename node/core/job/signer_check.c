@@ -172,11 +172,25 @@ bool signer_is_limited(const struct jobs *jobs, const struct event_row *row)
     return !peer_until_ms || row_written_ms(row) - LIMIT_REPLACED_UNSIGNED_MS > peer_until_ms;
 }
 
+bool signer_is_judged_by_peers(const struct jobs *jobs, const char *job)
+{
+    if (!fleet_is_attached(jobs->fleet, &jobs->self->id))
+        return false;
+    const struct table_job *row = jobs_row(jobs, job);
+    return !row || !row->active || row->is_withdrawn;
+}
+
 enum signer_verdict signer_check(const struct jobs *jobs, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
-    if (signer_is_limited(jobs, row))
-        return check_worker_row(jobs, row);
+    if (of && row->kind != EVENT_ROW_CLAIM && signer_is_judged_by_peers(jobs, of->job))
+        return SIGNER_SELECTED;
+    if (signer_is_limited(jobs, row)) {
+        const enum signer_verdict verdict = check_worker_row(jobs, row);
+        // An attached worker never gets the versions that selected other workers only.
+        return verdict == SIGNER_NOT_YET && fleet_is_attached(jobs->fleet, &jobs->self->id) ? SIGNER_SELECTED
+                                                                                            : verdict;
+    }
     if (!of || node_id_equal(&row->signer, &jobs->self->id))
         return SIGNER_SELECTED;
     struct signer_statement statement = signer_statement_of(row);

@@ -284,8 +284,14 @@ static void add_proof(struct ingest *ingest, struct batch *batch, const struct n
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct record_id id;
     directory_prove(&ingest->self->directory, node, &proof);
-    while (record_queue_pop(&proof, &id))
-        batch_add(batch, directory_record_bytes(directory_find_record(&ingest->self->directory, &id)));
+    while (record_queue_pop(&proof, &id)) {
+        const struct directory_record *record = directory_find_record(&ingest->self->directory, &id);
+        const struct directory_node *signer =
+            record->kind == ENVELOPE_KEYS ? directory_find(&ingest->self->directory, &record->signer) : NULL;
+        // The keys of a peer of 1.0 that has left would keep a new worker from attaching.
+        if (!signer || signer->has_views || signer->is_worker || fleet_is_old_peer(ingest->fleet, signer))
+            batch_add(batch, directory_record_bytes(record));
+    }
 }
 
 static void add_member(struct ingest *ingest, struct batch *batch, const struct members_node *member)
@@ -320,11 +326,17 @@ static void send_bootstrap(struct ingest *ingest, struct link *link, const struc
         batch_add(&batch, buffer_view(&ingest->self->authority.entries[i]->envelope));
     add_proof(ingest, &batch, &ingest->self->id);
     add_proof(ingest, &batch, &session->node);
-    add_directory(ingest, &batch);
+    const bool is_worker = fleet_is_worker(ingest->fleet, &session->node);
+    const struct directory_node *old_peer = fleet_find_old_peer(ingest->fleet);
+    if (old_peer)
+        add_proof(ingest, &batch, &old_peer->id);
+    if (!is_worker)
+        add_directory(ingest, &batch);
     const struct members *members = gossip_members(ingest->fleet->gossip);
     add_member(ingest, &batch, gossip_find(ingest->fleet->gossip, &ingest->self->id));
     for (size_t i = 0, added = 0; i < members->count && added < SENT_MEMBERS_MAX; i++) {
-        if (members_is_self(members, members->nodes[i]) || !members_is_counted(members->nodes[i]))
+        if (members_is_self(members, members->nodes[i]) || !members_is_counted(members->nodes[i]) ||
+            (is_worker && members->nodes[i]->is_worker))
             continue;
         add_member(ingest, &batch, members->nodes[i]);
         added++;

@@ -22,6 +22,7 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .incarnation = incarnation,
                                  .addresses = fleet->self->addresses,
                                  .address_count = fleet->self->address_count,
+                                 .home = *gossip_home(fleet->gossip),
                                  .profile = fleet->self->profile,
                                  .slots = fleet->self->slots,
                                  .capacity = fleet->self->capacity,
@@ -77,7 +78,9 @@ void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes 
     if (from)
         rumor.from = *from;
     // Gossip the record only if this node has peers. A node that joins later requests all records anyway.
-    if (gossip_members(fleet->gossip)->count > 1)
+    if (fleet_is_attached(fleet, &fleet->self->id))
+        fleet->has_upload |= !from;
+    else if (gossip_members(fleet->gossip)->all_count > 1)
         (void)gossip_spread(fleet->gossip, &rumor);
 }
 
@@ -149,6 +152,8 @@ static void add_suspicion(struct fleet *fleet, const struct gossip_record *recor
     const struct node_id *self = &fleet->self->id;
     const bool is_allowed =
         worker_rule_from(fleet, &record->signer, WORKER_SIGNED_RECORD, ENVELOPE_SUSPICION) == WORKER_ALLOWED;
+    if (fleet_is_attached(fleet, &record->signer) || fleet_is_attached(fleet, &suspicion->target))
+        return;
     if (node_id_equal(&suspicion->target, self)) {
         if (gossip_add_suspicion(fleet->gossip, record, suspicion) == 0 && is_allowed)
             contact_history_on_refutation(fleet, self);
@@ -218,7 +223,7 @@ bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_rec
     }
     const struct directory_node *node = directory_find(&fleet->self->directory, &envelope.signer);
     const struct members_node *member = gossip_find(fleet->gossip, &envelope.signer);
-    if (!node || is_former(record, member, &envelope))
+    if (!node || fleet_is_stranger(fleet, &node->id) || is_former(record, member, &envelope))
         return node;
     record->signer = envelope.signer;
     record->envelope = bytes;

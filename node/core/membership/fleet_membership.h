@@ -7,6 +7,7 @@
 #ifndef NODE_CORE_MEMBERSHIP_FLEET_MEMBERSHIP_H
 #define NODE_CORE_MEMBERSHIP_FLEET_MEMBERSHIP_H
 
+#include "gossip/members.h"
 #include "gossip/rumor_queue.h"
 #include "node/core/clone/clone_state.h"
 #include "node/core/effect.h"
@@ -53,6 +54,7 @@ struct fleet {
     uint64_t recheck_ms;
     uint8_t free_slots;    // free run slots on this node
     bool is_outbound_only; // peers cannot dial this node (transport/reachability.h)
+    bool has_upload;       // this attached worker has accepted a record that its home lacks
     bool is_dirty;         // the owners of all jobs must be recomputed
     bool has_changed;      // a member changed, so ownership may need recomputing
 };
@@ -132,6 +134,16 @@ size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id 
 // Returns the state that the node last announced as a voter. The node may have gone offline since.
 struct member_voter fleet_voter(const struct fleet *fleet, const struct node_id *id);
 bool fleet_is_worker(const struct fleet *fleet, const struct node_id *id);
+// Returns true for a worker that holds only its view (workers/worker_view.h).
+bool fleet_is_attached(const struct fleet *fleet, const struct node_id *id);
+// Returns true if this node is an attached worker and `id` another worker, with which it has no contact.
+bool fleet_is_stranger(const struct fleet *fleet, const struct node_id *id);
+bool fleet_is_home_link(const struct fleet *fleet,
+                        const struct node_id *id); // one of the two nodes is the other's home
+members_role_of fleet_role_of;                     // `context` is the fleet
+// Returns true for a peer of 1.0, which knows no views, unless it has left or is not expected back.
+bool fleet_is_old_peer(const struct fleet *fleet, const struct directory_node *node);
+const struct directory_node *fleet_find_old_peer(const struct fleet *fleet); // NULL if there is none
 // Returns true if this node is a worker and no peer is online.
 bool fleet_lacks_peer(const struct fleet *fleet);
 bool fleet_has_other_peer(const struct fleet *fleet); // true if another node that is no worker is online

@@ -26,12 +26,56 @@ bool fleet_is_worker(const struct fleet *fleet, const struct node_id *id)
     return node && node->is_worker;
 }
 
+bool fleet_is_attached(const struct fleet *fleet, const struct node_id *id)
+{
+    const struct directory_node *node = directory_find(&fleet->self->directory, id);
+    return node && node->is_attached;
+}
+
+bool fleet_is_stranger(const struct fleet *fleet, const struct node_id *id)
+{
+    return fleet_is_attached(fleet, &fleet->self->id) && fleet_is_worker(fleet, id) &&
+           !node_id_equal(id, &fleet->self->id);
+}
+
+bool fleet_is_home_link(const struct fleet *fleet, const struct node_id *id)
+{
+    const struct members_node *member = gossip_find(fleet->gossip, id);
+    return member && (roster_is_own(fleet->gossip, member) || node_id_equal(id, gossip_home(fleet->gossip)));
+}
+
+enum members_role fleet_role_of(void *context, const struct node_id *id)
+{
+    const struct fleet *fleet = context;
+    const struct directory_node *node = directory_find(&fleet->self->directory, id);
+    if (!node) // its admission has become void, which must not give it a say
+        return MEMBERS_WORKER;
+    return node->is_attached ? MEMBERS_ATTACHED : node->is_worker ? MEMBERS_WORKER : MEMBERS_PEER;
+}
+
+bool fleet_is_old_peer(const struct fleet *fleet, const struct directory_node *node)
+{
+    return !node->is_worker && node->has_keys && !node->has_views &&
+           fleet_state_of(fleet, &node->id) != FLEET_LEFT && !fleet_is_obsolete(fleet, node);
+}
+
+const struct directory_node *fleet_find_old_peer(const struct fleet *fleet)
+{
+    const struct directory_node *node = NULL;
+    while ((node = directory_next(&fleet->self->directory, node)) && !fleet_is_old_peer(fleet, node))
+        continue;
+    return node;
+}
+
 bool fleet_has_other_peer(const struct fleet *fleet)
 {
-    for (const struct directory_node *node = NULL; (node = directory_next(&fleet->self->directory, node));)
-        if (!node->is_worker && !node_id_equal(&node->id, &fleet->self->id) &&
-            fleet_is_counted(fleet, &node->id))
+    const struct members *members = gossip_members(fleet->gossip);
+    for (size_t i = 0; i < members->count; i++) {
+        const struct node_id *id = &members->nodes[i]->id;
+        if (!fleet_is_worker(fleet, id) && !node_id_equal(id, &fleet->self->id) &&
+            fleet_is_counted(fleet, id))
             return true;
+    }
     return false;
 }
 
@@ -342,7 +386,9 @@ uint64_t fleet_silent_ms(const struct fleet *fleet, const struct node_id *id)
     // estimates.
     const struct contact_span span = contact_history_get(fleet, id);
     const uint64_t lost_ms = !span.is_alive && span.since_ms ? (uint64_t)MAX_OF(span.until_ms, 0) : 0;
-    return fleet->self->now_ms - MAX_OF(MAX_OF(node ? node->contact_ms : 0, lost_ms), fleet->self->booted_ms);
+    return fleet->self->now_ms -
+           MAX_OF(MAX_OF(node ? members_contact_ms(gossip_members(fleet->gossip), node) : 0, lost_ms),
+                  fleet->self->booted_ms);
 }
 
 static void show_other(const struct fleet *fleet, const struct members_node *node,

@@ -14,7 +14,9 @@ struct row {
 #define ROW(traffic, kind, from) [WORKER_##traffic][kind] = {#kind, WORKER_##from, WORKER_REFUSED}
 
 static const struct row RULES[WORKER_SIGNED_RECORD + 1][ENVELOPE_EVENT + 1] = {
-    // Every node holds the authority log, the directory, the job table, the events and the member list.
+    // Table sync. An attached worker gets only its view (workers/worker_view.h).
+    MESSAGE(MESSAGE_VIEW, REFUSED, ALLOWED),
+    MESSAGE(MESSAGE_ROSTER, REFUSED, REFUSED),
     MESSAGE(MESSAGE_RECORDS, ALLOWED, ALLOWED),
     MESSAGE(MESSAGE_WANT, ALLOWED, ALLOWED),
     MESSAGE(MESSAGE_AUTHORITY, ALLOWED, ALLOWED),

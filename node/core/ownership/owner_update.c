@@ -13,6 +13,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/completion_delivery.h"
 #include "node/core/triggers/triggers.h"
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
@@ -89,6 +90,8 @@ static bool keeps_job(const struct takeovers *takeovers, const struct job *job, 
 // that an edit has excluded, so it would never learn of a rival.
 static bool must_yield(const struct takeovers *takeovers, const struct job *job)
 {
+    if (job->row->is_withdrawn)
+        return job->ownership.role != OWNER_STATE_NONE;
     for (size_t i = 0; i < jobs_takeover(job)->peer_count; i++)
         if (!jobs_takeover(job)->peers[i].answered &&
             !jobs_may_own(takeovers->jobs, job, &takeovers->self->id))
@@ -137,6 +140,9 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
         triggers_recover(takeovers->schedule, job); // recover any attempts whose executor has died
     else
         triggers_list(takeovers->schedule, job);
+    // An attached worker does not know who depends on its job.
+    if (job->row->allows_workers && fleet_is_attached(takeovers->fleet, &job->ownership.promised.node))
+        completions_offer_again(takeovers->schedule->sources, job);
     if (job->ownership.role == OWNER_STATE_NONE)
         takeover_cancel_repeat(job);
     schedule_job(takeovers->schedule, job);
@@ -146,7 +152,8 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
 // nodes, so that constant membership changes cannot take all the CPU time.
 static void throttle(struct takeovers *takeovers)
 {
-    size_t members = members_live_count(gossip_members(takeovers->fleet->gossip));
+    const struct members *list = gossip_members(takeovers->fleet->gossip);
+    const size_t members = members_live_count(list) + list->all_count - list->count;
     uint64_t pause_ms = (takeovers->jobs->count + OWNER_HASH_SCORES) * members / OWNER_SCORES_PER_MS;
     takeovers->jobs->owners.next_ms =
         takeovers->self->now_ms +

@@ -56,6 +56,8 @@ static bool is_ranked(struct takeovers *takeovers, const struct job *job, const 
     const struct fleet *fleet = takeovers->fleet;
     struct owner_rank rank;
     owner_rank(takeovers->jobs, job, NULL, 0, &rank);
+    if (fleet_is_attached(fleet, &takeovers->self->id)) // it lacks some of what the ranking depends on
+        return !fleet_is_worker(fleet, sender);
     return node_id_is_among(sender, rank.nodes, rank.count) ||
            takeovers->self->now_ms < fleet->returned_ms + fleet_returning_ms(fleet);
 }

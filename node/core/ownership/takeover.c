@@ -667,7 +667,10 @@ static void handle_reply(struct takeovers *takeovers, const struct node_id *from
         }
         return;
     }
-    if (raise_epoch(takeovers, job, peer, reply->epoch_number))
+    // A worker that the job no longer selects has deleted the job, after delivering its records
+    const bool has_deleted = !reply->epoch_number && fleet_is_attached(takeovers->fleet, from) && job->row &&
+                             !jobs_runs_on(takeovers->jobs, job, from);
+    if (!has_deleted && raise_epoch(takeovers, job, peer, reply->epoch_number))
         return;
     const bool is_first_reply = !peer->answered; // each peer may name only one further node
     peer->answered = true;

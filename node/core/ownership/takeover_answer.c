@@ -13,6 +13,7 @@
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/table_sync.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
@@ -194,7 +195,7 @@ static void send_replaced(struct takeovers *takeovers, const struct job *job, co
                       takeover_is_unsettled(takeovers, job, due);
         }
         if (is_used)
-            remote_dispatch_send_definition(takeovers->schedule, id, to);
+            sync_send(takeovers->net, to, id);
     }
 }
 

@@ -84,8 +84,10 @@ static struct job *find_job(const struct takeovers *takeovers, const struct take
 {
     struct job *job = jobs_find(takeovers->jobs, waiting->request.job);
     bool is_there = job && job->row && job->incarnation == waiting->request.incarnation;
-    return is_there && !job->spec.is_per_node && jobs_may_own(takeovers->jobs, job, &waiting->from) ? job
-                                                                                                    : NULL;
+    if (!is_there || job->spec.is_per_node)
+        return NULL;
+    // A worker does not get the version that takes a job from it, and so cannot know which peers are eligible
+    return job->row->is_withdrawn || jobs_may_own(takeovers->jobs, job, &waiting->from) ? job : NULL;
 }
 
 static void answer_request(struct takeovers *takeovers, const struct node_id *from,
@@ -110,6 +112,9 @@ static void answer_request(struct takeovers *takeovers, const struct node_id *fr
         bool is_kept = outcome == PROMISE_NOT_YET && job && job->ownership.role == OWNER_STATE_OWNER;
         if (outcome == PROMISE_REFUSED || is_kept)
             refused[refused_count++] = takeover_reply_entry(request, &job->ownership.promised);
+        if (is_unknown &&
+            fleet_is_attached(takeovers->fleet, &takeovers->self->id)) // it may never get the job
+            refused[refused_count++] = takeover_reply_entry(request, &(struct ledger_epoch){0});
         if (outcome == PROMISE_NOT_YET && (job || is_unknown))
             defer_request(takeovers, &waiting);
         if (outcome != PROMISE_GIVEN)

@@ -180,8 +180,8 @@ void output_sources_finish(struct ingest *ingest, struct answer *answer)
     const struct job *job = jobs_find(ingest->jobs, answer->sources.job);
     const bool names_replicas = job && job->row && (output->has_gap || output->end_bytes);
     const struct members *members = gossip_members(ingest->fleet->gossip);
-    for (size_t i = 0; i < members->count && !answer->local && !answer->is_own_only; i++) {
-        const struct node_id *id = &members->nodes[i]->id;
+    for (size_t i = 0; i < members->all_count && !answer->local && !answer->is_own_only; i++) {
+        const struct node_id *id = &members->all[i]->id;
         const enum fleet_state state = fleet_state_of(ingest->fleet, id);
         const struct directory_node *node = directory_find(&ingest->self->directory, id);
         if ((state == FLEET_DEAD || state == FLEET_UNHEARD) && node && !node->is_revoked &&

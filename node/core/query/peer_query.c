@@ -24,6 +24,7 @@
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/table_sync.h"
 #include "proto/local/control_protocol.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
@@ -237,8 +238,7 @@ void peer_query_preflight(struct ingest *ingest, struct answer *answer, const st
     assert(count > 0); // an empty list would query all nodes
     memcpy(message.job, answer->job, sizeof message.job);
     for (size_t i = 0; i < count; i++) // send the definition first, as gossip may be slower than the query
-        (void)links_send_record(ingest->net, &nodes[i], MESSAGE_RECORDS,
-                                table_record_bytes(job->row->active));
+        sync_send(ingest->net, &nodes[i], &job->spec.definition_id);
     query_peers(ingest, answer, &message, nodes, count);
 }
 
@@ -487,6 +487,7 @@ static void hold_record(struct ingest *ingest, struct peer_query_incoming *incom
     if (!incoming->held_count || !hash_equal(&incoming->last, &row->record)) {
         if (!worker_may_read(ingest->jobs, &incoming->from, MESSAGE_REPLY, row->envelope))
             return;
+        sync_prove_signer(ingest->net, &incoming->from, row->envelope, &incoming->signer);
         reserve_space(ingest, incoming, row->envelope.size);
         *APPEND(incoming->held, incoming->held_count, incoming->held_capacity) =
             bytes_of(base_copy(row->envelope.data, row->envelope.size), row->envelope.size);

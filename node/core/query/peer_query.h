@@ -35,6 +35,7 @@ struct peer_query_incoming { // a peer's query that is being answered from the l
     struct message_log_entry *entries; // owned, including texts; event-log entries for the next reply
     size_t entry_count, entry_capacity;
     size_t held_size;             // total bytes in `held` and `entries`
+    struct node_id signer;        // of the latest record
     struct hash last;             // id of the last buffered record; avoids buffering a record twice
     struct answer_live_run *live; // owned; the runs that were in progress during the query
     size_t live_count;

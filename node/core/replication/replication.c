@@ -11,6 +11,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/socket_budget.h"
+#include "node/core/transport/table_sync.h"
 #include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
@@ -120,6 +121,9 @@ bool replication_send_needed(struct ledger *ledger, const struct node_id *to, co
                              size_t count)
 {
     bool is_sent = true;
+    struct node_id signer = {0};
+    for (size_t i = 0; i < count; i++)
+        sync_prove_signer(ledger->net, to, envelopes[i], &signer);
     for (size_t at = 0; is_sent && at < count;) {
         CLEANUP(buffer_deinit) struct buffer body = {0};
         at += message_list_encode(envelopes + at, count - at, &body);

@@ -13,6 +13,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/paths.h"
+#include "node/core/transport/table_sync.h"
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/backoff.h"
@@ -77,14 +78,6 @@ struct ledger_claim remote_dispatch_new_claim(struct schedule *schedule, const s
     return claim_for(schedule, job, &pending->key, &attempt);
 }
 
-void remote_dispatch_send_definition(struct schedule *schedule, const struct hash *id,
-                                     const struct node_id *to)
-{
-    const struct table_record *record = table_find_record(&schedule->self->table, &(struct record_id){*id});
-    if (record)
-        (void)links_send_record(schedule->net, to, MESSAGE_RECORDS, table_record_bytes(record));
-}
-
 // Sends MESSAGE_DISPATCH to the node that is to run the attempt. If the job depends on other jobs, first
 // sends their results, which that node needs as proof that the run may start.
 void remote_dispatch_send_message(struct schedule *schedule, const struct job *job,
@@ -98,7 +91,7 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
         (void)completions_send(schedule->sources, job, &key, &item->claim.executor);
     if (!hash_equal(&item->claim.definition, &job->spec.definition_id) &&
         item->tries <= REMOTE_DISPATCH_TRIES)
-        remote_dispatch_send_definition(schedule, &item->claim.definition, &item->claim.executor);
+        sync_send(schedule->net, &item->claim.executor, &item->claim.definition);
     message_dispatch_encode(&message, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, buffer_view(&body));
 }

@@ -88,10 +88,6 @@ void remote_dispatch_offer(struct schedule *schedule);
 // Sends or resends the START and CANCEL messages that are due to remote executors. Called after the claims
 // for the current event have been written.
 void remote_dispatch_send(struct schedule *schedule);
-// Sends a node the definition with this record id, if we have it. The job table does not synchronize replaced
-// definitions, but runs may still use them (job/run_version.h).
-void remote_dispatch_send_definition(struct schedule *schedule, const struct hash *id,
-                                     const struct node_id *to);
 // Gives up the executors to which no path has been found in time. Returns true and one job that waits for
 // such a node, if there is one. The caller must then repeat the takeover of that job and call again.
 bool remote_dispatch_give_up(struct schedule *schedule, struct job **ret_job);

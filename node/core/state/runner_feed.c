@@ -63,10 +63,19 @@ static void feed_event(struct self *self, const struct hash *id)
     runner_feed_bytes(self, event_set_envelope(item));
 }
 
+void runner_feed_withdrawal(struct self *self, const struct hash *id, bool is_withdrawn)
+{
+    outbox_frame(&self->outbox, &(struct frame){.kind = FRAME_WITHDRAW, .record = *id, .ok = !is_withdrawn});
+}
+
 void runner_feed_record(struct self *self, const struct hash *id)
 {
     const struct record_id wanted = {*id};
     const struct table_record *record = table_find_record(&self->table, &wanted);
+    const struct directory_node *own = directory_find(&self->directory, &self->id);
+    if (own && own->is_attached &&
+        (record ? record->job && record->job->is_withdrawn : !event_set_find(&self->events, id)))
+        runner_feed_withdrawal(self, id, true);
     if (record)
         runner_feed_bytes(self, table_record_bytes(record));
     else

@@ -44,8 +44,8 @@ static void list_sources(struct net *net)
     const struct members *members = gossip_members(net->fleet->gossip);
     limit->sources_until_ms = timer_next_second_ms(net->self->now_ms);
     limit->source_count = 0;
-    for (size_t i = 0; i < members->count; i++) {
-        const struct members_node *node = members->nodes[i];
+    for (size_t i = 0; i < members->all_count; i++) {
+        const struct members_node *node = members->all[i];
         for (size_t k = 0; k <= node->address_count; k++)
             *APPEND(limit->sources, limit->source_count, limit->source_capacity) =
                 mark_of(k < node->address_count ? &node->addresses[k] : &node->source, node->is_worker);

@@ -105,13 +105,13 @@ bool peers_update(struct net *net)
     for (size_t i = peers->count; i-- > 0;) {
         const struct directory_node *node =
             directory_find(&net->self->directory, &peers->items[i]->datagram.id);
-        if (!node || node->is_revoked || !node->has_keys ||
+        if (!node || node->is_revoked || !node->has_keys || fleet_is_stranger(net->fleet, &node->id) ||
             memcmp(&node->datagram_key, &peers->items[i]->datagram.key, sizeof node->datagram_key) != 0)
             drop_peer(peers, i);
     }
     for (const struct directory_node *node = NULL; (node = directory_next(&net->self->directory, node));)
         if (node->has_keys && !node->is_revoked && !node_id_equal(&node->id, &net->self->id) &&
-            !peers_find(peers, &node->id))
+            !peers_find(peers, &node->id) && !fleet_is_stranger(net->fleet, &node->id))
             add_peer(net, node);
     return true;
 }
@@ -214,7 +214,8 @@ void peers_send(struct net *net, const struct node_id *to, const struct address 
         return;
     // A silent peer may have restarted and lost the session, so keep requesting a new one.
     const struct members_node *member = gossip_find(net->fleet->gossip, to);
-    if (member && (member->unanswered > 0 || member->state != MEMBERS_ALIVE))
+    if (member && (member->unanswered > 0 || member->state != MEMBERS_ALIVE ||
+                   (member->route.datagram_misses && fleet_is_attached(net->fleet, &net->self->id))))
         request_session(net, peer, address);
     if (datagram_payload_max(&peer->datagram) >= data.size) {
         seal_and_send(net, peer, address, data);

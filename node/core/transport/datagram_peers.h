@@ -45,8 +45,9 @@ struct peer_state {
     uint64_t seen_moves;           // the peer's number of address changes
     uint64_t stored_generation;    // generation of the peer's membership record on our disk, or 0 if none
     struct address stored_address; // first address in the stored membership record
-    bool stored_left;              // the stored membership record says that the peer has left
-    bool was_stalled;              // the peer announced a symptom of a stall (membership/stall.h)
+    struct node_id stored_home;
+    bool stored_left; // the stored membership record says that the peer has left
+    bool was_stalled; // the peer announced a symptom of a stall (membership/stall.h)
     // When the peer last replied to a takeover, and until when it is remembered as not replying
     // (ownership/takeover_wait.c).
     uint64_t takeover_reply_ms, takeover_silent_until_ms;

@@ -22,7 +22,7 @@ static bool is_alone(const struct net *net)
     bool has_others = false;
     for (size_t i = 0; i < peers->count && !has_others; i++)
         has_others = fleet_state_of(net->fleet, &peers->items[i]->datagram.id) != FLEET_LEFT;
-    bool has_no_members = gossip_members(net->fleet->gossip)->count <= 1;
+    bool has_no_members = gossip_members(net->fleet->gossip)->all_count <= 1;
     return has_others && (has_no_members || gossip_is_alone(net->fleet->gossip));
 }
 
@@ -186,7 +186,7 @@ static void send_beacons(void *context, struct timeout *timer)
         discovery->wait_ms = backoff_next_ms(&BEACON, discovery->wait_ms);
         return;
     }
-    bool is_complete = !has_missing_peer(net);
+    bool is_complete = fleet_is_attached(net->fleet, &net->self->id) || !has_missing_peer(net);
     const bool is_first = discovery->wait_ms == DISCOVERY_WAIT_MS_MIN;
     discovery->wait_ms = backoff_next_ms(&BEACON, discovery->wait_ms);
     if ((!is_complete && !random_below(&net->self->random, live_count)) ||

@@ -52,6 +52,7 @@ static uint64_t reply_delay_ms(const struct link *link, enum message_type type)
     case MESSAGE_REPLY:
     case MESSAGE_PROVISIONAL:
     case MESSAGE_LIVE_RUN:
+    case MESSAGE_VIEW:
     case MESSAGE_HEALTH:
     case MESSAGE_WATCH:
     case MESSAGE_WATCH_EVENTS:
@@ -167,6 +168,8 @@ static uint64_t idle_limit_ms(const struct net *net, const struct link *link)
     const bool is_slow = fleet_pace(net->fleet, &link->node) != PROFILE_LAN;
     if (links_is_relayed(link))
         return is_slow ? LINKS_IDLE_MS : LINK_MONITOR_KEEP_MS;
+    if (fleet_is_home_link(net->fleet, &link->node) && link == links_find_working(net, &link->node, true))
+        return net->self->now_ms - link->used_ms + LINKS_SLOW_IDLE_MS; // it is only looked at again then
     return is_slow ? LINKS_SLOW_IDLE_MS : LINKS_IDLE_MS;
 }
 

@@ -16,6 +16,8 @@
 #include "node/core/transport/reachability.h"
 #include "node/core/transport/socket_budget.h"
 #include "node/core/transport/table_sync.h"
+#include "node/core/workers/view_sync.h"
+#include "node/core/workers/worker_view.h"
 
 struct net {
     struct self *self;
@@ -30,6 +32,8 @@ struct net {
     struct reachability reachability;
     struct keepalive keepalive;
     struct sync sync;
+    struct worker_views views;
+    struct view_sync view_sync;
     struct discovery discovery;
     struct join_server joins;
 };

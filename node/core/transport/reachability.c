@@ -135,6 +135,19 @@ static void request_test(struct net *net)
     send_signal(net, &state->tester, MESSAGE_PATH_TEST);
 }
 
+// Opens a direct link to the node if there is none. An outbound-only node also gives it keepalives.
+static void keep_link(struct net *net, const struct node_id *id)
+{
+    struct link *link = links_find_working(net, id, true);
+    const uint64_t failed_ms = paths_get(net, id)->failed_ms;
+    if (link && net->fleet->is_outbound_only) {
+        link->is_kept = true;
+        net->keepalive.trial_link = link->id;
+    } else if (!link && (!failed_ms || net->self->now_ms - failed_ms >= REACHABILITY_RETRY_MS)) {
+        paths_search(net, id, true);
+    }
+}
+
 static void keep_home_relays(struct net *net)
 {
     AUTO_FREE struct node_id *ids = NULL;
@@ -146,26 +159,24 @@ static void keep_home_relays(struct net *net)
             (kept && monitors_is_leaf(members, members_find(members, &ids[i]))))
             continue;
         kept++;
-        struct link *link = links_find_working(net, &ids[i], true);
-        const uint64_t failed_ms = paths_get(net, &ids[i])->failed_ms;
-        if (link) {
-            link->is_kept = true;
-            net->keepalive.trial_link = link->id;
-        } else if (!failed_ms || net->self->now_ms - failed_ms >= REACHABILITY_RETRY_MS) {
-            paths_search(net, &ids[i], true);
-        }
+        keep_link(net, &ids[i]);
     }
 }
 
 bool reachability_review(struct net *net)
 {
     const struct reachability *state = &net->reachability;
+    const struct node_id *home = gossip_home(net->fleet->gossip);
     if (!fleet_is_out(net->fleet)) {
         doubt_kept_links(net);
         request_test(net);
-        if (net->fleet->is_outbound_only)
+        if (!node_id_is_zero(home))
+            keep_link(net, home);
+        else if (net->fleet->is_outbound_only)
             keep_home_relays(net);
     }
+    if (!node_id_is_zero(home) && !links_find_working(net, home, true))
+        return true;
     const bool may_test = net->links.count || !node_id_is_zero(&state->tester);
     return net->fleet->is_outbound_only || state->is_awaited || (!state->is_dialable && may_test);
 }

@@ -23,7 +23,7 @@
 // The data sets that this node can request from a peer. The member list is requested with
 // MESSAGE_MEMBERS_WANT; SYNC_MEMBERS_TOO is such a request made in return for the peer's own. The other
 // values are sent as the first byte of MESSAGE_RECONCILE.
-enum sync_topic { SYNC_TABLE = 1, SYNC_DIRECTORY, SYNC_MEMBERS, SYNC_EVENTS, SYNC_MEMBERS_TOO };
+enum sync_topic { SYNC_TABLE = 1, SYNC_DIRECTORY, SYNC_MEMBERS, SYNC_EVENTS, SYNC_MEMBERS_TOO, SYNC_VIEW };
 
 enum {
     // Maximum bytes of records per message, because the receiver verifies all their signatures without a
@@ -92,20 +92,79 @@ static struct bytes find_record(struct net *net, const struct hash *id)
     return event ? event_set_envelope(event) : (struct bytes){0};
 }
 
+static void add_proof(struct batch *batch, const struct node_id *node)
+{
+    CLEANUP(record_queue_deinit) struct record_queue proof = {0};
+    directory_prove(&batch->net->self->directory, node, &proof);
+    for (struct record_id id; record_queue_pop(&proof, &id);)
+        batch_add(batch, find_record(batch->net, &id.hash));
+}
+
+void sync_send_proof(struct net *net, const struct node_id *to, const struct node_id *node)
+{
+    struct batch batch = {.net = net, .to = to};
+    add_proof(&batch, node);
+    batch_flush(&batch);
+}
+
+void sync_prove_signer(struct net *net, const struct node_id *to, struct bytes record, struct node_id *last)
+{
+    struct envelope envelope;
+    if (envelope_parse(record, &envelope) || node_id_equal(&envelope.signer, to) ||
+        node_id_equal(&envelope.signer, last))
+        return;
+    *last = envelope.signer;
+    if (fleet_is_attached(net->fleet, to) && fleet_is_worker(net->fleet, last))
+        sync_send_proof(net, to, last);
+}
+
+// Returns the node's entry if it may read only its view, or NULL.
+static const struct directory_node *find_attached(const struct net *net, const struct node_id *id)
+{
+    const struct directory_node *node = directory_find(&net->self->directory, id);
+    return node && node->is_attached && !node_id_equal(id, &net->self->id) ? node : NULL;
+}
+
 // Sends the records with these ids, skipping any that we do not have.
 static void send_records(struct net *net, const struct node_id *to, const struct record_id *ids, size_t count)
 {
     struct batch batch = {.net = net, .to = to};
+    struct node_id signer = {0};
     for (size_t i = 0; i < count; i++) {
         struct bytes record = find_record(net, &ids[i].hash);
+        sync_prove_signer(net, to, record, &signer);
         if (record.size)
             batch_add(&batch, record);
     }
     batch_flush(&batch);
 }
 
-static struct reconcile_view view_of(struct net *net, enum sync_topic topic)
+void sync_send(struct net *net, const struct node_id *to, const struct hash *id)
 {
+    const struct directory_node *worker = find_attached(net, to);
+    if (!worker || views_allow(&net->views, worker, id))
+        send_records(net, to, &(struct record_id){*id}, 1);
+}
+
+// Returns true if one of the two nodes is an attached worker. Two copies of a cloned node compare everything.
+static bool compares_view(const struct net *net, const struct node_id *node)
+{
+    return !node_id_equal(node, &net->self->id) &&
+           (fleet_is_attached(net->fleet, node) || fleet_is_attached(net->fleet, &net->self->id));
+}
+
+// Returns the records to compare with `node`. The result may point to `storage`, which the caller frees.
+static struct reconcile_view view_of(struct net *net, const struct node_id *node, enum sync_topic topic,
+                                     struct view_set *storage)
+{
+    if (topic == SYNC_VIEW) {
+        const struct directory_node *other = directory_find(&net->self->directory, node);
+        if (fleet_is_attached(net->fleet, &net->self->id))
+            *storage = views_list_own(&net->views);
+        else if (other)
+            *storage = views_list(&net->views, other);
+        return (struct reconcile_view){storage->items, storage->count};
+    }
     if (topic == SYNC_EVENTS)
         return event_set_live(&net->self->events);
     return topic == SYNC_TABLE ? table_live(&net->self->table) : directory_live(&net->self->directory);
@@ -153,9 +212,11 @@ static void send_request(struct net *net, const struct node_id *node, enum sync_
 static void start_reconcile(struct net *net, const struct node_id *node, enum sync_topic topic)
 {
     struct buffer body = {0};
-    if (is_pending(net, node, topic))
+    CLEANUP(view_set_deinit) struct view_set storage = {0};
+    topic = compares_view(net, node) ? SYNC_VIEW : topic;
+    if (is_pending(net, node, topic) || (topic == SYNC_VIEW && !fleet_is_home_link(net->fleet, node)))
         return;
-    struct reconcile_view view = view_of(net, topic);
+    struct reconcile_view view = view_of(net, node, topic, &storage);
     buffer_add_u8(&body, (uint8_t)topic);
     reconcile_start(&view, random_u64(&net->self->random), &body);
     send_request(net, node, topic, &body);
@@ -224,7 +285,7 @@ static size_t send_members(struct net *net, const struct node_id *to, const uint
         const uint64_t mark = mark_of(member);
         bool is_marked = bsearch(&mark, marks, count, sizeof mark, sorted_by_int64) != NULL;
         shared_count += is_marked && is_settled(member);
-        if (is_marked || !is_shared(member))
+        if (is_marked || !is_shared(member) || (member->is_worker && find_attached(net, to)))
             continue;
         if (body.size + member->record.size > SYNC_BATCH_BYTES)
             flush_members(net, to, &body);
@@ -274,6 +335,8 @@ void sync_repair(struct net *net, const struct node_id *node, enum gossip_what w
         request_members(net, node, SYNC_MEMBERS);
     } else if (what == GOSSIP_AUTHORITY) {
         peers_request_authority(net, node);
+    } else if (compares_view(net, node)) {
+        start_reconcile(net, node, SYNC_VIEW);
     } else if (what == GOSSIP_TABLE && !is_in_bulk(net)) {
         start_reconcile(net, node, SYNC_DIRECTORY);
         start_reconcile(net, node, SYNC_TABLE);
@@ -310,20 +373,32 @@ bool sync_on_authority(struct net *net, const struct node_id *from, struct bytes
     return true;
 }
 
+static void note_progress(struct sync *sync, uint64_t now_ms)
+{
+    if (now_ms >= sync->continued_ms + SYNC_QUIET_MS)
+        sync->began_ms = now_ms;
+    sync->continued_ms = now_ms;
+}
+
 bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes body)
 {
     CLEANUP(buffer_deinit) struct buffer answer = {0};
     CLEANUP(record_queue_deinit) struct record_queue missing = {0};
     struct reader reader = reader_of(body);
     uint8_t topic = reader_u8(&reader);
-    if (reader.failed || (topic != SYNC_TABLE && topic != SYNC_DIRECTORY && topic != SYNC_EVENTS))
+    if (reader.failed ||
+        (topic != SYNC_TABLE && topic != SYNC_DIRECTORY && topic != SYNC_EVENTS && topic != SYNC_VIEW))
         return false;
-    if (net->self->now_ms >= net->sync.continued_ms + SYNC_QUIET_MS)
-        net->sync.began_ms = net->self->now_ms;
-    net->sync.continued_ms = net->self->now_ms;
+    if (topic != SYNC_VIEW && compares_view(net, from)) { // the sender has missed a change of role
+        sync_send_proof(net, from, find_attached(net, from) ? from : &net->self->id);
+        return true;
+    }
+    if (!find_attached(net, from))
+        note_progress(&net->sync, net->self->now_ms);
     if (topic == SYNC_TABLE && is_in_bulk(net) && !node_id_equal(from, &net->sync.bulk_sender))
         return true;
-    struct reconcile_view view = view_of(net, (enum sync_topic)topic);
+    CLEANUP(view_set_deinit) struct view_set storage = {0};
+    struct reconcile_view view = view_of(net, from, (enum sync_topic)topic, &storage);
     buffer_add_u8(&answer, topic);
     int outcome = reconcile_answer(&view, reader.rest, &answer, &missing);
     if (outcome == 0)
@@ -348,7 +423,10 @@ bool sync_on_want(struct net *net, const struct node_id *from, struct bytes body
     size_t count;
     if (message_ids_decode(body, &ids, &count))
         return false;
-    send_records(net, from, (const struct record_id *)ids, count);
+    if (!find_attached(net, from))
+        send_records(net, from, (const struct record_id *)ids, count);
+    else if (count) // an honest worker asks for one record at a time
+        sync_send(net, from, ids);
     return true;
 }
 

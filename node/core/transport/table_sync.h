@@ -56,6 +56,13 @@ void sync_on_bulk(struct net *net, const struct node_id *from, bool is_new);
 // node already has the record.
 void sync_announced(struct net *net, const struct node_id *from, const struct hash *id);
 
+// Sends a definition or event, unless `to` is an attached worker that it does not concern.
+void sync_send(struct net *net, const struct node_id *to, const struct hash *id);
+void sync_send_proof(struct net *net, const struct node_id *to,
+                     const struct node_id *node); // of its membership
+// Call before sending `record`. If an attached worker needs it, sends the proof of the record's signer,
+// unless that is `*last`, which starts as zero and is updated.
+void sync_prove_signer(struct net *net, const struct node_id *to, struct bytes record, struct node_id *last);
 // Queues a record whose signer or invite is unknown, and asks the sender for the records that it depends on.
 void sync_wait(struct net *net, const struct node_id *from, struct bytes envelope);
 // Removes entry `at` from the records that wait for their signer to become known. Called once the record has

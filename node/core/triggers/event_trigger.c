@@ -1,6 +1,7 @@
 #include "node/core/triggers/event_trigger.h"
 
 #include "crdt/directory_node.h"
+#include "crdt/event_match.h"
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
@@ -33,23 +34,6 @@ enum {
 
 // --- matching events to a trigger ---
 
-static bool is_from(const struct self *self, const struct definition *definition,
-                    const struct definition_trigger *trigger, const struct event_set_item *item)
-{
-    if (!item->is_from_node)
-        return trigger->from != DEFINITION_FROM_NODES;
-    const struct directory_node *node = directory_find(&self->directory, &item->signer);
-    return trigger->from != DEFINITION_FROM_OPERATORS && node &&
-           directory_node_fires(node, definition, trigger);
-}
-
-static bool is_from_gateway(const struct self *self, const struct definition *definition,
-                            const struct definition_trigger *trigger, const struct event_set_item *item)
-{
-    return item->is_webhook && directory_node_delivers(directory_find(&self->directory, &item->signer),
-                                                       item->name, definition, trigger);
-}
-
 // Returns true if a gateway accepted the same delivery earlier. Two gateways both accept one if neither has
 // the other's event yet.
 static bool is_repetition(const struct self *self, const struct definition *definition,
@@ -59,7 +43,7 @@ static bool is_repetition(const struct self *self, const struct definition *defi
         const bool is_earlier = copy->stamp != item->stamp
                                     ? copy->stamp < item->stamp
                                     : id_compare(&copy->id, &item->id, sizeof item->id) < 0;
-        if (is_earlier && is_from_gateway(self, definition, trigger, copy))
+        if (is_earlier && copy->is_webhook && event_fires(&self->directory, definition, trigger, copy))
             return true;
     }
     return false;
@@ -68,12 +52,9 @@ static bool is_repetition(const struct self *self, const struct definition *defi
 bool event_trigger_matches(const struct self *self, const struct definition *definition,
                            const struct definition_trigger *trigger, const struct event_set_item *event)
 {
-    if (event->is_webhook)
-        return event->expires_ms > self->wall_ms - EXPIRED_MS &&
-               is_from_gateway(self, definition, trigger, event) &&
-               !is_repetition(self, definition, trigger, event);
-    return !event->is_denied && name_glob(trigger->name, event->name) &&
-           is_from(self, definition, trigger, event);
+    return event_fires(&self->directory, definition, trigger, event) &&
+           (!event->is_webhook || (event->expires_ms > self->wall_ms - EXPIRED_MS &&
+                                   !is_repetition(self, definition, trigger, event)));
 }
 
 static bool matches_event(const struct schedule *schedule, const struct job *job, uint16_t index,

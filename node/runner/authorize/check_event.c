@@ -320,6 +320,11 @@ static int verify_upstream_signer(struct check *check, const struct proofs_resul
                                               ? rollback_find(&verified->rollback, namespace_name, name)
                                               : NULL;
     const bool exists = latest && rollback_incarnation(latest) % 2;
+    // A worker may not read a job that runs elsewhere, so the peers judge its signers. This node's own key,
+    // which the network process holds, still has no say.
+    if (check->self->is_worker && (!exists || latest->definition.is_withdrawn) &&
+        !node_id_equal(&result->signer, &verified->self))
+        return 0;
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition current;
     if (exists &&

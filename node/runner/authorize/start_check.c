@@ -215,6 +215,12 @@ static int rule_permission(struct check *check)
 // Checks that the job's label selector, node names and `workers` setting match this node.
 static int verify_placement(struct check *check, const struct definition *definition)
 {
+    const struct rollback_entry *latest =
+        check->self->is_worker
+            ? rollback_find(&check->context->verified->rollback, definition->namespace_name, definition->name)
+            : NULL;
+    if (latest && latest->definition.is_withdrawn)
+        return check_deny(check, REASON_NODE_EXCLUDED, check->self->name);
     if (directory_node_is_selected(check->self, definition))
         return 0;
     if (!labels_cover(&check->self->labels, &definition->where))

@@ -105,6 +105,14 @@ static void on_record(struct runner *runner, const struct frame *frame)
                         APPEND(runner->answers, runner->answer_count, runner->answer_capacity));
 }
 
+static void on_withdraw(struct runner *runner, const struct frame *frame)
+{
+    // The answer retries the starts that wait for this definition.
+    if (rollback_set_withdrawn(&runner->verified.rollback, &frame->record, !frame->ok))
+        *APPEND(runner->answers, runner->answer_count, runner->answer_capacity) =
+            (struct verified_answer){.record = frame->record, .ok = true};
+}
+
 static void on_upstream(struct runner *runner, const struct frame *frame)
 {
     verified_add_result(&runner->verified, frame,
@@ -210,6 +218,7 @@ typedef void handler(struct runner *runner, const struct frame *frame);
 static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_RECORD] = on_record,
     [FRAME_PROOF] = on_upstream,
+    [FRAME_WITHDRAW] = on_withdraw,
     [FRAME_START] = on_start,
     [FRAME_VOTES] = on_votes,
     [FRAME_SIGNAL] = on_signal,

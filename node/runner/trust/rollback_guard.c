@@ -134,14 +134,26 @@ const struct rollback_entry *rollback_find_secret(const struct rollback_guard *g
     return find(guard, secret);
 }
 
-bool rollback_has_definition(const struct rollback_guard *guard, const struct hash *id)
+static struct rollback_entry *find_by_id(const struct rollback_guard *guard, const struct hash *id)
 {
-    if (!guard->slot_count)
-        return false;
-    const struct rollback_entry *entry = *find_list(guard, id);
+    struct rollback_entry *entry = guard->slot_count ? *find_list(guard, id) : NULL;
     while (entry && !hash_equal(&entry->definition.by.id, id))
         entry = entry->next_by_id;
-    return entry && entry->definition.incarnation;
+    return entry && entry->definition.incarnation ? entry : NULL;
+}
+
+bool rollback_has_definition(const struct rollback_guard *guard, const struct hash *id)
+{
+    return find_by_id(guard, id) != NULL;
+}
+
+bool rollback_set_withdrawn(struct rollback_guard *guard, const struct hash *id, bool is_withdrawn)
+{
+    struct rollback_entry *entry = find_by_id(guard, id);
+    if (!entry || entry->definition.is_withdrawn == is_withdrawn)
+        return false;
+    entry->definition.is_withdrawn = is_withdrawn;
+    return true;
 }
 
 // --- queries and pruning ---
@@ -331,7 +343,7 @@ static void load_entry(void *context, struct bytes payload)
     struct rollback_entry *entry = format == FORMAT ? get(guard, job) : NULL;
     if (!entry)
         return;
-    struct rollback_definition definition;
+    struct rollback_definition definition = {0};
     entry->pause_count = entry->lift_count = 0;
     entry->deleted.incarnation = reader_u64(&reader);
     read_signed(&reader, &entry->deleted.by);
@@ -459,14 +471,15 @@ int rollback_define(struct rollback_guard *guard, const struct definition *defin
                     const struct rollback_signed *by)
 {
     const struct rollback_definition candidate = {definition->incarnation, definition->version,
-                                                  definition->stamp, *by};
+                                                  definition->stamp, *by, false};
     return advance(guard, get_named(guard, definition->namespace_name, definition->name, false), &candidate);
 }
 
 int rollback_set_secret(struct rollback_guard *guard, const struct secret *secret,
                         const struct rollback_signed *by)
 {
-    const struct rollback_definition candidate = {secret->incarnation, secret->version, secret->stamp, *by};
+    const struct rollback_definition candidate = {secret->incarnation, secret->version, secret->stamp, *by,
+                                                  false};
     return advance(guard, get_named(guard, secret->namespace_name, secret->name, true), &candidate);
 }
 

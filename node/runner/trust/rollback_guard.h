@@ -38,6 +38,7 @@ struct rollback_signed {
 struct rollback_definition { // incarnation 0 means no definition
     uint64_t incarnation, version, stamp;
     struct rollback_signed by;
+    bool is_withdrawn; // see rollback_set_withdrawn()
 };
 
 struct rollback_delete { // incarnation 0 means never deleted
@@ -88,6 +89,9 @@ const struct rollback_entry *rollback_find(const struct rollback_guard *guard, c
                                            const char *name);
 const struct rollback_entry *rollback_find_secret(const struct rollback_guard *guard,
                                                   const char *namespace_name, const char *name);
+// Marks the current definition with this id as outside the view of this worker, or lifts the mark. The mark
+// is not stored. Returns true if it has changed.
+bool rollback_set_withdrawn(struct rollback_guard *guard, const struct hash *id, bool is_withdrawn);
 // Returns true if `id` is the current record of some job or secret, which implies that its signature was
 // verified.
 bool rollback_has_definition(const struct rollback_guard *guard, const struct hash *id);

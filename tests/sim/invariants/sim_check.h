@@ -61,10 +61,11 @@ struct sim_ownership { // one node's ownership state for one job
     uint64_t answered;       // bit set of the nodes that have sent a promise for `epoch`
     struct run_id asked_run; // the last run that the node requested from its runner
     bool is_owner;
-    bool is_restored;  // a revocation has undone the deletion of this incarnation
-    uint64_t process;  // network process that took the job over
-    uint64_t taken_ms; // true time of the takeover
-    uint64_t lost_ms;  // true time at which the node last lost ownership
+    bool is_restored;   // a revocation has undone the deletion of this incarnation
+    bool was_withdrawn; // from the view of this worker
+    uint64_t process;   // network process that took the job over
+    uint64_t taken_ms;  // true time of the takeover
+    uint64_t lost_ms;   // true time at which the node last lost ownership
 };
 
 struct sim_run_ids {

@@ -161,6 +161,15 @@ static void check_asked(struct sim *sim, const struct sim_node *node, const stru
                  overlooked->identity->name);
 }
 
+// Returns true if a worker has deleted a job that was withdrawn from it, and its promises with it.
+static bool has_left_view(struct sim_node *node, const char *name)
+{
+    if (!hold_of(node->sim, name, node->index)->was_withdrawn || !node->core || !node->core->self.is_ready)
+        return false;
+    const struct table_job *row = jobs_row(&node->core->jobs, name);
+    return !row || !row->records;
+}
+
 // Records a completed takeover as a promise by every node that was asked and is not excused.
 static void record_takeover(struct sim *sim, struct sim_node *node, const struct job *job,
                             struct sim_ownership *hold)
@@ -171,7 +180,7 @@ static void record_takeover(struct sim *sim, struct sim_node *node, const struct
     if (sim->node_count <= 64 && sim->jobs->name_count <= TRACKED_MAX)
         check_asked(sim, node, job, was_asked ? hold->answered : 0);
     for (size_t i = 0; was_asked && i < MIN_OF(sim->node_count, (size_t)64); i++) {
-        if (!((hold->asked | hold->answered) >> i & 1))
+        if (!((hold->asked | hold->answered) >> i & 1) || has_left_view(sim->nodes[i], job->name))
             continue;
         const enum sim_exemption exemption = excuse_promise(node, sim->nodes[i], job, hold);
         if (exemption) {
@@ -213,6 +222,7 @@ static void track_job(struct sim *sim, struct sim_node *node, const struct job *
         *hold = (struct sim_ownership){.incarnation = job->incarnation, .is_restored = was_deleted(sim, job)};
     if (job->incarnation != hold->incarnation)
         return;
+    hold->was_withdrawn = job->row->is_withdrawn;
     bool is_owner = job->ownership.role == OWNER_STATE_OWNER;
     if (is_owner && (!hold->is_owner || hold->process != node->process ||
                      compare_epochs(&hold->epoch, &job->ownership.epoch) != 0))
@@ -238,6 +248,11 @@ void sim_ownership_stepped(struct sim *sim, struct sim_node *node)
          node->core->self.is_ready && node->core->jobs.count <= TRACKED_MAX && i < node->core->jobs.count;
          i++)
         track_job(sim, node, node->core->jobs.items[i]);
+    for (size_t i = 0; node->identity->is_worker && i < MIN_OF(sim->jobs->name_count, (size_t)TRACKED_MAX);
+         i++)
+        if (has_left_view(node, sim->jobs->names[i].full))
+            *hold_of(sim, sim->jobs->names[i].full, node->index) =
+                (struct sim_ownership){.was_withdrawn = true};
 }
 
 // Returns the attempt if another node dispatched it to this one, or NULL.

@@ -319,10 +319,12 @@ uint64_t scenario_wait(struct sim *sim, bool (*predicate)(struct sim *sim, void 
 
 bool scenario_all_connected(struct sim *sim, void *context)
 {
-    size_t up = 0;
+    size_t up = 0, peers_up = 0;
     (void)context;
-    for (size_t i = 0; i < sim->node_count; i++)
+    for (size_t i = 0; i < sim->node_count; i++) {
         up += sim->nodes[i]->is_on;
+        peers_up += sim->nodes[i]->is_on && !sim->nodes[i]->identity->is_worker;
+    }
     for (size_t i = 0; i < sim->node_count; i++) {
         struct control_status status = {0};
         if (!sim->nodes[i]->is_on)
@@ -330,7 +332,8 @@ bool scenario_all_connected(struct sim *sim, void *context)
         if (!sim_node_is_up(sim->nodes[i]))
             return false;
         fleet_count_members(&sim->nodes[i]->core->fleet, &status);
-        if (status.members_alive != up || status.members_suspect)
+        if (status.members_alive != (sim->nodes[i]->identity->is_worker ? peers_up + 1 : up) ||
+            status.members_suspect)
             return false;
     }
     return true;
@@ -389,19 +392,26 @@ static void ignore_reply(const struct control_reply *reply, void *context)
 
 void scenario_allow_sleep(struct sim_node *node)
 {
-    static const struct label labels[] = {{"all", "yes"}, {"may-sleep", "yes"}};
+    scenario_relabel(node, node, false, (struct label){"may-sleep", "yes"});
+}
+
+void scenario_relabel(struct sim_node *at, const struct sim_node *node, bool is_worker, struct label label)
+{
+    const struct label labels[] = {{"all", "yes"}, label};
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
-    struct node_record record = {.node_key = node->identity->signer.key,
-                                 .labels = {labels, COUNT_OF(labels)},
-                                 .weight = 100,
-                                 .serial = 2,
-                                 .authority_number = 1};
+    struct node_record record = {
+        .node_key = node->identity->signer.key,
+        .labels = {labels, COUNT_OF(labels)},
+        .weight = 100,
+        .is_worker = is_worker,
+        .at_ms = sim_wall_ms(at->sim),
+        .serial = directory_find(&at->core->self.directory, &node->identity->id)->serial + 1,
+        .authority_number = 1};
     memcpy(record.name, node->identity->name, sizeof record.name);
     memset(record.salt, (int)node->index + 1, sizeof record.salt);
     node_record_encode(&record, &body);
     (void)envelope_sign(&node->sim->fleet->operator_, ENVELOPE_NODE, buffer_view(&body), &envelope);
     const struct bytes bytes = buffer_view(&envelope);
-    scenario_request(node,
-                     &(struct control_request){.kind = CONTROL_PUT, .records = &bytes, .record_count = 1},
+    scenario_request(at, &(struct control_request){.kind = CONTROL_PUT, .records = &bytes, .record_count = 1},
                      ignore_reply, NULL);
 }

@@ -43,6 +43,8 @@ void scenario_resume(struct sim_node *node, const char *name);
 void scenario_delete(struct sim_node *node, const char *name);
 void scenario_expel(struct sim_node *at, const struct sim_node *node); // once per fleet
 void scenario_allow_sleep(struct sim_node *node);                      // labels the node `may-sleep`
+// Gives the node a role, and `label` beside all=yes.
+void scenario_relabel(struct sim_node *at, const struct sim_node *node, bool is_worker, struct label label);
 void scenario_run_now(struct sim_node *node, const char *name);
 void scenario_cancel(struct sim_node *node, const char *name);
 

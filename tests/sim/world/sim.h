@@ -65,6 +65,9 @@ struct sim {
     struct sim_jobs *jobs;
     struct sim_clients *clients;
     struct sim_check *check;
+    // If set, sees every datagram and all stream data that a node receives. With fast_crypto.c, that is plain
+    // text.
+    void (*wiretap)(const struct sim_node *to, struct bytes data);
     struct sim_witness *witness; // borrowed, or NULL (sim_runner.h)
 };
 

@@ -74,7 +74,12 @@ const struct authority_log *sim_runner_authority(const struct sim_runner *runner
 
 void sim_authorize_record(struct sim_runner *runner, const struct frame *frame)
 {
-    struct verified_answer answer;
+    struct verified_answer answer = {.record = frame->record, .ok = true};
+    if (frame->kind == FRAME_WITHDRAW) {
+        if (rollback_set_withdrawn(&runner->real->verified.rollback, &frame->record, !frame->ok))
+            sim_authorize_parked(runner, &answer);
+        return;
+    }
     if (frame->kind == FRAME_PROOF)
         verified_add_result(&runner->real->verified, frame, &answer);
     else

@@ -101,7 +101,8 @@ static void sign_node(struct sim_fleet *fleet, size_t index)
     struct node_keys keys = {.datagram_key = dh_public_of(&identity->datagram_secret),
                              .serial = 1,
                              .admission = admission.hash,
-                             .version = "0.1.0"};
+                             .version = "0.1.0",
+                             .has_views = true};
     node_keys_encode(&keys, &body);
     sign(fleet, &identity->signer, ENVELOPE_KEYS, &body);
 }
@@ -177,6 +178,8 @@ bool sim_fleet_is_known(const struct sim_fleet *fleet, size_t record, size_t nod
     if (record < TRUST_RECORDS)
         return true;
     size_t of = (record - TRUST_RECORDS) / SIM_FLEET_NODE_RECORDS;
+    if (node < fleet->node_count && fleet->identities[node].is_worker && fleet->identities[of].is_worker)
+        return of == node;
     return of < fleet->first_late || of <= node;
 }
 

@@ -275,6 +275,10 @@ void sim_node_step(struct sim_node *node, struct event *event)
     event->gap_ms = node->gap_ms;
     node->gap_ms = 0;
     sim->step_count++;
+    node->step_count++;
+    if (node->sim->wiretap && (event->kind == EVENT_DATAGRAM || event->kind == EVENT_STREAM_BYTES))
+        node->sim->wiretap(node,
+                           event->kind == EVENT_DATAGRAM ? event->is.datagram.data : event->is.stream.data);
     sim_trace_u64(sim, sim->now_ms << 16 | node->index << 8 | event->kind);
     if (event->kind == EVENT_DEADLINE)
         check_busy_loop(node);

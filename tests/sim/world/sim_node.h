@@ -70,6 +70,7 @@ struct sim_node {
     uint64_t spin_ms;
     size_t spin_count;
     uint64_t wire_bytes;    // sent and received by the machine, with IPv4, UDP and TCP headers
+    uint64_t step_count;    // events that its cores have handled
     uint64_t started_count; // runs started by the runner
     uint64_t moves;         // number of address changes and other events that break all connections
 };

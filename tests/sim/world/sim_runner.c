@@ -225,6 +225,7 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
     switch (frame->kind) {
     case FRAME_RECORD:
     case FRAME_PROOF:
+    case FRAME_WITHDRAW:
         sim_authorize_record(runner, frame);
         return;
     case FRAME_START:

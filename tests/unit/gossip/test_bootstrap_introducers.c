@@ -108,7 +108,7 @@ static void new_nodes_bootstrap_through_their_inviter(void **state)
     struct support_fleet *fleet = support_fleet_new(MANY, 7);
     for (size_t i = 0; i < MANY; i++) {
         support_fleet_start(fleet, i, i ? 0 : SUPPORT_NOBODY);
-        gossip_set_admitted(fleet->nodes[i].gossip, MANY);
+        gossip_set_admitted(fleet->nodes[i].gossip, MANY, 0);
     }
     uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 5000);
     printf("    %d for the first time: %llu ms, %zu packets\n", MANY, (unsigned long long)took_ms,

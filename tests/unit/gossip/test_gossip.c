@@ -616,7 +616,7 @@ static void new_node_waits_for_unknown_members_until_timeout(void **state)
     struct gossip *gossip = gossip_new(&(struct gossip_options){.self = {{1}}, .now_ms = 1000});
     struct support_fleet *fleet = formed(2, 1);
     gossip_add_seed(gossip, &fleet->nodes[0].address);
-    gossip_set_admitted(gossip, 2);
+    gossip_set_admitted(gossip, 2, 0);
     for (uint64_t ms = 0; ms < 20000; ms += 100) {
         gossip_advance(gossip, 1000 + ms, 0, 0);
         assert_int_equal(gossip_is_settled(gossip), ms >= 2 * suspicion_minimum_ms(1) + 3000);

@@ -345,6 +345,9 @@ static void perform(struct support_fleet *fleet, size_t i, const struct gossip_o
     case GOSSIP_SETTLED:
         node->settled_ms = fleet->now_ms;
         break;
+    case GOSSIP_ROSTER_CHANGED:
+    case GOSSIP_ROSTER_DIFFERS:
+        return; // these fleets have no workers
     case GOSSIP_CHANGED:
         count_death(fleet, i, &output->node);
         break;

@@ -138,7 +138,7 @@ static void make_all(struct setup *setup)
     make_genesis(setup);
     make_authority(setup);
     struct record_id node_record = make_node_record(setup);
-    struct record_id keys = node_setup_sign_keys(&setup->node, &node_record, &setup->node_keys);
+    struct record_id keys = node_setup_sign_keys(&setup->node, &node_record, true, &setup->node_keys);
     node_setup_add_record(&setup->records, &keys.hash, buffer_view(&setup->node_keys));
 }
 

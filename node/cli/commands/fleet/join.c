@@ -316,6 +316,15 @@ static void print_joined(const struct command_line *line, const struct joining *
         print_line("next   %s", advice);
 }
 
+// A worker attaches only if all peers serve views (node/core/workers/keys_record.h).
+static bool has_views(const struct join_verify *new_node)
+{
+    for (const struct directory_node *node = NULL; (node = directory_next(&new_node->directory, node));)
+        if (!node->is_worker && node->has_keys && !node->has_views && !node->is_revoked)
+            return !new_node->self->is_worker;
+    return true;
+}
+
 static int join(const struct command_line *line, struct joining *joining)
 {
     RETURN_IF_ERROR(load_keys(joining));
@@ -323,8 +332,8 @@ static int join(const struct command_line *line, struct joining *joining)
     RETURN_IF_ERROR(contact_inviter(joining));
     RETURN_IF_ERROR(verify_reply(joining));
     joining->keys.fleet = joining->token.fleet;
-    joining->keys_id =
-        node_setup_sign_keys(&joining->keys, &joining->join_client.admission, &joining->keys_record);
+    joining->keys_id = node_setup_sign_keys(&joining->keys, &joining->join_client.admission,
+                                            has_views(&joining->new_node), &joining->keys_record);
     RETURN_IF_ERROR(save(joining));
     send_keys(joining);
     if (strcmp(joining->name, joining->new_node.self->name) != 0)

@@ -214,7 +214,7 @@ static int sign_membership(struct restoring *restoring, const struct labels *own
     }
     restoring->has_expelled = former != NULL;
     const struct record_id id = nodes_sign(session, &record, session_add(session));
-    (void)node_setup_sign_keys(&restoring->node, &id, session_add(session));
+    (void)node_setup_sign_keys(&restoring->node, &id, true, session_add(session));
     return COMMAND_DONE;
 }
 

@@ -47,10 +47,12 @@ static struct holders find_holders(struct trigger_sources *sources, const struct
 {
     const struct completions *store = &sources->completions;
     struct holders holders = {0};
+    bool is_final = false;
     AUTO_FREE bool *is_added = base_alloc(store->downstream_count + 1, sizeof *is_added);
     for (size_t k = 0; k < store->count; k++) {
         const struct completions_item *item = store->items[k];
         for (size_t i = 0; i < store->downstream_count && hash_equal(&item->record, record); i++) {
+            is_final |= completions_is_final(sources, item);
             if (is_added[i] || run_target_of(&item->occurrence.target) != RUN_ANY_NODE ||
                 !completions_is_wanted(sources, &store->downstreams[i], item))
                 continue;
@@ -58,6 +60,10 @@ static struct holders find_holders(struct trigger_sources *sources, const struct
             add_holders_of(sources, store->downstreams[i].job, &holders);
         }
     }
+    // An attached worker takes every result for final, since it may lack the job's retry policy.
+    for (size_t i = is_final ? 0 : holders.count; i-- > 0;)
+        if (fleet_is_attached(sources->fleet, &holders.ids[i]))
+            holders.ids[i] = holders.ids[--holders.count];
     return holders;
 }
 

@@ -26,7 +26,7 @@ bool completions_is_hook(const struct trigger_sources *sources, const char *name
 bool completions_is_final(const struct trigger_sources *sources, const struct completions_item *item)
 {
     const struct job *job = jobs_find(sources->jobs, item->occurrence.job);
-    if (!item->attempt || item->result.status == LEDGER_OK || !job)
+    if (!item->attempt || item->result.status == LEDGER_OK || !job || (job->row && job->row->is_withdrawn))
         return true;
     return run_result_is_final(jobs_definition(sources->jobs, job),
                                &(struct ledger_result){.occurrence = item->occurrence,

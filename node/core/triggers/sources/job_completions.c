@@ -137,13 +137,13 @@ bool completions_is_awaited(struct trigger_sources *sources, const char *job, en
     return false;
 }
 
-bool completions_is_upstream(struct trigger_sources *sources, const char *job)
+bool completions_is_upstream(struct trigger_sources *sources, const char *job, bool is_by_name)
 {
     const struct completions *store = &sources->completions;
     completions_refresh(sources);
     sources->self->effort.scores += store->downstream_count / PATTERNS_PER_SCORE;
     for (size_t i = 0; i < store->downstream_count; i++)
-        if (follows(&store->downstreams[i], job, true))
+        if (follows(&store->downstreams[i], job, is_by_name))
             return true;
     return false;
 }

@@ -109,9 +109,9 @@ bool completions_is_per_node(const struct completions_item *item);
 void completions_add(struct trigger_sources *sources, const struct event_row *row);
 // Returns true if some job waits for a run of `job` that ends with `status`.
 bool completions_is_awaited(struct trigger_sources *sources, const char *job, enum ledger_status status);
-// Returns true if some job depends on `job`, other than through a pattern for all jobs of a namespace. Adds
-// its work to the effort of the current step.
-bool completions_is_upstream(struct trigger_sources *sources, const char *job);
+// Returns true if some job depends on `job`. With `is_by_name`, a pattern for a whole namespace does not
+// count. Adds its work to the effort of the current step.
+bool completions_is_upstream(struct trigger_sources *sources, const char *job, bool is_by_name);
 // Returns true if a job that may run on workers depends on `job`.
 bool completions_may_reach_worker(struct trigger_sources *sources, const char *job);
 // Returns true if the trigger waits for this result.

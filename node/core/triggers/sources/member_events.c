@@ -7,10 +7,12 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/replication/ledger.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/member_change_hash.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/workers/view_sync.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/hash_index.h"
 #include "proto/base/sorted_array.h"
@@ -95,6 +97,16 @@ void member_events_restore(struct trigger_sources *sources, const struct hash *c
         change->at_ms = MIN_OF(change->at_ms, at_ms);
 }
 
+static void mark_seen(struct trigger_sources *sources, struct member_events_change *change)
+{
+    if (change->is_seen)
+        return;
+    change->is_seen = true; // another node's claim may have come first, but must not date what fires here
+    change->at_ms = sources->self->wall_ms;
+    change->at_now_ms = sources->self->now_ms;
+    sources->check.has_member_change = true;
+}
+
 static void add_event(struct trigger_sources *sources, enum definition_member_change kind,
                       const struct member_events_node *node)
 {
@@ -103,12 +115,19 @@ static void add_event(struct trigger_sources *sources, enum definition_member_ch
                                         .generation = node->generation,
                                         .incarnation = node->incarnation};
     struct member_events_change *change = get_change(sources, &member, sources->self->wall_ms);
-    if (change->is_seen)
-        return;
-    change->is_seen = true; // another node's claim may have come first, but must not date what fires here
-    change->at_ms = sources->self->wall_ms;
-    change->at_now_ms = sources->self->now_ms;
-    sources->check.has_member_change = true;
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    mark_seen(sources, change);
+    buffer_add_u8(&body, VIEW_MEMBER);
+    buffer_add(&body, &change->cause, sizeof change->cause);
+    buffer_add(&body, change->record, sizeof change->record);
+    view_sync_send_member(sources->ledger->net, &node->id, member.change, buffer_view(&body));
+}
+
+void member_events_receive(struct trigger_sources *sources, const struct hash *cause, struct bytes record)
+{
+    struct frame_member member;
+    if (member_change_decode(record, cause, &member))
+        mark_seen(sources, get_change(sources, &member, sources->self->wall_ms));
 }
 
 static void log_event(struct trigger_sources *sources, enum reason_code code,

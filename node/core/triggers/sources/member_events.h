@@ -69,6 +69,8 @@ void member_events_ready(struct trigger_sources *sources);
 // Records a membership event, if there is one, after gossip changed the state of node `id`.
 void member_events_on_change(struct trigger_sources *sources, const struct node_id *id);
 
+// Records a change of another worker, which this attached worker's home has seen.
+void member_events_receive(struct trigger_sources *sources, const struct hash *cause, struct bytes record);
 // Makes a change from the Unix time `at_ms` known that a claim or a row of the backlog has kept. Does nothing
 // unless `record` is the change that `cause` identifies.
 void member_events_restore(struct trigger_sources *sources, const struct hash *cause, struct bytes record,

@@ -115,7 +115,7 @@ static void assert_refused(const char *name, const char *why)
 static void admission_is_not_deferred_during_startup(void **state)
 {
     (void)state;
-    gossip_set_admitted(core->fleet.gossip, 100);
+    gossip_set_admitted(core->fleet.gossip, 100, 0);
     assert_true(fleet_is_starting(&core->fleet));
     assert_true(start_join("guest"));
     const struct effect *admission = support_core_next(core, EFFECT_STORE);

@@ -1,0 +1,42 @@
+#include "node/core/workers/keys_record.h"
+
+#include <sodium.h>
+#include <stdio.h>
+
+#include "gossip/gossip.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/self.h"
+
+// Returns true if a worker is sure that all peers serve views.
+static bool may_attach(const struct fleet *fleet)
+{
+    return fleet->gossip && fleet_has_other_peer(fleet) && !fleet_find_old_peer(fleet);
+}
+
+void keys_record_update(struct ingest *ingest)
+{
+    struct self *self = ingest->self;
+    const struct directory_node *node = directory_find(&self->directory, &self->id);
+    if (!node || node->has_views)
+        return;
+    struct node_keys keys = {.serial = 1, .admission = node->records->id.hash};
+    if (node->keys) {
+        keys = node->keys->body.keys;
+        keys.serial += keys.serial < INT64_MAX;
+    }
+    keys.has_views =
+        features_has(&self->features, FEATURES_VIEWS) && (!node->is_worker || may_attach(ingest->fleet));
+    if (node->keys && (!keys.has_views || !self->is_loaded))
+        return;
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    struct ingest_result result;
+    const int error = crypto_scalarmult_base(keys.datagram_key.b, self->datagram_secret);
+    assert(!error);
+    snprintf(keys.version, sizeof keys.version, "%s", self->version);
+    node_keys_encode(&keys, &body);
+    envelope_sign(&self->signer, ENVELOPE_KEYS, buffer_view(&body), &envelope);
+    if (!ingest_record(ingest, buffer_view(&envelope), INGEST_JOINING, &result) && self->is_loaded)
+        fleet_spread(ingest->fleet, &result.id, buffer_view(&envelope), NULL);
+    ingest_apply_changes(ingest);
+}

@@ -1,0 +1,181 @@
+#include "node/core/workers/withdrawals.h"
+
+#include <string.h>
+
+#include "gossip/gossip.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/replication/ledger.h"
+#include "node/core/state/runner_feed.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/workers/view_sync.h"
+#include "proto/base/hash_index.h"
+
+enum { SWEEP_MS = 10 * 1000 };
+
+static bool is_attached(const struct ingest *ingest)
+{
+    return fleet_is_attached(ingest->fleet, &ingest->self->id);
+}
+
+static void store_mark(struct ingest *ingest, const struct table_job *row, struct bytes value)
+{
+    const struct table_job_key name = table_job_get_key(row);
+    char key[sizeof WITHDRAWALS_META_PREFIX + NAME_JOB_SIZE] = WITHDRAWALS_META_PREFIX;
+    name_join_job(name.namespace_name, name.name, key + strlen(key));
+    outbox_write_meta(&ingest->self->outbox, key, value);
+}
+
+static void set_mark(struct ingest *ingest, struct table_job *row, bool is_withdrawn)
+{
+    table_set_withdrawn(&ingest->self->table, row, is_withdrawn);
+    if (!row->active)
+        return;
+    store_mark(ingest, row, bytes_of(&row->active->id, is_withdrawn ? sizeof row->active->id : 0));
+    runner_feed_withdrawal(ingest->self, &row->active->id.hash, is_withdrawn);
+}
+
+// --- deleting ---
+
+// Deletes the withdrawn jobs whose history the peers have. Returns false if some must wait.
+static bool delete_jobs(struct ingest *ingest)
+{
+    struct table *table = &ingest->self->table;
+    const struct anti_entropy *repair = &ingest->ledger->anti_entropy;
+    const bool is_delivered = !repair->is_walking && !repair->is_wanted && !fleet_lacks_peer(ingest->fleet) &&
+                              !replication_is_pending(ingest->ledger);
+    bool is_done = true;
+    for (struct table_job *row = NULL; (row = table_next_job(table, row));) {
+        const struct table_job_key key = table_job_get_key(row);
+        char name[NAME_JOB_SIZE];
+        name_join_job(key.namespace_name, key.name, name);
+        const struct job *job = jobs_find(ingest->jobs, name);
+        if (!row->is_withdrawn || !is_delivered || (job && job->run_count)) {
+            is_done &= !row->is_withdrawn;
+            continue;
+        }
+        while (row->records)
+            table_forget(table, &row->records->id);
+        store_mark(ingest, row, (struct bytes){0});
+    }
+    return is_done;
+}
+
+// Deletes the records of the other workers, except those that have signed a cause which is still held.
+static void delete_workers(struct ingest *ingest)
+{
+    struct self *self = ingest->self;
+    const struct trigger_sources *sources = ingest->sources;
+    CLEANUP(hash_index_deinit) struct hash_index signers = {0};
+    CLEANUP(record_queue_deinit) struct record_queue kept = {0};
+    for (const struct event_set_item *event = tree_find_first(&self->events.by_id); event;
+         event = tree_find_after(&self->events.by_id, &event->id))
+        hash_index_put(&signers, bytes_load(event->signer.b, 8), 1);
+    for (size_t i = 0; i < sources->completions.count; i++)
+        hash_index_put(&signers, bytes_load(sources->completions.items[i]->signer.b, 8), 1);
+    const bool follows_members = views_have_member_trigger(&ingest->net->views);
+    for (size_t i = 0; follows_members && i < sources->member_events.change_count; i++)
+        hash_index_put(&signers, bytes_load(sources->member_events.changes[i].member.node.b, 8), 1);
+    const char *name = fleet_node_name(ingest->fleet, &self->id); // a predecessor's outcomes count here
+    for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));)
+        if (directory_node_may_admit(node) || strcmp(node->name, name) == 0 ||
+            hash_index_get(&signers, bytes_load(node->id.b, 8)))
+            directory_prove(&self->directory, &node->id, &kept);
+    directory_retain(&self->directory, &self->authority, &kept);
+}
+
+static void sweep(void *context, struct timeout *timer)
+{
+    struct ingest *ingest = context;
+    if (!is_attached(ingest))
+        return;
+    if (!delete_jobs(ingest))
+        timer_start_lazy(&ingest->self->timers, timer, ingest->self->now_ms + SWEEP_MS, sweep, ingest);
+    delete_workers(ingest);
+    ingest_apply_changes(ingest);
+}
+
+static void plan_sweep(struct ingest *ingest)
+{
+    timer_start_lazy(&ingest->self->timers, &ingest->sweep_timer, ingest->self->now_ms + SWEEP_MS, sweep,
+                     ingest);
+}
+
+void withdrawals_follow_directory(struct ingest *ingest)
+{
+    if (is_attached(ingest)) {
+        plan_sweep(ingest);
+        return;
+    }
+    if (!timer_is_running(&ingest->sweep_timer)) // it runs while there is a mark
+        return;
+    for (struct table_job *row = NULL; (row = table_next_job(&ingest->self->table, row));)
+        if (row->is_withdrawn)
+            set_mark(ingest, row, false);
+    ingest_apply_changes(ingest);
+}
+
+// --- marks ---
+
+static void withdraw(struct ingest *ingest, const struct record_id *id)
+{
+    struct self *self = ingest->self;
+    const struct table_record *record = table_find_record(&self->table, id);
+    struct table_job *row = record && record->job && !record->job->is_secret ? record->job : NULL;
+    if (!record) {
+        event_set_withdraw(&self->events, &id->hash);
+    } else if (!row) {
+        table_forget(&self->table, id);
+    } else if (!row->is_withdrawn && (!row->active || row->active == record)) {
+        set_mark(ingest, row, true);
+        anti_entropy_recheck(ingest->ledger);
+        plan_sweep(ingest);
+    }
+}
+
+bool withdrawals_receive(struct ingest *ingest, const struct node_id *from, struct bytes body)
+{
+    const struct directory_node *own = directory_find(&ingest->self->directory, &ingest->self->id);
+    struct reader reader = reader_of(body);
+    const uint8_t kind = reader_u8(&reader);
+    const struct hash *ids;
+    struct hash subject;
+    size_t count;
+    reader_copy(&reader, &subject, sizeof subject);
+    if (reader.failed || !own || !node_id_equal(from, gossip_home(ingest->fleet->gossip)))
+        return !reader.failed;
+    if (kind == VIEW_MEMBER)
+        member_events_receive(ingest->sources, &subject, reader_bytes(&reader, MEMBER_CHANGE_SIZE));
+    if (kind != VIEW_WITHDRAW || !hash_equal(&subject, &own->record.hash))
+        return true;
+    if (message_ids_decode(reader.rest, &ids, &count))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        withdraw(ingest, &(struct record_id){ids[i]});
+    ingest_apply_changes(ingest);
+    return true;
+}
+
+bool withdrawals_lift(struct ingest *ingest, const struct record_id *id)
+{
+    const struct table_record *record = table_find_record(&ingest->self->table, id);
+    if (!record || record->kind != TABLE_RECORD_DEFINITION || record != record->job->active)
+        return false;
+    const bool was_withdrawn = record->job->is_withdrawn;
+    if (was_withdrawn)
+        set_mark(ingest, record->job, false);
+    else // the runner's mark outlives the deletion of the job
+        runner_feed_withdrawal(ingest->self, &id->hash, false);
+    return was_withdrawn;
+}
+
+void withdrawals_load(struct ingest *ingest, struct bytes value)
+{
+    struct record_id id = {0};
+    reader_copy(&(struct reader){.rest = value}, &id, sizeof id);
+    const struct table_record *record = table_find_record(&ingest->self->table, &id);
+    if (record && record->job && record == record->job->active && is_attached(ingest))
+        table_set_withdrawn(&ingest->self->table, record->job, true);
+}

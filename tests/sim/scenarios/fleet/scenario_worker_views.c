@@ -1,0 +1,384 @@
+// scenario_worker_views.c - what attached workers hold and are sent, and how peers follow their liveness.
+#include "node/core/core_state.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/arena.h"
+#include "proto/reason/reason.h"
+#include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_hostile.h"
+#include <sqlite3.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { PEER_COUNT = 3, NODE_COUNT = 7, SPY = 3, PEERS = 007 };
+
+static const char MARKER[] = "say=4321"; // an argument of the jobs that the spy must not see
+static const struct label NUMBER_4 = {"number", "4"}, NUMBER_5 = {"number", "5"}, SITE = {"site", "a"};
+static size_t marker_counts[NODE_COUNT];
+
+static bool has_marker(struct bytes data)
+{
+    return memmem(data.data, data.size, MARKER, strlen(MARKER)) || memmem(data.data, data.size, "hidden", 6);
+}
+
+static void count_markers(const struct sim_node *to, struct bytes data)
+{
+    marker_counts[to->index] += has_marker(data);
+}
+
+static bool stores_marker(const struct sim_node *node)
+{
+    sqlite3_int64 size = 0;
+    unsigned char *image = sqlite3_serialize(node->disk.database.connection, "main", &size, 0);
+    assert_non_null(image);
+    const bool is_found = has_marker(bytes_of(image, (size_t)size));
+    sqlite3_free(image);
+    return is_found;
+}
+
+static struct sim *begin(uint64_t seed)
+{
+    struct sim *sim =
+        scenario_begin_with_workers(seed, PEER_COUNT, NODE_COUNT - PEER_COUNT, "2026-09-22 10:00:00");
+    memset(marker_counts, 0, sizeof marker_counts);
+    sim->wiretap = count_markers;
+    return sim;
+}
+
+static void define(struct sim *sim, struct sim_job job)
+{
+    job.workers = DEFINITION_WORKERS_YES;
+    job.every_ms = job.waits || job.at_ms ? 0 : MINUTES(1);
+    scenario_define(sim->nodes[0], &job);
+}
+
+static void emit(struct sim_node *at, bool is_own, const char *name)
+{
+    assert_int_equal(
+        sim_client_put(at->sim, at, sim_job_emit_as(at->sim, is_own ? at : NULL, name, HOURS(1))),
+        SIM_PUT_ADDED);
+}
+
+static size_t starts_on(const struct sim *sim, const char *name, size_t node)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < sim->check->start_count; i++)
+        count += strcmp(name_short_job(sim->check->starts[i].job), name) == 0 &&
+                 sim->check->starts[i].node == node;
+    return count;
+}
+
+static bool holds(const struct sim_node *node, const char *name)
+{
+    const struct table_job *row = table_find_job(&node->core->self.table, "main", name);
+    return row && row->records;
+}
+
+static struct sim_node *home_of(const struct sim_node *worker)
+{
+    for (size_t i = 0; i < worker->sim->node_count; i++)
+        if (node_id_equal(gossip_home(worker->core->fleet.gossip), &worker->sim->nodes[i]->identity->id))
+            return worker->sim->nodes[i];
+    return NULL;
+}
+
+// Asserts that every worker holds exactly its view, and that all peers see it online.
+static void expect_agreement(struct sim *sim)
+{
+    assert_string_equal(sim->failure, "");
+    for (size_t i = PEER_COUNT; i < NODE_COUNT; i++) {
+        const struct node_id *id = &sim->nodes[i]->identity->id;
+        for (size_t k = 0; k < PEER_COUNT; k++) {
+            struct core *peer = sim->nodes[k]->core;
+            if (fleet_state_of(&peer->fleet, id) != FLEET_ALIVE)
+                fail_msg("seed %d: n%zu is offline for n%zu", (int)sim->seed, i + 1, k + 1);
+            if (!fleet_is_attached(&peer->fleet, id))
+                continue;
+            CLEANUP(view_set_deinit)
+            struct view_set wanted = views_list(&peer->net.views, directory_find(&peer->self.directory, id));
+            CLEANUP(view_set_deinit) struct view_set held = views_list_own(&sim->nodes[i]->core->net.views);
+            if (held.count != wanted.count ||
+                memcmp(held.items, wanted.items, held.count * sizeof *held.items) != 0)
+                fail_msg("seed %d: n%zu holds %zu records, and its view has %zu", (int)sim->seed, i + 1,
+                         held.count, wanted.count);
+        }
+    }
+}
+
+// Asks the peer for every record that it has: by id, and by claiming to have nothing.
+static void ask_for_everything(struct sim_node *spy, struct sim_node *peer)
+{
+    struct self *self = &peer->core->self;
+    const struct reconcile_view sets[] = {table_live(&self->table), event_set_live(&self->events),
+                                          directory_live(&self->directory)};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    for (size_t i = 0; i < COUNT_OF(sets); i++)
+        for (size_t k = 0; k < sets[i].count; k++, buffer_clear(&body)) {
+            message_ids_encode(&sets[i].items[k].id, 1, &body);
+            sim_hostile_send(spy, &self->id, MESSAGE_WANT, buffer_view(&body));
+        }
+    for (const char *topic = "\1\2\4\6"; *topic; topic++, buffer_clear(&body)) {
+        buffer_add(&body, topic, 1);
+        reconcile_start(&(struct reconcile_view){0}, 1, &body);
+        sim_hostile_send(spy, &self->id, MESSAGE_RECONCILE, buffer_view(&body));
+    }
+}
+
+static void pose_as_old_version(struct sim_node *spy, struct sim_node *peer)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct node_keys keys = directory_find(&spy->core->self.directory, &spy->identity->id)->keys->body.keys;
+    keys.has_views = false;
+    keys.serial = INT64_MAX;
+    buffer_add_u8(&body, ENVELOPE_KEYS);
+    node_keys_encode(&keys, &body);
+    sim_hostile_send(spy, &peer->identity->id, SIM_HOSTILE_RECORDS, buffer_view(&body));
+}
+
+static void worker_sees_nothing_of_other_nodes_work(void **state)
+{
+    (void)state;
+    static const char *const up = "main/up";
+    static const struct definition_trigger on_event = {.kind = DEFINITION_EVENT, .name = "main/hidden"};
+    static const struct definition_trigger after = {.kind = DEFINITION_AFTER, .jobs = &up, .job_count = 1};
+    struct sim *sim = begin(1);
+    struct sim_node *spy = sim->nodes[SPY];
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "hidden-plain", .every_ms = MINUTES(1), .work = {MARKER}});
+    define(sim, (struct sim_job){
+                    .name = "hidden-event", .waits = &on_event, .where = {&NUMBER_5, 1}, .work = {MARKER}});
+    define(sim,
+           (struct sim_job){
+               .name = "hidden-all", .not_node = "n4", .spread = DEFINITION_SPREAD_ALL, .work = {MARKER}});
+    define(sim, (struct sim_job){.name = "up", .node = "n5", .work = {MARKER}});
+    define(sim, (struct sim_job){.name = "down", .node = "n4", .waits = &after});
+    define(sim, (struct sim_job){.name = "moves", .node = "n4"});
+    scenario_until(sim, "2026-09-22 10:01:10");
+    define(sim, (struct sim_job){
+                    .name = "moves", .node = "n6", .nodes_since_ms = sim_wall_ms(sim), .work = {MARKER}});
+    emit(sim->nodes[1], false, "hidden");
+    scenario_run_now(sim->nodes[2], "hidden-all");
+    for (size_t i = 0; i < PEER_COUNT; i++) {
+        sim_run(sim, SECONDS(3));
+        pose_as_old_version(spy, sim->nodes[i]);
+        ask_for_everything(spy, sim->nodes[i]);
+    }
+    scenario_until(sim, "2026-09-22 10:02:30");
+    assert_int_equal(starts_on(sim, "down", SPY), 2);
+    assert_int_equal(starts_on(sim, "moves", SPY), 1);
+    assert_int_equal(starts_on(sim, "moves", 5), 1);
+    assert_int_equal(starts_on(sim, "hidden-event", 4), 1);
+    assert_int_equal(marker_counts[SPY], 0);
+    assert_false(stores_marker(spy) || holds(spy, "moves"));
+    assert_true(marker_counts[4] && stores_marker(sim->nodes[4]));
+    assert_int_equal(gossip_members(spy->core->fleet.gossip)->all_count, PEER_COUNT + 1);
+    assert_null(directory_find(&spy->core->self.directory, &sim->nodes[6]->identity->id));
+    scenario_end(sim);
+}
+
+static void labels_selectors_and_roles_bring_and_remove_jobs(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2);
+    struct sim_node *node = sim->nodes[SPY];
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "peers", .every_ms = MINUTES(1)});
+    struct sim_job job = {.name = "site", .where = {&SITE, 1}, .spread = DEFINITION_SPREAD_ALL};
+    define(sim, job);
+    scenario_until(sim, "2026-09-22 10:01:10");
+    for (size_t step = 0; step < 8; step++) {
+        const bool is_selected = step % 2 == 0, is_worker = step != 2;
+        job.where.items = is_selected ? &NUMBER_4 : &SITE;
+        job.nodes_since_ms = sim_wall_ms(sim);
+        if (step < 4)
+            scenario_relabel(sim->nodes[0], node, is_worker, is_selected ? SITE : NUMBER_4);
+        else
+            define(sim, job);
+        sim_run(sim, MINUTES(1));
+        assert_int_equal(starts_on(sim, "site", SPY), step / 2 + 1);
+        assert_int_equal(holds(node, "site"), is_selected);
+        assert_int_equal(holds(node, "peers"), !is_worker);
+        assert_int_equal(node->core->self.directory.nodes.count, is_worker ? PEER_COUNT + 1 : NODE_COUNT);
+        expect_agreement(sim);
+    }
+    scenario_end(sim);
+}
+
+static void withdrawal_lasts_and_loses_no_history(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3);
+    struct sim_node *node = sim->nodes[SPY];
+    define(sim, (struct sim_job){.name = "own", .node = "n4"});
+    sim_run(sim, SECONDS(5));
+    sim_net_isolate(sim, SPY);
+    scenario_until(sim, "2026-09-22 10:03:10");
+    sim_node_kill_network(node); // its results are now on its disk only
+    define(sim, (struct sim_job){.name = "own", .node = "n1", .nodes_since_ms = sim_wall_ms(sim)});
+    sim_run(sim, SECONDS(10));
+    sim_net_heal_all(sim);
+    while (!table_find_job(&node->core->self.table, "main", "own")->is_withdrawn)
+        assert_true(sim_step(sim) && sim->now_ms < MINUTES(4));
+    sim_net_isolate(sim, SPY);
+    sim_run(sim, SECONDS(2));
+    sim_node_power_cut(node);
+    sim_node_switch_on(node);
+    scenario_until(sim, "2026-09-22 10:06:10");
+    assert_int_equal(starts_on(sim, "own", SPY), 3);
+    sim_net_heal_all(sim);
+    scenario_until(sim, "2026-09-22 10:08:30");
+    assert_false(holds(node, "own"));
+    sim_node_power_cut(node);
+    sim_run(sim, SECONDS(10));
+    scenario_all(sim->nodes[1], "own", LEDGER_OK);
+    scenario_end(sim);
+}
+
+static void causes_pass_between_workers(void **state)
+{
+    (void)state;
+    static const char *const up = "main/up";
+    static const struct definition_trigger triggers[] = {
+        {.kind = DEFINITION_EVENT, .name = "main/go", .from = DEFINITION_FROM_NODES},
+        {.kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_DEAD},
+        {.kind = DEFINITION_AFTER, .jobs = &up, .job_count = 1, .outcome = DEFINITION_OUTCOME_ANY}};
+    static const char *const names[] = {"event", "member", "after"};
+    struct sim *sim = begin(4);
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        define(sim, (struct sim_job){.name = names[i], .node = "n4", .waits = &triggers[i]});
+    define(sim, (struct sim_job){.name = "up",
+                                 .node = "n6",
+                                 .at_ms = sim_wall_ms(sim) + 5000,
+                                 .retry_times = 1,
+                                 .retry_delay_ms = SECONDS(30),
+                                 .work = {"fails=1"}});
+    sim_net_isolate(sim, 4);
+    emit(sim->nodes[4], true, "go");
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(scenario_starts(sim, "member"), 1);
+    assert_int_equal(scenario_starts(sim, "after"), 0); // a retry is pending
+    sim_node_power_cut(sim->nodes[SPY]);
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(1));
+    sim_node_switch_on(sim->nodes[SPY]);
+    sim_run(sim, MINUTES(1));
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        assert_int_equal(scenario_starts(sim, names[i]), 1);
+    expect_agreement(sim);
+    scenario_end(sim);
+}
+
+static bool sees_dead_worker(struct sim *sim, void *peer)
+{
+    for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
+        if (fleet_state_of(&((struct sim_node *)peer)->core->fleet, &sim->nodes[i]->identity->id) ==
+            FLEET_DEAD)
+            return true;
+    return false;
+}
+
+static void workers_outlive_their_home_and_move_back(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 12; seed++) {
+        struct sim *sim = begin(seed);
+        struct sim_node *worker = sim->nodes[SPY];
+        sim_node_kill(worker);
+        worker->profile = (enum profile)(seed % PROFILE_COUNT);
+        sim_firewall_set(worker, seed % 2 ? SIM_FIREWALL_SYMMETRIC_NAT : SIM_FIREWALL_NONE);
+        sim_node_start(worker);
+        sim_run(sim, MINUTES(3) + seed * 1100);
+        struct sim_node *home = home_of(worker), *other = sim->nodes[(home->index + 1) % PEER_COUNT];
+        (seed < 6 ? sim_node_power_cut : sim_node_kill_network)(home);
+        assert_false(sim_run_until(sim, sees_dead_worker, other, SECONDS(90)));
+        if (seed < 6)
+            sim_node_switch_on(home);
+        assert_false(sim_run_until(sim, sees_dead_worker, other, MINUTES(3)));
+        assert_ptr_equal(home_of(worker), home);
+        expect_agreement(sim);
+        sim_node_power_cut(worker);
+        scenario_wait(sim, sees_dead_worker, other,
+                      profile_interval_ms(worker->profile) + profile_timeout_ms(worker->profile) * 5 / 2 +
+                          100);
+        scenario_end(sim);
+    }
+}
+
+static void packet_loss_kills_no_worker(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(5);
+    sim->net->loss = 200;
+    sim_net_block_udp(sim, SPY);
+    assert_false(sim_run_until(sim, sees_dead_worker, sim->nodes[0], MINUTES(20)));
+    scenario_end(sim);
+}
+
+static void do_something(struct sim *sim)
+{
+    static const struct definition_trigger on_go = {.kind = DEFINITION_EVENT, .name = "main/go"};
+    static const char *const names[] = {"a", "b", "c"};
+    static const struct sim_job shapes[] = {{.node = "n4"},
+                                            {.node = "n5", .waits = &on_go},
+                                            {.where = {&SITE, 1}},
+                                            {.where = {&SITE, 1}, .waits = &on_go}};
+    struct sim_node *node = sim->nodes[1 + sim_random(sim, NODE_COUNT - 1)];
+    struct sim_job job = shapes[sim_random(sim, COUNT_OF(shapes))];
+    job.name = names[sim_random(sim, COUNT_OF(names))];
+    const struct sim_name *known = sim_jobs_find(sim, job.name);
+    const bool exists = known && !known->is_deleted;
+    job.nodes_since_ms = exists ? sim_wall_ms(sim) : 0;
+    const uint64_t choice = sim_random(sim, 10);
+    if (choice < 2)
+        (node->is_on ? sim_node_power_cut : sim_node_switch_on)(node);
+    else if (choice == 2)
+        scenario_partition(sim, 1U << node->index,
+                           (unsigned)sim_random(sim, 1 << NODE_COUNT) & ~(1U << node->index));
+    else if (choice == 3)
+        sim_net_heal_all(sim);
+    else if (choice == 4 && node->index >= PEER_COUNT)
+        scenario_relabel(sim->nodes[0], node, sim_chance(sim, 800), sim_chance(sim, 600) ? SITE : NUMBER_4);
+    else if (choice == 5)
+        emit(sim->nodes[0], false, "go");
+    else if (choice < 8 && exists)
+        (choice == 6 ? scenario_delete : scenario_run_now)(sim->nodes[0], job.name);
+    else
+        define(sim, job);
+}
+
+// SIM_SEEDS sets the number of random runs.
+static void views_and_rosters_converge_after_random_changes(void **state)
+{
+    (void)state;
+    const char *count = getenv("SIM_SEEDS");
+    for (uint64_t seed = 0; seed < (count ? strtoull(count, NULL, 10) : 12); seed++) {
+        struct sim *sim = begin(seed);
+        sim_firewall_set(sim->nodes[4], SIM_FIREWALL_NAT);
+        for (size_t i = 0; i < 40 && !sim->failure[0]; i++) {
+            do_something(sim);
+            sim_run(sim, sim_random(sim, SECONDS(8)));
+        }
+        sim_net_heal_all(sim);
+        for (size_t i = 0; i < NODE_COUNT; i++)
+            if (!sim->nodes[i]->is_on)
+                sim_node_switch_on(sim->nodes[i]);
+        sim_run(sim, MINUTES(2));
+        expect_agreement(sim);
+        scenario_end(sim);
+    }
+}
+
+int main(int count, char **arguments)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(worker_sees_nothing_of_other_nodes_work),
+        cmocka_unit_test(labels_selectors_and_roles_bring_and_remove_jobs),
+        cmocka_unit_test(withdrawal_lasts_and_loses_no_history),
+        cmocka_unit_test(causes_pass_between_workers),
+        cmocka_unit_test(workers_outlive_their_home_and_move_back),
+        cmocka_unit_test(packet_loss_kills_no_worker),
+        cmocka_unit_test(views_and_rosters_converge_after_random_changes),
+    };
+    if (count > 1)
+        cmocka_set_test_filter(arguments[1]);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
