@@ -8,6 +8,8 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/trust.h"
 
+#include <sodium.h>
+
 enum { ENTRY_COUNT_MAX = 6 };
 
 struct entry {
@@ -19,6 +21,29 @@ struct entry {
 
 static struct fleet_id fleet;
 static struct buffer genesis;
+
+__typeof__(crypto_sign_verify_detached) __real_crypto_sign_verify_detached,
+    __wrap_crypto_sign_verify_detached;
+
+// Remembers the results of signature checks, because most inputs consist of the same few entries.
+int __wrap_crypto_sign_verify_detached(const unsigned char *signature, const unsigned char *data,
+                                       unsigned long long size, const unsigned char *key)
+{
+    static struct {
+        struct buffer arguments;
+        int result;
+    } checks[1 << 16];
+    const size_t at = signature[0] * 256u + signature[1];
+    struct buffer arguments = {0};
+    buffer_add(&arguments, signature, crypto_sign_BYTES);
+    buffer_add(&arguments, key, crypto_sign_PUBLICKEYBYTES);
+    buffer_add(&arguments, data, (size_t)size);
+    if (!bytes_equal(buffer_view(&arguments), buffer_view(&checks[at].arguments)))
+        checks[at].result = __real_crypto_sign_verify_detached(signature, data, size, key);
+    buffer_deinit(&checks[at].arguments);
+    checks[at].arguments = arguments;
+    return checks[at].result;
+}
 
 static struct authority_entry entry_of(uint8_t what)
 {
