@@ -3,7 +3,7 @@
 file(GLOB_RECURSE scenarios CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" scenario_*.c)
 file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS *.c)
 list(FILTER sim_sources EXCLUDE REGEX
-     "/(scenario_[^/]*|fast_crypto|fast_queries|random_runs|planted|planted_bugs|planted_runs|planted_votes|seeds|steps|fleet_cost)\\.c$")
+     "/(scenario_[^/]*|fast_crypto|fast_heap|random_runs|planted|planted_bugs|planted_runs|planted_votes|seeds|steps|fleet_cost)\\.c$")
 add_library(sim STATIC ${sim_sources})
 target_link_libraries(sim PUBLIC unit_support io core PkgConfig::sqlite PkgConfig::cmocka)
 target_compile_definitions(sim PUBLIC _GNU_SOURCE)
@@ -13,6 +13,7 @@ list(TRANSFORM files PREPEND "LINKER:--wrap=")
 target_link_options(sim PUBLIC ${files} LINKER:--undefined=sim_files_open)
 target_link_options(sim PUBLIC LINKER:--wrap=message_promise_encode LINKER:--wrap=message_dispatch_encode
                     LINKER:--undefined=sim_node_step)
+target_link_options(sim PUBLIC LINKER:--wrap=sqlite3_prepare_v3 LINKER:--undefined=sim_database_open)
 # These scenarios forge records, measure compression, or depend on real hashes. The others use the stand-ins below.
 set(with_real_crypto forged_records forged_dispatch hostile hostile_votes record_signers output_transfer remote_dispatch)
 foreach(source ${scenarios})
@@ -44,16 +45,20 @@ add_library(sim_fast_crypto OBJECT world/fast_crypto.c)
 target_link_libraries(sim_fast_crypto PUBLIC sim)
 target_link_options(sim_fast_crypto PUBLIC ${wrap})
 target_sources(sim_fast_crypto INTERFACE $<TARGET_OBJECTS:sim_fast_crypto>)
+find_library(mimalloc_library mimalloc)
+if(mimalloc_library AND NOT KATYDID_SANITIZE)
+    target_sources(sim_fast_crypto PRIVATE world/fast_heap.c)
+    target_link_libraries(sim_fast_crypto PUBLIC ${mimalloc_library})
+endif()
 katydid_test(sim.hundreds NICE PROGRAM scenario_thousand 300 "extra_*")
 
 # Random scenarios. The seeds and their number are fixed, so that every run of the suite tests the same ones;
 # tools/sim tries new seeds.
-add_library(random_runs OBJECT random/random_runs.c random/fast_queries.c)
-target_link_options(random_runs PUBLIC LINKER:--wrap=sqlite3_prepare_v3)
+add_library(random_runs OBJECT random/random_runs.c)
 target_link_libraries(random_runs PUBLIC sim_fast_crypto)
 add_executable(sim_seeds random/seeds.c)
 target_link_libraries(sim_seeds PRIVATE random_runs)
-katydid_test(sim.seeds NICE PROGRAM sim_seeds --seed 1 --count 50 --parallel 2)
+katydid_test(sim.seeds NICE PROGRAM sim_seeds --seed 6 --count 45 --parallel 2) # sim.replay has the first five
 katydid_test(sim.seeds_50_nodes NICE PROGRAM sim_seeds --nodes 50 --seed 5 --count 2 --parallel 2) # one of each kind
 # An owner reboots twice while one replica has no TCP and the next owner has no UDP.
 katydid_test(sim.seed_1527 NICE PROGRAM sim_seeds --seed 1527 --count 1)
@@ -152,7 +157,7 @@ list(TRANSFORM planted PREPEND "LINKER:--wrap=")
 add_executable(sim_planted random/planted.c random/planted_bugs.c random/planted_runs.c random/planted_votes.c)
 target_link_libraries(sim_planted PRIVATE random_runs)
 target_link_options(sim_planted PRIVATE ${planted})
-katydid_test(sim.planted NICE PROGRAM sim_planted --quick --count 200 --parallel 2)
+katydid_test(sim.planted NICE PROGRAM sim_planted --quick --count 200)
 
 # The random scenarios with tiny internal bounds (BOUND in proto/base/base.h). These change the size of structs, so the
 # code that uses them is compiled again; the rest comes from the libraries.

@@ -2,7 +2,6 @@
 
 #include "tests/sim/crossings/burst_run.h"
 #include "tests/sim/crossings/crossing_run.h"
-#include "tests/sim/random/fast_queries.h"
 #include "tests/sim/voting/voting_run.h"
 
 #include <errno.h>
@@ -38,8 +37,6 @@ double monotonic_seconds(void)
 static void run_child(const struct seed_batch *batch, uint64_t seed, int out)
 {
     setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_LIMIT_S, CPU_LIMIT_S + 1});
-    if (batch->campaign == SIM_CAMPAIGN_VOTING)
-        fast_queries_enable();
     struct sim_world_result result = batch->run                                  ? batch->run(seed)
                                      : batch->campaign == SIM_CAMPAIGN_CROSSINGS ? crossing_run(seed)
                                      : batch->campaign == SIM_CAMPAIGN_BURSTS    ? burst_run(seed)

@@ -3,6 +3,7 @@
 #include "node/io/store/prune_storage.h"
 #include "node/io/store/query_lookup.h"
 #include "node/io/store/row_writer.h"
+#include "tests/sim/world/sim_database.h"
 #include "tests/sim/world/sim_node.h"
 #include "tests/sim/world/sim_show.h"
 
@@ -70,11 +71,9 @@ void sim_disk_put_fleet(struct sim_disk *disk)
 
 void sim_disk_init(struct sim_disk *disk, struct sim_node *node)
 {
-    const struct store_options options = {0};
     *disk = (struct sim_disk){
         .node = node, .min_ms = COMMIT_MIN_MS, .max_ms = COMMIT_MAX_MS, .reserve_bytes = RESERVE_BYTES};
-    int outcome = database_open(&disk->database, ":memory:", &options);
-    assert(outcome == 0);
+    sim_database_open(&disk->database);
 }
 
 void sim_disk_deinit(struct sim_disk *disk)

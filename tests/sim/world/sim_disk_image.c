@@ -4,6 +4,7 @@
 #include "node/io/store/row_writer.h"
 #include "proto/record/member_records.h"
 #include "tests/sim/invariants/sim_check.h"
+#include "tests/sim/world/sim_database.h"
 #include "tests/sim/world/sim_node.h"
 
 #include <sqlite3.h>
@@ -36,31 +37,20 @@ uint64_t sim_disk_next_generation(struct sim_disk *disk, uint32_t chance)
     return generation;
 }
 
-static void copy(struct database *to, const struct database *from)
-{
-    sqlite3_backup *backup = sqlite3_backup_init(to->connection, "main", from->connection, "main");
-    assert(backup);
-    int result = sqlite3_backup_step(backup, -1);
-    assert(result == SQLITE_DONE);
-    result = sqlite3_backup_finish(backup);
-    assert(result == SQLITE_OK);
-}
-
 void sim_disk_save(struct sim_disk *disk)
 {
-    const struct store_options options = {0};
-    int outcome = disk->has_image ? 0 : database_open(&disk->image, ":memory:", &options);
-    assert(outcome == 0);
+    if (!disk->has_image)
+        sim_database_open(&disk->image);
     disk->has_image = true;
     disk->saved_ms = disk->node->sim->now_ms;
-    copy(&disk->image, &disk->database);
+    sim_database_copy(&disk->image, &disk->database);
 }
 
 void sim_disk_restore(struct sim_disk *disk)
 {
     assert(disk->has_image && !disk->node->core);
     sim_log(disk->node->sim, "%s: disk restored from its image", disk->node->identity->name);
-    copy(&disk->database, &disk->image);
+    sim_database_copy(&disk->database, &disk->image);
     disk->changed_ms = disk->restored_ms = disk->node->sim->now_ms;
     disk->node->has_lost_data = true;
     sim_check_restored(disk->node->sim, disk->node);
@@ -68,17 +58,15 @@ void sim_disk_restore(struct sim_disk *disk)
 
 void sim_disk_copy(struct sim_disk *disk, const struct sim_disk *from)
 {
-    copy(&disk->database, &from->database);
+    sim_database_copy(&disk->database, &from->database);
     disk->has_fleet = true;
 }
 
 void sim_disk_erase(struct sim_disk *disk)
 {
-    const struct store_options options = {0};
     assert(!disk->node->core);
     database_deinit(&disk->database);
-    int outcome = database_open(&disk->database, ":memory:", &options);
-    assert(outcome == 0);
+    sim_database_open(&disk->database);
     disk->has_fleet = disk->node->has_lost_data = disk->is_full = disk->is_broken = false;
     disk->changed_ms = disk->node->sim->now_ms;
 }
