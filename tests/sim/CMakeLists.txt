@@ -3,7 +3,7 @@
 file(GLOB_RECURSE scenarios CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" scenario_*.c)
 file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS *.c)
 list(FILTER sim_sources EXCLUDE REGEX
-     "/(scenario_[^/]*|fast_crypto|fast_heap|random_runs|planted|planted_bugs|planted_runs|planted_votes|seeds|steps|fleet_cost)\\.c$")
+     "/(scenario_[^/]*|fast_crypto|fast_heap|random_runs|planted|planted_bugs|planted_runs|planted_votes|seeds|steps|fleet_cost|worker_fleet)\\.c$")
 add_library(sim STATIC ${sim_sources})
 target_link_libraries(sim PUBLIC unit_support io core PkgConfig::sqlite PkgConfig::cmocka)
 target_compile_definitions(sim PUBLIC _GNU_SOURCE)
@@ -140,7 +140,11 @@ list(TRANSFORM measured PREPEND "LINKER:--wrap=")
 add_executable(sim_fleet_cost random/fleet_cost.c)
 target_link_libraries(sim_fleet_cost PRIVATE sim)
 target_link_options(sim_fleet_cost PRIVATE ${measured})
-add_dependencies(benchmarks sim_steps sim_fleet_cost)
+add_executable(sim_worker_fleet random/worker_fleet.c)
+target_link_libraries(sim_worker_fleet PRIVATE sim_fast_crypto)
+target_link_options(sim_worker_fleet PRIVATE LINKER:--wrap=core_step LINKER:--wrap=free)
+katydid_test(sim.worker_fleet NICE PROGRAM sim_worker_fleet 300)
+add_dependencies(benchmarks sim_steps sim_fleet_cost sim_worker_fleet)
 
 # Known bugs, injected by wrapping these functions of the core. The simulator must find each of them.
 set(planted core_step envelope_verify_next table_add table_job_is_paused attempts_find due_next jobs_add_pending

@@ -97,9 +97,11 @@ static void mark_unsent(struct takeovers *takeovers, struct job *job)
 static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const struct node_id *id,
                            size_t count)
 {
+    const struct directory_node *node = directory_find(&takeovers->self->directory, id);
+    const bool is_peer = node && !node->is_worker; // a worker does not know the other workers
     if (node_id_equal(id, &takeovers->self->id) || node_id_is_zero(id) || find_peer(job, id) ||
         jobs_takeover(job)->peer_count >= count ||
-        (fleet_is_worker(takeovers->fleet, id) && fleet_is_worker(takeovers->fleet, &takeovers->self->id)) ||
+        (!is_peer && fleet_is_worker(takeovers->fleet, &takeovers->self->id)) ||
         !worker_may_be_asked(takeovers->jobs, id, MESSAGE_TAKEOVER, job->name))
         return;
     jobs_wake(takeovers->jobs, job);

@@ -9,8 +9,10 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/net.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/workers/view_sync.h"
+#include "node/core/workers/worker_view.h"
 #include "proto/base/hash_index.h"
 
 enum { SWEEP_MS = 10 * 1000 };

@@ -387,7 +387,7 @@ void sim_node_start_network(struct sim_node *node)
     size_t seed_count = 0;
     node->generation = sim_disk_next_generation(&node->disk, (uint32_t)(node->index << 12 | node->process));
     for (size_t i = 0; i < sim->node_count; i++)
-        if (i != node->index && i < sim->fleet->first_late)
+        if (i != node->index && i < sim->fleet->first_late && !sim->fleet->identities[i].is_worker)
             seeds[seed_count++] = sim->fleet->identities[i].first_address;
     struct event event = {.kind = EVENT_BOOT};
     event.is.boot = (struct event_boot){.node_key = node->identity->signer.key,
