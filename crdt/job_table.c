@@ -395,8 +395,10 @@ static int check_submission(const struct table *table, const struct arrival *arr
         // A job without a further version number is edited by starting its next incarnation.
         if (version >= INT64_MAX - 1 && fields->incarnation == incarnation + 2)
             return table_job_is_paused(job, wall_ms) ? TABLE_WOULD_RESUME : 0;
-        bool is_edit =
-            incarnation % 2 == 1 && fields->incarnation == incarnation && fields->version > version;
+        const bool is_further_page =
+            fields->page.bits && version && fields->version == version && fields->stamp == job->active->stamp;
+        bool is_edit = incarnation % 2 == 1 && fields->incarnation == incarnation &&
+                       (fields->version > version || is_further_page);
         bool is_new = incarnation % 2 == 0 && fields->incarnation == incarnation + 1;
         if (is_new && table->existing_count >= table->job_count_max)
             return TABLE_TOO_MANY_JOBS;

@@ -21,13 +21,30 @@ const struct secret *secret_find(const struct table *table, const char *namespac
     return entry ? table_job_secret(entry) : NULL;
 }
 
+bool secret_is_sealed_to(struct table_job *entry, const struct node_id *node)
+{
+    const struct table_job_page *page = table_job_page(entry, node);
+    return page && secret_find_recipient(&page->secret, node);
+}
+
+bool secret_is_complete(struct table_job *entry)
+{
+    size_t count = 0;
+    for (const struct table_job_page *page = NULL; (page = table_job_next_page(entry, page));)
+        count += table_record_is_sibling(page->record, entry->active);
+    return count == (size_t)1 << entry->active->page.bits;
+}
+
+bool secret_concerns(const struct table_record *record, const struct node_id *node, bool is_used)
+{
+    return secret_page_covers(record->page, node) && (is_used || secret_is_sealed_to(record->job, node));
+}
+
 const char *secret_find_missing(const struct table *table, const struct definition *job,
                                 const struct node_id *node)
 {
-    for (size_t i = 0; i < job->secret_count; i++) {
-        const struct secret *secret = secret_find(table, job->namespace_name, job->secrets[i].name);
-        if (!secret || !secret_find_recipient(secret, node))
+    for (size_t i = 0; i < job->secret_count; i++)
+        if (!secret_is_sealed_to(table_find_secret(table, job->namespace_name, job->secrets[i].name), node))
             return job->secrets[i].name;
-    }
     return NULL;
 }

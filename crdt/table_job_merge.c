@@ -6,6 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+struct page_map { // a secret's pages by node id, in slots as narrow as the narrowest page
+    uint8_t bits;
+    struct page_slot {
+        const struct table_record *record; // the page in effect, or NULL
+        struct table_job_page *page;       // NULL until the record is decoded
+    } * slots;                             // 2^bits
+};
+
 struct table_job_decoded {
     struct table_job_cache *cache; // NULL for a secret, which stays decoded until it changes
     struct table_job_decoded *newer, *older;
@@ -13,7 +21,7 @@ struct table_job_decoded {
     struct arena arena;
     union {
         struct definition definition;
-        struct secret secret;
+        struct page_map pages;
     };
 };
 
@@ -78,16 +86,88 @@ void table_job_cache_rewind(struct table_job_cache *cache, size_t count)
         cache_evict(cache->newest->job);
 }
 
-const struct secret *table_job_secret(struct table_job *entry)
+// --- the pages of a secret ---------------------------------------------------
+
+static struct page_map map_new(const struct table_job *entry, struct arena *arena)
+{
+    struct page_map map = {0};
+    for (const struct table_record *record = entry->records; record; record = record->next)
+        map.bits = MAX_OF(map.bits, record->page.bits);
+    arena_allow(arena, sizeof *map.slots << map.bits);
+    map.slots = arena_alloc(arena, (size_t)1 << map.bits, sizeof *map.slots);
+    return map;
+}
+
+static size_t first_slot(const struct page_map *map, const struct table_record *record)
+{
+    return (size_t)record->page.number << (map->bits - record->page.bits);
+}
+
+static size_t end_slot(const struct page_map *map, const struct table_record *record)
+{
+    return ((size_t)record->page.number + 1) << (map->bits - record->page.bits);
+}
+
+// Enters a record in the map and returns it, unless it overlaps a page there: then returns the highest of
+// those. Records must be offered in descending order.
+static const struct table_record *map_offer(struct page_map *map, const struct table_record *record)
+{
+    const struct table_record *winner = record;
+    for (size_t i = first_slot(map, record); i < end_slot(map, record); i++)
+        if (map->slots[i].record && table_record_compare(map->slots[i].record, winner) < 0)
+            winner = map->slots[i].record;
+    for (size_t i = first_slot(map, record); winner == record && i < end_slot(map, record); i++)
+        map->slots[i].record = record;
+    return winner;
+}
+
+static const struct page_map *get_map(struct table_job *entry)
 {
     assert(entry->is_secret);
-    if (entry->active && !entry->decoded) {
-        struct table_job_decoded *decoded = entry->decoded = base_alloc(1, sizeof *decoded);
-        int outcome =
-            secret_decode(table_record_envelope(entry->active).body, &decoded->arena, &decoded->secret);
+    if (entry->decoded)
+        return &entry->decoded->pages;
+    entry->decoded = base_alloc(1, sizeof *entry->decoded);
+    entry->decoded->pages = map_new(entry, &entry->decoded->arena);
+    for (const struct table_record *record = entry->records; record; record = record->next)
+        if (record->is_live && record->kind == TABLE_RECORD_SECRET)
+            (void)map_offer(&entry->decoded->pages, record);
+    return &entry->decoded->pages;
+}
+
+static const struct table_job_page *decode_page(struct table_job *entry, const struct table_record *record)
+{
+    const struct page_map *map = get_map(entry);
+    struct page_slot *slot = &map->slots[first_slot(map, record)];
+    struct arena *arena = &entry->decoded->arena;
+    if (!slot->page) {
+        arena_allow(arena, sizeof *slot->page);
+        slot->page = arena_alloc(arena, 1, sizeof *slot->page);
+        slot->page->record = record;
+        int outcome = secret_decode(table_record_envelope(record).body, arena, &slot->page->secret);
         assert(outcome == 0);
     }
-    return entry->active ? &entry->decoded->secret : NULL;
+    return slot->page;
+}
+
+const struct secret *table_job_secret(struct table_job *entry)
+{
+    return entry->active ? &decode_page(entry, entry->active)->secret : NULL;
+}
+
+const struct table_job_page *table_job_page(struct table_job *entry, const struct node_id *node)
+{
+    const struct page_map *map = entry && entry->active ? get_map(entry) : NULL;
+    const struct table_record *record = map ? map->slots[secret_page_of(node, map->bits)].record : NULL;
+    return record ? decode_page(entry, record) : NULL;
+}
+
+const struct table_job_page *table_job_next_page(struct table_job *entry, const struct table_job_page *last)
+{
+    const struct page_map *map = get_map(entry);
+    for (size_t i = last ? end_slot(map, last->record) : 0; i < (size_t)1 << map->bits; i++)
+        if (map->slots[i].record)
+            return decode_page(entry, map->slots[i].record);
+    return NULL;
 }
 
 // --- the job and its record list ---------------------------------------------
@@ -152,10 +232,10 @@ void table_job_remove(struct table_job *job, struct table_record *record)
     record->next = NULL;
     record->job = NULL;
     job->record_count--;
-    if (job->active == record) {
-        job->active = NULL;
+    if (job->active == record || job->is_secret)
         cache_evict(job);
-    }
+    if (job->active == record)
+        job->active = NULL;
 }
 
 // --- derived state -----------------------------------------------------------
@@ -166,6 +246,7 @@ struct derived {
     const struct table_record *last_delete;
     struct hash *lifted; // sorted ids of the pauses that a resume has ended
     size_t lifted_count;
+    struct page_map pages; // of a secret
 };
 
 static const struct table_record *find_first(const struct table_job *job, enum table_record_kind kind)
@@ -228,15 +309,25 @@ static bool is_concurrent(const struct table_record *active, const struct table_
            (record->version + 1 == active->version && !was_seen(active, record));
 }
 
-static bool should_be_live(const struct derived *derived, const struct table_record *record)
+// Returns the record that is in effect in place of a definition or page, which may be that record itself.
+// Returns NULL if the record does not compete. Call once for each record, in descending order.
+static const struct table_record *find_winner(struct derived *derived, const struct table_record *record)
+{
+    if (!table_record_is_versioned(record) || !table_record_counts(record) ||
+        record->incarnation != derived->incarnation)
+        return NULL;
+    return derived->pages.slots ? map_offer(&derived->pages, record) : derived->active;
+}
+
+static bool should_be_live(const struct derived *derived, const struct table_record *record,
+                           const struct table_record *winner)
 {
     if (!table_record_counts(record))
         return false;
     switch (record->kind) {
     case TABLE_RECORD_DEFINITION:
     case TABLE_RECORD_SECRET:
-        return derived->active && record->incarnation == derived->incarnation &&
-               is_concurrent(derived->active, record);
+        return winner && is_concurrent(winner, record);
     case TABLE_RECORD_PAUSE:
         return derived->active && record->incarnation == derived->incarnation && !is_lifted(derived, record);
     case TABLE_RECORD_RESUME:
@@ -263,7 +354,10 @@ static void derived_init(struct derived *derived, const struct table_job *job)
 bool table_job_update(struct table_job *job, struct fingerprint *live)
 {
     struct derived derived;
+    CLEANUP(arena_deinit) struct arena arena = {0};
     derived_init(&derived, job);
+    if (job->is_secret)
+        derived.pages = map_new(job, &arena);
     bool is_changed = job->incarnation != derived.incarnation || job->active != derived.active;
     if (job->active != derived.active)
         cache_evict(job);
@@ -273,12 +367,15 @@ bool table_job_update(struct table_job *job, struct fingerprint *live)
     job->open_pause_count = 0;
     job->conflict_count = 0;
     for (struct table_record *record = job->records; record; record = record->next) {
-        is_changed |= table_record_set_live(record, should_be_live(&derived, record), live);
+        const struct table_record *winner = find_winner(&derived, record);
+        is_changed |= table_record_set_live(record, should_be_live(&derived, record, winner), live);
         if (record->is_live && record->kind == TABLE_RECORD_PAUSE)
             job->open_pause_count++;
-        if (record->is_live && table_record_is_versioned(record) && record != job->active)
+        if (record->is_live && winner && winner != record)
             job->conflict_count++;
     }
+    if (is_changed && job->is_secret)
+        cache_evict(job);
     free(derived.lifted);
     return is_changed;
 }

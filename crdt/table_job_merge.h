@@ -10,6 +10,8 @@
 // highest delete. Only they are fingerprinted and synchronized. Older records are kept for a while, because a
 // revocation can invalidate the records that superseded them.
 // A secret is an entry of the same type, with secret records in place of definitions and a name of its own.
+// Its records may be pages (proto/record/secret_record.h), which compete only where they overlap. A node thus
+// keeps the old value until its new page arrives, and a table that holds one node's pages agrees on them.
 // Incarnations are the causal lengths of Yu & Rostad, "A Low-Cost Set CRDT", 2020.
 #ifndef CRDT_TABLE_JOB_MERGE_H
 #define CRDT_TABLE_JOB_MERGE_H
@@ -21,7 +23,6 @@ enum {
     TABLE_JOB_OLD_DEFINITION_COUNT_MAX = 8, // superseded definitions kept per job
 };
 
-struct secret;
 struct table_job_decoded;
 
 enum { TABLE_JOB_DECODED_COUNT_MAX = BOUND(64, 1) }; // definitions that the cache keeps when it is trimmed
@@ -107,8 +108,19 @@ void table_job_cache_expire(struct table_job_cache *cache);
 // Pointers from before then stay valid.
 void table_job_cache_rewind(struct table_job_cache *cache, size_t count);
 
-// Returns the decoded active record of a secret, or NULL. The pointer is valid until the secret changes.
+// Returns the decoded active record of a secret, or NULL. It may be one of many pages, so ask it about a node
+// only through table_job_page(). The pointers from these functions are valid until the secret changes.
 const struct secret *table_job_secret(struct table_job *entry);
+
+struct table_job_page {
+    const struct table_record *record;
+    struct secret secret;
+};
+
+// Returns the page of a secret that is in effect for the node, or NULL if there is none. `entry` may be NULL.
+const struct table_job_page *table_job_page(struct table_job *entry, const struct node_id *node);
+// Iterates over the pages that are in effect, in the order of their node ids. Pass NULL to get the first.
+const struct table_job_page *table_job_next_page(struct table_job *entry, const struct table_job_page *last);
 
 // These iterate over the job's pauses that no resume has ended, and over its definitions that lost to a
 // concurrent edit. Pass NULL first, then the previous result.

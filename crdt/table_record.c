@@ -74,6 +74,7 @@ static int read_secret(struct bytes body, struct arena *arena, struct table_reco
     memcpy(fields->name, secret.name, NAME_SIZE);
     fields->incarnation = secret.incarnation;
     fields->version = secret.version;
+    fields->page = secret.page;
     fields->stamp = secret.stamp;
     fields->authority_number = secret.authority_number;
     return 0;
@@ -194,6 +195,7 @@ struct table_record *table_record_new(const struct record_id *id, const struct t
     record->stamp = fields->stamp;
     record->incarnation = fields->incarnation;
     record->version = fields->version;
+    record->page = fields->page;
     record->schedule_tag = fields->schedule_tag;
     record->authority_number = fields->authority_number;
     record->until_ms = fields->until_ms;
@@ -279,6 +281,13 @@ bool table_record_counts(const struct table_record *record)
 bool table_record_is_denied(const struct table_record *record)
 {
     return record->permission != PERMISSION_GRANTED;
+}
+
+bool table_record_is_sibling(const struct table_record *a, const struct table_record *b)
+{
+    const struct node_id signers[] = {table_record_signer(a), table_record_signer(b)};
+    return a->version == b->version && a->stamp == b->stamp && a->page.bits == b->page.bits &&
+           node_id_equal(&signers[0], &signers[1]);
 }
 
 int table_record_compare(const struct table_record *a, const struct table_record *b)

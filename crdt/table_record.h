@@ -11,6 +11,7 @@
 #include "crdt/set_fingerprint.h"
 #include "proto/record/change_records.h"
 #include "proto/record/definition.h"
+#include "proto/record/secret_record.h"
 
 enum table_record_kind {
     TABLE_RECORD_DEFINITION = 1,
@@ -40,11 +41,12 @@ struct table_record {
     // earlier versions that its author had seen.
     struct hash *lifts;
     uint32_t lift_count;
-    uint32_t size;      // size of `envelope` in bytes
-    uint8_t kind;       // enum table_record_kind
-    uint8_t permission; // enum permission, as of the last check against the authority log
-    bool is_live;       // the record is in effect, so it is fingerprinted and synchronized with peers
-    uint8_t envelope[]; // the signed bytes as received
+    uint32_t size;           // size of `envelope` in bytes
+    struct secret_page page; // of a secret
+    uint8_t kind;            // enum table_record_kind
+    uint8_t permission;      // enum permission, as of the last check against the authority log
+    bool is_live;            // the record is in effect, so it is fingerprinted and synchronized with peers
+    uint8_t envelope[];      // the signed bytes as received
 };
 
 // The fields decoded from a record body. Pointers are valid as long as the body and the arena.
@@ -53,6 +55,7 @@ struct table_record_fields {
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE]; // job name, or event name for a request that emits an event
     bool is_secret;       // the record sets or deletes a secret
+    struct secret_page page;
     char user[NAME_SIZE]; // Unix user that runs the job or the overriding command; "" in other records
     struct labels where;  // label selector of a definition
     uint32_t priority;    // priority of a definition
@@ -100,6 +103,8 @@ bool table_record_is_versioned(const struct table_record *record);
 bool table_record_counts(const struct table_record *record);
 // Returns true if the record may not start runs because its signer has lost permission.
 bool table_record_is_denied(const struct table_record *record);
+// Returns true if the two secret records are pages that one command has signed.
+bool table_record_is_sibling(const struct table_record *a, const struct table_record *b);
 // Compares two records in descending order of (incarnation, version, stamp, id).
 int table_record_compare(const struct table_record *a, const struct table_record *b);
 

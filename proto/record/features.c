@@ -9,6 +9,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_OUTPUT_WINDOW,
                                         FEATURES_TASK_CHANGES,
                                         FEATURES_LIVE_RUNS,
+                                        FEATURES_SECRET_PAGES,
                                         FEATURES_VIEWS,
 #ifdef KATYDID_TESTING
                                         "test-feature",

@@ -17,6 +17,7 @@ struct definition;
 #define FEATURES_OUTPUT_WINDOW "output-window" // since 1.1: the store applies ledger_segment.cut
 #define FEATURES_VIEWS         "views"         // since 1.1: a peer can be the home of attached workers
 #define FEATURES_TASK_CHANGES  "task-changes"  // since 1.1: struct task_change
+#define FEATURES_SECRET_PAGES  "secret-pages"  // since 1.1: struct secret_page
 
 enum { FEATURES_COUNT_MAX = 32 };
 

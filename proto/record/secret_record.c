@@ -22,6 +22,8 @@ static void secret_check(struct codec *codec, void *out)
     const struct secret *secret = out;
     const struct secret_selection *selection = &secret->selection;
     codec_check(codec, secret->incarnation % 2 == 1 && secret->recipient_count > 0);
+    codec_check(codec,
+                secret->page.bits <= SECRET_PAGE_BITS_MAX && secret->page.number >> secret->page.bits == 0);
     codec_check(codec, secret->ciphertext.size > SECRET_TAG_SIZE &&
                            secret->ciphertext.size % SECRET_PADDING_SIZE == SECRET_TAG_SIZE);
     codec_check(codec, !selection->node_count || (!selection->where.count && !selection->has_workers));
@@ -46,6 +48,8 @@ static const struct codec_field SECRET_FIELDS[] = {
     CODEC_IDS(11, struct secret, recipients, recipient_count, SECRET_NODE_COUNT_MAX + 1),
     CODEC_BYTES(12, struct secret, ciphertext, SECRET_CIPHERTEXT_SIZE_MAX),
     CODEC_ANY(13, struct secret, value_stamp),
+    CODEC_NUMBER(14, struct secret, page.number, 0, UINT16_MAX),
+    CODEC_NUMBER(15, struct secret, page.bits, 0, SECRET_PAGE_BITS_MAX),
 };
 static const struct codec_record SECRET = {CODEC_ROWS(SECRET_FIELDS, struct secret),
                                            .descriptor = &katydid__secret__secret__descriptor,
@@ -102,6 +106,16 @@ bool secret_seal(struct secret *secret, const struct secret_value *value,
     secret->ephemeral_key = dh_public_of(&sealing->ephemeral_key);
     secret->ciphertext = bytes_of(text, size + SECRET_TAG_SIZE);
     return true;
+}
+
+uint16_t secret_page_of(const struct node_id *id, uint8_t bits)
+{
+    return (uint16_t)((id->b[0] << 8 | id->b[1]) >> (16 - bits));
+}
+
+bool secret_page_covers(struct secret_page page, const struct node_id *id)
+{
+    return secret_page_of(id, page.bits) == page.number;
 }
 
 const struct secret_recipient *secret_find_recipient(const struct secret *secret, const struct node_id *id)

@@ -9,6 +9,10 @@
 // copy the ciphertext into a record of another namespace, or into one that makes `secret sync` add other
 // nodes.
 //
+// A version for many nodes is split into pages, so that a node needs one small record in a fleet of any size.
+// Each page is a complete record with keys of its own, and speaks for the node ids that begin with its
+// number. Every id has a page, so that a node also has the operator's word that it is no longer a recipient.
+//
 // Records are versioned like definitions (crdt/table_job_merge.h), and deleted by a `struct removal`.
 #ifndef PROTO_RECORD_SECRET_RECORD_H
 #define PROTO_RECORD_SECRET_RECORD_H
@@ -19,7 +23,9 @@
 enum {
     SECRET_MALFORMED = 1,
     SECRET_VALUE_SIZE_MAX = 8 * 1024,
-    SECRET_NODE_COUNT_MAX = 512,     // nodes that one secret is sealed to
+    SECRET_NODE_COUNT_MAX = 512, // nodes that one page is sealed to
+    SECRET_PAGE_NODE_COUNT = 16, // a secret is split until its pages have at most this many nodes on average
+    SECRET_PAGE_BITS_MAX = 10,
     SECRET_NODE_NAME_COUNT_MAX = 64, // names in a selection
     SECRET_PADDING_SIZE = 64,
     SECRET_TAG_SIZE = 16,
@@ -39,6 +45,11 @@ struct secret_recipient {
     uint8_t boxed_key[32 + SECRET_TAG_SIZE];
 };
 
+struct secret_page { // the node ids whose first `bits` bits are `number`; zeroed, all ids
+    uint16_t number;
+    uint8_t bits;
+};
+
 struct secret {
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
@@ -48,6 +59,7 @@ struct secret {
     uint64_t value_stamp; // stamp of the version that set the value, or 0 if this one did
     uint64_t authority_number;
     struct secret_selection selection;
+    struct secret_page page;
     struct public_key ephemeral_key;
     const struct secret_recipient *recipients; // sorted by id, without duplicates
     size_t recipient_count;
@@ -80,6 +92,10 @@ void secret_encode(const struct secret *secret, struct buffer *out);
 // are allocated in `arena`. Returns false if a reader's key is not a usable X25519 key.
 bool secret_seal(struct secret *secret, const struct secret_value *value,
                  const struct secret_sealing *sealing, struct arena *arena) WARN_UNUSED;
+// Returns the number of the page that speaks for `id`, in a version with 2^bits pages.
+uint16_t secret_page_of(const struct node_id *id, uint8_t bits);
+bool secret_page_covers(struct secret_page page, const struct node_id *id);
+
 // Returns the recipient with this id, or NULL.
 const struct secret_recipient *secret_find_recipient(const struct secret *secret, const struct node_id *id);
 // Decrypts the value with the key of recipient `id`. Returns false if `id` is no recipient, the key is wrong,

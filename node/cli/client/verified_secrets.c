@@ -3,8 +3,10 @@
 #include <stdlib.h>
 
 #include "crdt/scope_match.h"
+#include "crdt/secret_reach.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
+#include "proto/base/sorted_array.h"
 
 enum { JOINED_COUNT_MAX = 20 };
 
@@ -25,13 +27,18 @@ static int load_records(struct session *session, struct table *table)
     return COMMAND_DONE;
 }
 
-static int load_left(struct client *client, struct verified_secrets *secrets)
+static int load_members(struct client *client, struct verified_secrets *secrets)
 {
     struct control_reply reply;
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
-    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
-        if (reply.is.member.state == CONTROL_LEFT)
-            *APPEND(secrets->left, secrets->left_count, secrets->left_capacity) = reply.is.member.node;
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply)) {
+        const struct control_member *member = &reply.is.member;
+        if (member->state == CONTROL_LEFT)
+            *APPEND(secrets->left, secrets->left_count, secrets->left_capacity) = member->node;
+        else if (!features_has(&member->features, FEATURES_SECRET_PAGES))
+            *APPEND(secrets->old, secrets->old_count, secrets->old_capacity) =
+                (struct secrets_old_node){member->node, !member->has_unknown_features};
+    }
     return client_end(client);
 }
 
@@ -44,7 +51,7 @@ int secrets_load(struct session *session, struct verified_secrets *secrets)
     if (!session->directory.nodes.count)
         RETURN_IF_ERROR(nodes_load(session));
     RETURN_IF_ERROR(load_records(session, &secrets->table));
-    RETURN_IF_ERROR(load_left(&session->client, secrets));
+    RETURN_IF_ERROR(load_members(&session->client, secrets));
     secrets->is_loaded = true;
     return COMMAND_DONE;
 }
@@ -53,6 +60,7 @@ void secrets_deinit(struct verified_secrets *secrets)
 {
     table_deinit(&secrets->table);
     free(secrets->left);
+    free(secrets->old);
     *secrets = (struct verified_secrets){0};
 }
 
@@ -60,8 +68,10 @@ const struct directory_node *secrets_next_node(const struct session *session,
                                                const struct verified_secrets *secrets,
                                                const struct directory_node *last)
 {
+    size_t at;
     while ((last = directory_next(&session->directory, last)))
-        if (!last->is_revoked && !node_id_is_among(&last->id, secrets->left, secrets->left_count))
+        if (!last->is_revoked &&
+            !sorted_find(SORTED(secrets->left, secrets->left_count, sorted_by_node), &last->id, &at))
             break;
     return last;
 }
@@ -98,7 +108,7 @@ json_t *secrets_list_exposed(const struct verified_secrets *secrets, const struc
     json_t *names = json_array();
     for (struct table_job *entry = NULL; (entry = table_next_secret(&secrets->table, entry));) {
         const struct secret *secret = table_job_secret(entry);
-        if (secret && (secret_find_recipient(secret, id) ||
+        if (secret && (secret_is_sealed_to(entry, id) ||
                        could_define(authority_log_find_operator(log, id), secret->namespace_name)))
             json_array_append_new(names,
                                   json_string(secrets_name(secret->namespace_name, secret->name).text));

@@ -9,9 +9,16 @@
 
 struct verified_secrets { // starts zeroed
     struct table table;   // holds only secrets
-    // Owned; the nodes that have left, on the agent's word. They only ever shorten a list of recipients.
+    // Owned; the nodes that have left, sorted, on the agent's word. They only ever shorten a list of
+    // recipients.
     struct node_id *left;
     size_t left_count, left_capacity;
+    // Owned; the nodes that are not known to read a secret of several pages
+    struct secrets_old_node {
+        struct node_id id;
+        bool is_certain; // false if the agent has not heard from the node
+    } * old;
+    size_t old_count, old_capacity;
     bool is_loaded;
 };
 

@@ -15,17 +15,17 @@ static bool check_secret(const struct session *session, const struct verified_se
                      job_name.text, name.text, name.text);
         return true;
     }
+    struct table_job *entry = table_find_secret(&secrets->table, job->namespace_name, secret_name);
     json_auto_t *lacking = json_array();
     bool needs_selection = false;
     for (const struct directory_node *node = NULL; (node = secrets_next_node(session, secrets, node));) {
-        if (!directory_node_is_selected(node, job) || secret_find_recipient(secret, &node->id))
+        if (!directory_node_is_selected(node, job) || secret_is_sealed_to(entry, &node->id))
             continue;
         json_array_append_new(lacking, document_text(node->name));
         needs_selection |= !secret_selects(&secret->selection, node);
     }
     AUTO_FREE char *nodes = secrets_join(lacking);
-    const bool can_sync =
-        secrets_can_sync(session, table_find_secret(&secrets->table, job->namespace_name, secret_name));
+    const bool can_sync = secrets_can_sync(session, entry);
     if (nodes[0])
         print_notice("%s: cannot run on %s, which secret %s is not sealed to; to change that, run `katydid "
                      "secret %s %s`%s",

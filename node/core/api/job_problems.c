@@ -151,7 +151,7 @@ static struct reason check_secret(const struct api *api, const struct job *job, 
         return reason_make(REASON_SECRET_SIGNER_DENIED, name, name);
     const struct secret *secret = table_job_secret(entry);
     for (const struct directory_node *node = NULL; (node = jobs_next_node(api->jobs, job, node));)
-        if (!secret_find_recipient(secret, &node->id) &&
+        if (!secret_is_sealed_to(entry, &node->id) &&
             (!reach.secrets || secret_selects(&secret->selection, node)))
             return reason_make(REASON_SECRET_NOT_SEALED, name, node->name);
     return (struct reason){0};

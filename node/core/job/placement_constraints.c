@@ -80,13 +80,16 @@ static bool follows_secrets(const struct jobs *jobs, const struct jobs_reach *re
     if (!definition || !definition->secret_count || definition->spread == DEFINITION_SPREAD_ALL ||
         definition->fanout.kind == SPREAD_ROLLING)
         return false;
-    const struct secret *first = secret_find(table, definition->namespace_name, definition->secrets[0].name);
-    for (size_t i = 0; first && i < first->recipient_count; i++) {
-        const struct directory_node *node = directory_find(&jobs->self->directory, &first->recipients[i].id);
-        if (node && jobs_selects(reach, node) && fleet_state_of(jobs->fleet, &node->id) != FLEET_LEFT &&
-            !secret_find_missing(table, definition, &node->id))
-            return true;
-    }
+    struct table_job *first =
+        table_find_secret(table, definition->namespace_name, definition->secrets[0].name);
+    for (const struct table_job_page *page = NULL; first && (page = table_job_next_page(first, page));)
+        for (size_t i = 0; i < page->secret.recipient_count; i++) {
+            const struct directory_node *node =
+                directory_find(&jobs->self->directory, &page->secret.recipients[i].id);
+            if (node && jobs_selects(reach, node) && fleet_state_of(jobs->fleet, &node->id) != FLEET_LEFT &&
+                !secret_find_missing(table, definition, &node->id))
+                return true;
+        }
     return false;
 }
 

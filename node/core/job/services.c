@@ -127,8 +127,8 @@ static uint64_t value_stamp(const struct jobs *jobs, const struct definition *de
 {
     struct table_job *entry =
         table_find_secret(&jobs->self->table, definition->namespace_name, definition->secrets[index].name);
-    const struct secret *secret = entry ? table_job_secret(entry) : NULL;
-    return !secret ? 0 : secret->value_stamp ? secret->value_stamp : secret->stamp;
+    const struct table_job_page *page = table_job_page(entry, &jobs->self->id);
+    return !page ? 0 : page->secret.value_stamp ? page->secret.value_stamp : page->secret.stamp;
 }
 
 uint64_t services_secrets_stamp(const struct jobs *jobs, const struct definition *definition,

@@ -32,7 +32,7 @@ void runner_feed_stops(struct self *self)
     struct table_job *job = NULL;
     while ((job = table_next_entry(&self->table, job)))
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
-            if (record->is_live && is_stop_record(record))
+            if (record->is_live && is_stop_record(record) && secret_page_covers(record->page, &self->id))
                 runner_feed_bytes(self, table_record_bytes(record));
 }
 

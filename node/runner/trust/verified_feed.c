@@ -173,6 +173,8 @@ static int feed_secret(struct input *input, const struct rollback_signed *by)
         return refuse(input, "the secret record is malformed");
     if (!is_verified && !is_permitted(input, permission_for_secret(&secret)))
         return 0;
+    if (!secret_page_covers(secret.page, &verified->self))
+        return 0;
     int outcome = rollback_set_secret(&verified->rollback, &secret, by);
     if (outcome == 0 || outcome == ROLLBACK_KNOWN)
         definition_cache_add(&verified->secrets, &by->id, &input->envelope);

@@ -32,14 +32,22 @@ static int find(struct secret_selection selection)
     return secret_nodes_find(&command, &secret, NULL, &found);
 }
 
-static void more_than_512_nodes_are_refused(void **state)
+static void a_secret_is_split_unless_an_old_node_must_read_it(void **state)
 {
     (void)state;
     make_fleet(SECRET_NODE_COUNT_MAX + 1);
+    assert_int_equal(find((struct secret_selection){0}), COMMAND_DONE);
+    assert_int_equal(found.page_bits, 6);
+    command.secrets.old = &(struct secrets_old_node){nodes[1].id, true};
+    command.secrets.old_count = 1;
     assert_int_equal(find((struct secret_selection){0}), COMMAND_FAILED);
     nodes[0].is_revoked = true;
     assert_int_equal(find((struct secret_selection){0}), COMMAND_DONE);
-    assert_int_equal(found.count, SECRET_NODE_COUNT_MAX);
+    assert_true(found.count == SECRET_NODE_COUNT_MAX && found.page_bits == 0);
+    nodes[1].is_worker = true; // and so not selected
+    assert_int_equal(find((struct secret_selection){0}), COMMAND_DONE);
+    assert_int_equal(found.page_bits, 5);
+    command.secrets.old_count = 0;
 }
 
 static void a_contested_name_is_doubtful_and_selects_only_its_holder(void **state)
@@ -66,7 +74,7 @@ static void an_unusable_runner_key_does_not_block_the_other_nodes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(more_than_512_nodes_are_refused),
+        cmocka_unit_test(a_secret_is_split_unless_an_old_node_must_read_it),
         cmocka_unit_test(a_contested_name_is_doubtful_and_selects_only_its_holder),
         cmocka_unit_test(an_unusable_runner_key_does_not_block_the_other_nodes),
     };

@@ -222,6 +222,27 @@ static int visit_job(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
+static bool is_in_any_page(struct table_job *entry, const struct node_id *id)
+{
+    const struct table_job_page *page = table_job_next_page(entry, NULL);
+    while (page && !secret_find_recipient(&page->secret, id))
+        page = table_job_next_page(entry, page);
+    return page != NULL;
+}
+
+static void adopt_secret(struct revoking *revoking, struct table_job *entry)
+{
+    const uint64_t stamp = sign_stamp(&revoking->session.signer);
+    for (const struct table_job_page *page = NULL; (page = table_job_next_page(entry, page));) {
+        struct secret secret = page->secret;
+        secret.version++;
+        secret.stamp = stamp;
+        if (table_record_is_sibling(page->record, entry->active))
+            sign_secret(&revoking->session.signer, &secret,
+                        add_adoption(revoking, revoking->secrets, json_array_size(revoking->secrets) - 1));
+    }
+}
+
 // Lists the secrets that the key signed or could read. --adopt signs the former again, still encrypted.
 static int collect_secrets(struct revoking *revoking)
 {
@@ -236,14 +257,14 @@ static int collect_secrets(struct revoking *revoking)
             entry->active ? table_record_signer(entry->active) : (struct node_id){{0}};
         if (!node_id_equal(&signer, &revoking->id))
             continue;
-        struct secret secret = *table_job_secret(entry);
+        const struct secret secret = *table_job_secret(entry);
         const struct permission_request request = permission_for_secret(&secret);
         // A secret that reduced permissions had disabled stays disabled.
         if (!permission_is_in_scope(scope, &request) || secret.version == INT64_MAX)
             continue;
         const struct secret_name name = secrets_name(secret.namespace_name, secret.name);
         // `secret set` trusts the selection of a record whose signer is among its recipients.
-        if (revoking->adopts && secret_find_recipient(&secret, &session->signer.operator_->id)) {
+        if (revoking->adopts && is_in_any_page(entry, &session->signer.operator_->id)) {
             print_notice(
                 "secret %s is not adopted: its record was crafted to look like yours; replace it with "
                 "`katydid secret set %s --node NODE`",
@@ -255,12 +276,8 @@ static int collect_secrets(struct revoking *revoking)
             continue;
         }
         json_array_append_new(revoking->secrets, document_text(name.text));
-        if (!revoking->adopts)
-            continue;
-        secret.version++;
-        secret.stamp = sign_stamp(&session->signer);
-        sign_secret(&session->signer, &secret,
-                    add_adoption(revoking, revoking->secrets, json_array_size(revoking->secrets) - 1));
+        if (revoking->adopts)
+            adopt_secret(revoking, entry);
     }
     return COMMAND_DONE;
 }
@@ -293,7 +310,11 @@ static void put_adopted(struct revoking *revoking)
                                     revoking->adoption_count - revoking->put_count) == COMMAND_DONE;
     for (size_t i = revoking->adoption_count; !is_put && i-- > revoking->put_count;) {
         const struct adoption *adoption = &revoking->adoptions[i];
-        if (put_records(session, i, 1) == COMMAND_DONE)
+        const size_t end = i + 1; // the pages of a secret go together
+        while (i > revoking->put_count && revoking->adoptions[i - 1].names == adoption->names &&
+               revoking->adoptions[i - 1].index == adoption->index)
+            i--;
+        if (put_records(session, i, end - i) == COMMAND_DONE)
             continue;
         json_array_append(revoking->not_adopted, json_array_get(adoption->names, adoption->index));
         json_array_remove(adoption->names, adoption->index);

@@ -37,13 +37,15 @@ static json_t *users_of(json_t *users, const char *name)
 
 // ---- secret list ----
 
-static const char *find_problem(const struct session *session, const struct table_job *entry)
+static const char *find_problem(const struct session *session, struct table_job *entry)
 {
     const struct node_id signer = table_record_signer(entry->active);
     if (!table_job_is_runnable(entry))
         return permission_text(table_job_permission(entry));
     if (permission_has_expired(&session->trust.log, &signer, clock_wall_ms()))
         return permission_text(PERMISSION_EXPIRED);
+    if (!secret_is_complete(entry))
+        return "its last change has arrived only in part, so some nodes may lack the new value";
     return entry->conflict_count ? "it was changed twice at the same time, and one change was lost" : NULL;
 }
 
@@ -57,7 +59,7 @@ static json_t *describe(const struct secret_command *command, struct table_job *
     json_t *nodes = json_array(), *missing = json_array();
     for (const struct directory_node *node = NULL;
          (node = secrets_next_node(session, &command->secrets, node));)
-        if (secret_find_recipient(secret, &node->id))
+        if (secret_is_sealed_to(entry, &node->id))
             json_array_append_new(nodes, document_text(node->name));
         else if (secret_selects(&secret->selection, node))
             json_array_append_new(missing, document_text(node->name));

@@ -29,18 +29,19 @@ struct secret_nodes { // the nodes that a selection matches
         const struct directory_node *node;
         bool is_new;       // the node is not known to have the secret yet
         const char *doubt; // why the node may not be the one that its name suggests, or NULL
-    } items[SECRET_NODE_COUNT_MAX];
-    size_t count;
+    } * items;             // owned, sorted by id
+    size_t count, capacity;
+    uint8_t page_bits; // the secret is to have 2^page_bits pages
 };
 
 bool secret_nodes_has_options(const struct command_line *line);
 // Parses --node, --where, --all and --workers into `arena`. Without them, selects all peers.
 int secret_nodes_parse(const struct secret_command *command, struct arena *arena,
                        struct secret_selection *ret_selection) WARN_UNUSED;
-// Finds the verified nodes that `secret` selects. Those that are no recipients of `before`, which may be
-// NULL, are new. Fails if there are none or too many.
+// Finds the verified nodes that `secret` selects. Those that the signer of `before`, which may be NULL, has
+// not made recipients are new. Fails if there are none, or more than nodes of version 1.0 can handle.
 int secret_nodes_find(const struct secret_command *command, const struct secret *secret,
-                      const struct secret *before, struct secret_nodes *ret_nodes) WARN_UNUSED;
+                      struct table_job *before, struct secret_nodes *ret_nodes) WARN_UNUSED;
 // Returns the options that make this selection, like "--where role=db". The caller frees the text.
 char *secret_nodes_describe(const struct secret_selection *selection);
 

@@ -73,12 +73,60 @@ char *secret_nodes_describe(const struct secret_selection *selection)
     return (char *)text.data;
 }
 
-static const char *find_doubt(const struct secret_command *command, const struct directory_node *node)
+// Returns a new JSON object that has a key for each node name, with true if several nodes have that name.
+static json_t *index_names(const struct secret_command *command)
 {
-    for (const struct directory_node *other = NULL; (other = next_node(command, other));)
-        if (other != node && strcmp(other->name, node->name) == 0)
-            return "another node has the same name";
+    json_t *names = json_object();
+    for (const struct directory_node *node = NULL; (node = next_node(command, node));)
+        json_object_set_new(names, node->name, json_boolean(json_object_get(names, node->name)));
+    return names;
+}
+
+static const char *find_doubt(const json_t *names, const struct directory_node *node)
+{
+    if (json_is_true(json_object_get(names, node->name)))
+        return "another node has the same name";
     return node->has_restricted_invite ? "a restricted key invited it" : NULL;
+}
+
+// Returns true if the signer of the secret's newest version has sealed it to the node. A page that remains
+// from another key, or that was adopted from one, does not count.
+static bool was_chosen(struct table_job *entry, const struct directory_node *node)
+{
+    const struct table_job_page *page = table_job_page(entry, &node->id);
+    if (!page || !secret_find_recipient(&page->secret, &node->id))
+        return false;
+    const struct node_id signer = table_record_signer(page->record),
+                         newest = table_record_signer(entry->active);
+    return table_record_is_sibling(page->record, entry->active) ||
+           (node_id_equal(&signer, &newest) && secret_find_recipient(&page->secret, &signer));
+}
+
+// Chooses the number of pages. Version 1.0 takes one page for the whole secret, so the secret stays in one
+// piece while a peer or a recipient may have that version. If it cannot, nodes that were never heard from are
+// passed over.
+static int choose_pages(const struct secret_command *command, const struct secret *secret,
+                        struct secret_nodes *nodes)
+{
+    const bool must_split = nodes->count > SECRET_NODE_COUNT_MAX;
+    json_auto_t *names = json_array();
+    for (size_t i = 0; i < command->secrets.old_count; i++) {
+        const struct secrets_old_node *old = &command->secrets.old[i];
+        const struct directory_node *node = directory_find(&command->session.directory, &old->id);
+        if (node && (old->is_certain || !must_split) &&
+            (!node->is_worker || secret_selects(&secret->selection, node)))
+            json_array_append_new(names, json_string(node->name));
+    }
+    AUTO_FREE char *listed = secrets_join(names);
+    if (listed[0] && must_split)
+        return print_failure("secret %s is for %zu nodes, but version 1.0 supports %d; upgrade %s",
+                             secrets_name(secret->namespace_name, secret->name).text, nodes->count,
+                             SECRET_NODE_COUNT_MAX, listed);
+    nodes->page_bits = 0;
+    while (!listed[0] && nodes->page_bits < SECRET_PAGE_BITS_MAX &&
+           nodes->count > (size_t)SECRET_PAGE_NODE_COUNT << nodes->page_bits)
+        nodes->page_bits++;
+    return COMMAND_DONE;
 }
 
 // Returns false for the zero key of a disputed admission, and for any other low-order point, which a joining
@@ -90,11 +138,12 @@ static bool has_usable_key(const struct directory_node *node)
 }
 
 int secret_nodes_find(const struct secret_command *command, const struct secret *secret,
-                      const struct secret *before, struct secret_nodes *ret_nodes)
+                      struct table_job *before, struct secret_nodes *ret_nodes)
 {
     const struct secret_name name = secrets_name(secret->namespace_name, secret->name);
     AUTO_FREE char *options = secret_nodes_describe(&secret->selection);
     struct secret_selection with_workers = secret->selection;
+    json_auto_t *names = index_names(command);
     bool has_skipped_worker = false;
     with_workers.has_workers = true;
     ret_nodes->count = 0;
@@ -105,23 +154,17 @@ int secret_nodes_find(const struct secret_command *command, const struct secret 
             print_notice("%s is left out: its runner key is disputed or unusable; see `katydid status`, or "
                          "replace it with `katydid invite --replace %s`",
                          node->name, node->name);
-        else if (node->shares_use && !(before && secret_find_recipient(before, &node->id)))
+        else if (node->shares_use && !was_chosen(before, node))
             print_notice(
                 "%s is left out: another node joined with the same use of its invite; see `katydid status`",
                 node->name);
-        else if (ret_nodes->count == SECRET_NODE_COUNT_MAX)
-            return print_failure("secret %s: %s selects more than %d nodes; use one secret per group of "
-                                 "nodes, each with its own --where K=V",
-                                 name.text, options, SECRET_NODE_COUNT_MAX);
         else
-            ret_nodes->items[ret_nodes->count++] =
-                (struct secret_node){.node = node,
-                                     .is_new = !before || !secret_find_recipient(before, &node->id),
-                                     .doubt = find_doubt(command, node)};
+            *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) = (struct secret_node){
+                .node = node, .is_new = !was_chosen(before, node), .doubt = find_doubt(names, node)};
     }
     if (!ret_nodes->count)
         return print_failure("secret %s: %s selects no node; %s", name.text, options,
                              has_skipped_worker ? "only workers match, so add --workers"
                                                 : "see `katydid members`, and choose with --node or --where");
-    return COMMAND_DONE;
+    return choose_pages(command, secret, ret_nodes);
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "crdt/scope_match.h"
+#include "crdt/secret_reach.h"
 #include "node/cli/commands/secrets/secret.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -24,6 +25,7 @@ struct draft { // the next version of one secret
 static void draft_deinit(struct draft *draft)
 {
     secret_value_wipe(&draft->value);
+    free(draft->nodes.items);
     arena_deinit(&draft->arena);
 }
 
@@ -52,27 +54,45 @@ static void wipe_key(struct dh_secret *key)
     sodium_memzero(key, sizeof *key);
 }
 
+static void sign_page(const struct draft *draft, struct session *session, struct secret_page page,
+                      const struct secret_reader *readers, size_t reader_count)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct secret secret = draft->secret;
+    struct secret_sealing sealing = {
+        .fleet = &session->trust.log.fleet, .readers = readers, .reader_count = reader_count};
+    secret.page = page;
+    clock_entropy(sealing.content_key, sizeof sealing.content_key);
+    clock_entropy(sealing.ephemeral_key.b, sizeof sealing.ephemeral_key.b);
+    bool is_sealed = secret_seal(&secret, &draft->value, &sealing, &arena);
+    sodium_memzero(&sealing, sizeof sealing);
+    assert(is_sealed); // secret_nodes_find() has left out unusable keys
+    sign_secret(&session->signer, &secret, session_add(session));
+}
+
 static int draft_sign(struct draft *draft, struct session *session)
 {
-    struct signer *signer = &session->signer;
-    CLEANUP(wipe_key) struct dh_secret own = operator_key(signer);
-    AUTO_FREE struct secret_reader *readers = base_alloc(draft->nodes.count + 1, sizeof *readers);
-    struct secret_sealing sealing = {
-        .fleet = &session->trust.log.fleet, .readers = readers, .reader_count = draft->nodes.count + 1};
+    const struct secret_nodes *nodes = &draft->nodes;
+    const struct secret_node *next = nodes->items, *end = next + nodes->count;
+    CLEANUP(wipe_key) struct dh_secret own = operator_key(&session->signer);
+    struct secret_reader readers[SECRET_NODE_COUNT_MAX + 1] = {
+        {session->signer.operator_->id, dh_public_of(&own)}};
     if (draft->secret.version > INT64_MAX || draft->secret.incarnation > INT64_MAX)
         return print_failure("secret %s has used up its version numbers; choose another name",
                              draft->name.text);
-    for (size_t i = 0; i < draft->nodes.count; i++)
-        readers[i] =
-            (struct secret_reader){draft->nodes.items[i].node->id, draft->nodes.items[i].node->runner_key};
-    readers[draft->nodes.count] = (struct secret_reader){signer->operator_->id, dh_public_of(&own)};
-    clock_entropy(sealing.content_key, sizeof sealing.content_key);
-    clock_entropy(sealing.ephemeral_key.b, sizeof sealing.ephemeral_key.b);
-    bool is_sealed = secret_seal(&draft->secret, &draft->value, &sealing, &draft->arena);
-    sodium_memzero(&sealing, sizeof sealing);
-    assert(is_sealed); // secret_nodes_find() has left out unusable keys
-    draft->secret.stamp = sign_stamp(signer);
-    sign_secret(signer, &draft->secret, session_add(session));
+    for (size_t i = SECRET_NODE_COUNT_MAX; i < nodes->count; i++)
+        if (secret_page_of(&next[i].node->id, nodes->page_bits) ==
+            secret_page_of(&next[i - SECRET_NODE_COUNT_MAX].node->id, nodes->page_bits))
+            return print_failure("secret %s: over %d nodes have crafted ids that begin like that of %s; see "
+                                 "`katydid members`, and expel them",
+                                 draft->name.text, SECRET_NODE_COUNT_MAX, next[i].node->name);
+    draft->secret.stamp = sign_stamp(&session->signer);
+    for (struct secret_page page = {.bits = nodes->page_bits}; page.number < 1 << page.bits; page.number++) {
+        size_t count = 1;
+        for (; next < end && secret_page_covers(page, &next->node->id); next++)
+            readers[count++] = (struct secret_reader){next->node->id, next->node->runner_key};
+        sign_page(draft, session, page, readers, count);
+    }
     return COMMAND_DONE;
 }
 
@@ -142,7 +162,8 @@ static void confirm_or_leave_out(const struct command_line *line, struct draft *
                                  json_t *left_out)
 {
     struct secret_nodes *nodes = &draft->nodes;
-    bool needs_answer[SECRET_NODE_COUNT_MAX] = {0}, has_question = false;
+    AUTO_FREE bool *needs_answer = base_alloc(nodes->count, sizeof *needs_answer);
+    bool has_question = false;
     size_t kept = 0;
     for (size_t i = 0; i < nodes->count; i++) {
         needs_answer[i] = nodes->items[i].is_new && (is_inherited || nodes->items[i].doubt);
@@ -164,8 +185,8 @@ static void confirm_or_leave_out(const struct command_line *line, struct draft *
 static int choose_nodes(const struct secret_command *command, struct draft *draft, json_t *left_out)
 {
     const struct secret *present = command->entry ? table_job_secret(command->entry) : NULL;
-    const struct secret *trusted =
-        present && is_choice_trusted(&command->session, command->entry) ? present : NULL;
+    struct table_job *trusted =
+        present && is_choice_trusted(&command->session, command->entry) ? command->entry : NULL;
     const bool is_inherited = present && !secret_nodes_has_options(command->line);
     if (is_inherited && !trusted) {
         AUTO_FREE char *options = secret_nodes_describe(&present->selection);
@@ -220,23 +241,21 @@ int secret_set(struct secret_command *command)
 
 struct syncing {
     struct secret_command *command;
-    json_t *changes; // owned; one object for each signed record
+    json_t *changes; // owned; one object for each changed secret
     bool has_new_nodes;
 };
 
-// Lists the nodes that `present` is sealed to and `draft` is not.
-static json_t *list_removed(const struct session *session, const struct secret *present,
-                            const struct draft *draft)
+// Lists the nodes that `entry` is sealed to and `kept` lacks.
+static json_t *list_removed(const struct session *session, struct table_job *entry,
+                            const struct secret_nodes *kept)
 {
     json_t *names = json_array();
-    for (size_t i = 0; i < present->recipient_count; i++) {
-        const struct directory_node *node = directory_find(&session->directory, &present->recipients[i].id);
-        bool stays = false;
-        for (size_t k = 0; k < draft->nodes.count; k++)
-            stays |= draft->nodes.items[k].node == node;
-        if (node && !stays)
+    size_t at = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
+        if (at < kept->count && kept->items[at].node == node)
+            at++;
+        else if (secret_is_sealed_to(entry, &node->id))
             json_array_append_new(names, document_text(node->name));
-    }
     return names;
 }
 
@@ -264,7 +283,7 @@ static int open_value(const struct session *session, const struct table_job *ent
         draft->name.text, draft->name.text);
 }
 
-// Signs a new version of the secret if its nodes have changed.
+// Signs a new version of the secret if its nodes have changed, or if its last change is incomplete.
 static int sync_one(struct syncing *syncing, struct table_job *entry)
 {
     struct secret_command *command = syncing->command;
@@ -276,10 +295,10 @@ static int sync_one(struct syncing *syncing, struct table_job *entry)
     draft.secret.value_stamp = present->value_stamp ? present->value_stamp : present->stamp;
     if (has_options)
         RETURN_IF_ERROR(secret_nodes_parse(command, &draft.arena, &draft.secret.selection));
-    RETURN_IF_ERROR(secret_nodes_find(command, &draft.secret, present, &draft.nodes));
+    RETURN_IF_ERROR(secret_nodes_find(command, &draft.secret, entry, &draft.nodes));
     json_auto_t *added = list_nodes(&draft.nodes, true);
-    json_auto_t *removed = list_removed(&command->session, present, &draft);
-    if (!has_options && !json_array_size(added) && !json_array_size(removed))
+    json_auto_t *removed = list_removed(&command->session, entry, &draft.nodes);
+    if (!has_options && !json_array_size(added) && !json_array_size(removed) && secret_is_complete(entry))
         return COMMAND_DONE;
     RETURN_IF_ERROR(open_value(&command->session, entry, present, &draft));
     RETURN_IF_ERROR(draft_sign(&draft, &command->session));

@@ -268,6 +268,78 @@ static void the_table_merges_secrets_apart_from_jobs(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+// Returns a page of main/token that is sealed to this node: its own page, or the one `offset` further on.
+static struct secret page_of(uint64_t version, const char *text, uint8_t bits, int offset)
+{
+    struct secret secret = secret_of(version, text);
+    secret.page =
+        (struct secret_page){(uint16_t)((secret_page_of(&world.self.id, bits) + offset) % (1 << bits)), bits};
+    return secret;
+}
+
+static void the_runner_follows_its_own_page_alone(void **state)
+{
+    (void)state;
+    assert_true(take(sign(&world.fx.alice, secret_of(1, "whole"))));
+    assert_true(take(sign(&world.fx.alice, page_of(2, "other", 10, 1))));
+    assert_value("whole");
+    assert_true(take(sign(&world.fx.alice, page_of(2, "own", 10, 0))));
+    assert_value("own");
+    struct secret removal = page_of(3, "rotated", 9, 0);
+    seal(&removal, &(struct secret_reader){{{1}}, world.self.key}, 1);
+    assert_true(take(sign(&world.fx.alice, removal)));
+    assert_true(take(sign(&world.fx.alice, page_of(2, "own", 10, 0))));
+    assert_int_equal(look_up("main"), SECRET_LOOKUP_NOT_SEALED);
+    removal.page.number = 512;
+    assert_false(take(sign(&world.fx.alice, removal)));
+}
+
+// Submits a record, and gives a worker's table the live records that concern this node. Both must then agree.
+static struct table_job *replicate(struct table *worker, struct support_record added)
+{
+    struct record_id id;
+    struct fingerprint view = {0};
+    assert_int_equal(table_submit(&world.fx.table, &world.fx.trust.log, buffer_view(&added.envelope),
+                                  SUPPORT_WALL_MS, &id),
+                     0);
+    support_record_deinit(&added);
+    struct table_job *entry = table_find_secret(&world.fx.table, "main", "token");
+    for (const struct table_record *record = entry->records; record; record = record->next)
+        if (record->is_live && secret_concerns(record, &world.self.id, true)) {
+            assert_in_range(table_add(worker, &world.fx.trust.log, table_record_bytes(record), &id), 0,
+                            TABLE_KNOWN);
+            fingerprint_add(&view, &id.hash);
+        }
+    assert_int_equal(view.count, 1);
+    assert_memory_equal(&view, &worker->live, sizeof view);
+    assert_int_equal(entry->conflict_count, 0);
+    return entry;
+}
+
+static void a_worker_needs_one_page_and_keeps_it_until_the_next_arrives(void **state)
+{
+    (void)state;
+    CLEANUP(table_deinit) struct table worker = {0};
+    table_init(&worker);
+    struct table_job *entry = replicate(&worker, sign(&world.fx.alice, secret_of(1, "whole")));
+    for (int i = 0; i < 16; i++)
+        replicate(&worker, sign(&world.fx.alice, page_of(2, "split", 4, i)));
+    for (int i = 1; i <= 16; i++) {
+        assert_int_equal(table_job_page(entry, &world.self.id)->secret.version, 2);
+        replicate(&worker, sign(&world.fx.alice, page_of(3, "rotated", 4, i)));
+        assert_int_equal(secret_is_complete(entry), i == 16);
+    }
+    const struct table_record *own = table_job_page(entry, &world.self.id)->record;
+    struct node_id neighbour = world.self.id;
+    neighbour.b[15] ^= 1;
+    assert_true(own->version == 3 && secret_concerns(own, &world.self.id, false));
+    assert_true(secret_concerns(own, &neighbour, true) && !secret_concerns(own, &neighbour, false));
+    replicate(&worker, sign(&world.fx.alice, secret_of(4, "whole")));
+    assert_int_equal(world.fx.table.live.count, 1);
+    replicate(&worker, sign_deletion());
+    assert_null(secret_find(&worker, "main", "token"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -275,6 +347,8 @@ int main(void)
         TEST(only_a_key_that_may_define_in_the_namespace_sets_a_value),
         TEST(a_revocation_voids_unlisted_values_and_disables_listed_ones),
         TEST(the_ciphertext_is_bound_to_its_record),
+        TEST(the_runner_follows_its_own_page_alone),
+        TEST(a_worker_needs_one_page_and_keeps_it_until_the_next_arrives),
         TEST(the_largest_secret_fits_into_a_record),
         TEST(the_table_merges_secrets_apart_from_jobs),
     };
