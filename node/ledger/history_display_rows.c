@@ -259,6 +259,10 @@ static int compare_parent(const struct history_item *left, const struct history_
         order = sorted_by_int64(&left->key.due_ms, &right->key.due_ms);
     if (order)
         return order;
+    if (left->key.schedule_version == right->key.schedule_version &&
+        left->key.trigger == right->key.trigger &&
+        left->run_schedule_version == right->run_schedule_version && left->run_trigger == right->run_trigger)
+        return memcmp(&left->key.cause, &right->key.cause, HASH_SIZE); // the usual case, without the copies
     const struct attempts_key left_key = history_run_key(left), right_key = history_run_key(right);
     return attempts_key_compare(&left_key, &right_key);
 }
@@ -291,7 +295,12 @@ void history_sort_by_run(struct history *history)
     if (!history->count)
         return;
     hash_index_deinit(&history->index);
-    qsort(history->items, history->count, sizeof *history->items, by_parent);
+    size_t sorted_count = 1;
+    while (sorted_count < history->count &&
+           by_parent(&history->items[sorted_count - 1], &history->items[sorted_count]) <= 0)
+        sorted_count++;
+    if (sorted_count < history->count)
+        qsort(history->items, history->count, sizeof *history->items, by_parent);
     for (struct history_item *due = history->items; due < history->items + history->count; due++) {
         bool has_target = run_target_of(&due->key.target) != RUN_ANY_NODE;
         due->task_count = 0;
@@ -323,8 +332,9 @@ static int newest_first(const void *a, const void *b)
     int order = compare_parent(left, right);
     if (!order)
         order = (left->is_task || left->task_count) - (right->is_task || right->task_count);
+    const int64_t left_rank = task_rank(left), right_rank = task_rank(right);
     if (!order)
-        order = (task_rank(left) > task_rank(right)) - (task_rank(left) < task_rank(right));
+        order = ORDER_OF(left_rank, right_rank);
     return order ? order : by_parent(a, b);
 }
 

@@ -127,13 +127,19 @@ static void add_runs(struct history *history, const struct history_nodes *nodes)
     }
 }
 
+static int compare_target(const void *id, const void *row)
+{
+    return memcmp(id, &((const struct history_item *)row)->key.target, sizeof(struct node_id));
+}
+
+// The history must be sorted by run.
 static void add_absent_tasks(struct history *history, size_t at, const struct history_nodes *nodes)
 {
     size_t count = 0;
     AUTO_FREE struct node_id *expected = nodes->find_expected(nodes->context, &history->items[at], &count);
     for (size_t i = 0; i < count; i++) {
         const struct history_item *run = &history->items[at];
-        if (!FIND_BY(run + 1, run->task_count, key.target, &expected[i]))
+        if (!bsearch(&expected[i], run + 1, run->task_count, sizeof *run, compare_target))
             add_derived(history, run, expected[i]);
     }
 }

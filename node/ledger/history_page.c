@@ -2,6 +2,7 @@
 
 #include "node/core/event.h"
 #include "node/ledger/row_accessors.h"
+#include "node/ledger/run_kind.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
@@ -23,6 +24,7 @@ void history_page_free(struct history_page *page)
         return;
     for (size_t i = 0; i < HISTORY_PAGE_BUCKETS; i++)
         history_deinit(&page->buckets[i].rows);
+    hash_index_deinit(&page->tasks);
     free(page->ends);
     free(page);
 }
@@ -71,14 +73,49 @@ static void add_end(struct history_page *page, struct history_page_end end)
     *SORTED_INSERT(page->ends, page->end_count, page->end_capacity, at) = end;
 }
 
-int64_t history_page_cutoff_ms(const struct history_page *page)
+// Counts a task towards the end of its run. A run without a due time ends with its latest record.
+static void add_task(struct history_page *page, struct ledger_occurrence of, int64_t at_ms)
+{
+    const uint64_t task = hash_series(&of) + (of.due_ms ? (uint64_t)at_ms : 0);
+    of.target = (struct node_id){{1}}; // apart from the records of the run itself
+    struct history_page_end end = {at_ms, hash_series(&of), !hash_index_get(&page->tasks, task)};
+    hash_index_put(&page->tasks, task, 1);
+    page->has_undated_tasks |= !of.due_ms && at_ms == page->until_ms;
+    for (size_t i = 0; i < page->end_count; i++) {
+        const struct history_page_end known = page->ends[i];
+        if (known.series != end.series || (of.due_ms && known.at_ms != at_ms))
+            continue;
+        end.at_ms = MAX_OF(at_ms, known.at_ms);
+        end.task_count += known.task_count;
+        SORTED_REMOVE(page->ends, page->end_count, i);
+        break;
+    }
+    add_end(page, end);
+}
+
+// Returns a time that history_page_cutoff_ms() will not be below.
+static int64_t least_cutoff_ms(const struct history_page *page)
 {
     return page->end_count == page->limit ? page->ends[page->limit - 1].at_ms : page->since_ms - 1;
 }
 
+int64_t history_page_cutoff_ms(const struct history_page *page)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < page->end_count; i++) {
+        count += MAX_OF(page->ends[i].task_count, 1U);
+        if (count >= page->limit && page->ends[i].at_ms < page->ends[0].at_ms)
+            return page->ends[i].at_ms;
+    }
+    // Runs that outlast the window seem to share a millisecond, although a node may have stopped after them.
+    const bool may_be_cut =
+        count >= page->limit && page->has_undated_tasks && page->end_count >= HISTORY_PAGE_TIME_COUNT_MIN;
+    return may_be_cut ? page->until_ms : least_cutoff_ms(page);
+}
+
 bool history_page_is_crowded(const struct history_page *page)
 {
-    return page->end_count == page->limit && page->ends[0].at_ms == history_page_cutoff_ms(page);
+    return page->end_count && page->ends[0].at_ms == history_page_cutoff_ms(page);
 }
 
 // Adds a record to the page. A manual or event-triggered run is dated by its first record, so that record is
@@ -88,10 +125,11 @@ void history_page_row(struct history_page *page, const struct event_row *row, co
 {
     const struct ledger_occurrence *of = row_occurrence(row);
     int64_t last_ms = of->due_ms ? row_last_due_ms(row) : row_written_ms(row);
-    bool is_inside =
-        of->due_ms <= page->until_ms && last_ms >= MAX_OF(page->since_ms, history_page_cutoff_ms(page));
-    if (is_inside)
-        add_end(page, (struct history_page_end){MIN_OF(last_ms, page->until_ms), hash_series(of)});
+    bool is_inside = of->due_ms <= page->until_ms && last_ms >= MAX_OF(page->since_ms, least_cutoff_ms(page));
+    if (is_inside && run_target_of(&of->target) == RUN_ONE_NODE)
+        add_task(page, *of, MIN_OF(last_ms, page->until_ms));
+    else if (is_inside)
+        add_end(page, (struct history_page_end){MIN_OF(last_ms, page->until_ms), hash_series(of), 0});
     if (is_inside || !of->due_ms)
         history_row(history_page_rows(page, of->job), row, source);
 }

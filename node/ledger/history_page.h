@@ -7,18 +7,25 @@
 // replies. That part forms the page, and the next page starts at its boundary. A page never splits a
 // millisecond: if all end times are equal, the nodes are queried again with a higher limit.
 //
+// The tasks of one run on many nodes share one end time. They fill the page, but it holds at least one whole
+// run.
+//
 // Jobs are independent, so rows are hashed by job into buckets that can be processed in separate steps.
 #ifndef NODE_LEDGER_HISTORY_PAGE_H
 #define NODE_LEDGER_HISTORY_PAGE_H
 
 #include "node/ledger/history_display_rows.h"
 
-enum { HISTORY_PAGE_BUCKETS = BOUND(64, 2) };
+enum {
+    HISTORY_PAGE_BUCKETS = BOUND(64, 2),
+    HISTORY_PAGE_TIME_COUNT_MIN = 3, // distinct end times that a node returns, however many tasks they have
+};
 
 struct history_page_end { // the last due time of a record
     int64_t at_ms;
     // Identifies the run, so that its claim, its result and their copies from other nodes count only once
     uint64_t series;
+    uint32_t task_count; // tasks that are bound to nodes
 };
 
 struct history_page_bucket {
@@ -31,6 +38,8 @@ struct history_page {
     uint32_t limit;
     struct history_page_end *ends; // owned; the newest `limit` end times, newest first
     size_t end_count, end_capacity;
+    struct hash_index tasks; // those that are counted in `ends`
+    bool has_undated_tasks;  // a run without a due time has tasks that outlast the window
     struct history_page_bucket buckets[HISTORY_PAGE_BUCKETS];
     size_t sorted_count; // number of buckets sorted so far; maintained by the caller
 };

@@ -369,10 +369,14 @@ static void extend_range(struct history_item *range, struct history_item *due)
 
 void history_merge(struct history *history, history_find_trigger *find_trigger, const void *context)
 {
-    size_t kept = 0;
-    if (!history->count)
+    size_t kept = 0, skip_count = 0;
+    for (size_t i = 0; i < history->count; i++)
+        skip_count +=
+            history->items[i].skip != LEDGER_OPEN && run_kind_of_key(&history->items[i].key) == RUN_CALENDAR;
+    if (!skip_count)
         return;
-    history_sort(history); // sorting also marks the fan-out runs and their tasks, which must not be merged
+    history_sort_by_run(
+        history); // sorting also marks the fan-out runs and their tasks, which must not be merged
     qsort(history->items, history->count, sizeof *history->items, by_series);
     for (size_t i = 1; i < history->count; i++) {
         struct history_item *range = &history->items[kept], *due = &history->items[i];

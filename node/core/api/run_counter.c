@@ -248,7 +248,7 @@ void run_counter_on_record(struct answer *answer, const struct event_row *row)
     const uint64_t series[] = {of->incarnation, of->schedule_version, of->trigger};
     add_end(answer->counter,
             (struct history_page_end){row_last_due_ms(row),
-                                      short_hash(of->cause.b, bytes_of(series, sizeof series))});
+                                      short_hash(of->cause.b, bytes_of(series, sizeof series)), 0});
 }
 
 // Returns the time after which the page is complete (see ledger/history_page.h). Runs without a due time are
@@ -259,7 +259,7 @@ static int64_t find_cutoff_ms(struct answer *answer)
     struct answer_counter *counter = answer->counter;
     for (size_t i = 0; i < answer->history.count; i++)
         if (!answer->history.items[i].is_task && !answer->history.items[i].key.due_ms)
-            add_end(counter, (struct history_page_end){history_time_ms(&answer->history.items[i]), i});
+            add_end(counter, (struct history_page_end){history_time_ms(&answer->history.items[i]), i, 0});
     size_t run_count = answer->limit;
     if (answer->history.count > PAGE_TASK_COUNT) // the store may have ended the page early
         run_count = MIN_OF(run_count, MAX_OF(counter->end_count, (size_t)PAGE_RUN_COUNT_MIN));

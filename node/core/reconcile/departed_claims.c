@@ -114,7 +114,8 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *due = &answer->history.items[i];
         const struct directory_node *node = find_departed(api, due);
-        const struct ledger_occurrence run = attempts_occurrence(due->job, due->incarnation, &due->key);
+        const struct attempts_key key = attempts_parent_of(&due->key); // one query serves all tasks of a run
+        const struct ledger_occurrence run = attempts_occurrence(due->job, due->incarnation, &key);
         if (node && inquiry->kind == INQUIRY_JOB_CLAIMS)
             inquiry_open(api->self, INQUIRY_CLAIM, &run, 0, 0);
         else if (node && inquiry_find(api->self, INQUIRY_CLAIM, &run) == inquiry)

@@ -1,4 +1,5 @@
 #include "node/core/reconcile/inquiry_rule.h"
+#include "node/ledger/history_page.h"
 
 #include <stdlib.h>
 
@@ -19,7 +20,7 @@ static int newest_first(const void *left, const void *right)
 }
 
 // Each node sends its newest `limit` runs, so none is missing after the `limit`-th newest of all. A node
-// sends fewer if they have very many tasks.
+// sends fewer if they have very many tasks (ledger/history_page.h).
 bool inquiry_turn_page(struct inquiry *inquiry, struct history *history)
 {
     const struct effect_query page = inquiry_page(inquiry, "", INT64_MAX);
@@ -37,7 +38,8 @@ bool inquiry_turn_page(struct inquiry *inquiry, struct history *history)
     }
     history_sort(history);
     qsort(times_ms, count, sizeof *times_ms, newest_first);
-    const bool has_more = count >= page.limit / 2 || (count && history->count >= PAGE_ROW_COUNT);
+    const bool has_more =
+        count >= page.limit / 2 || (count >= HISTORY_PAGE_TIME_COUNT_MIN && history->count >= PAGE_ROW_COUNT);
     inquiry->page_ms = has_more ? times_ms[MIN_OF(count, (size_t)page.limit) - 1] : 0;
     if (inquiry->page_ms == page.until_ms &&
         inquiry->page_doubling_count < PAGE_DOUBLING_MAX) // one millisecond fills the page

@@ -16,20 +16,20 @@ enum {
 };
 
 // The SQL condition ENDED below is true if ledger item `i` is not a claim (the assignment of a run to a
-// node), or is a claim that has a result or skip record. NEAR_END helps to find that record.
-#define NEAR_END SERIES_SAME(e, i) " AND " SERIES_MEETS(e, i)
+// node), or is a claim that has a result or skip record.
 #define FAR_END                                                                                              \
     "e.first <= i.last AND e.last > i.last + " SERIES_LONG_MS " AND e.last - e.first > " SERIES_LONG_MS      \
     " AND " SERIES_SAME(e, i)
 #define ENDED                                                                                                \
-    "(kind <> 64 OR EXISTS (SELECT 1 FROM item e WHERE e.kind <> 64 AND " NEAR_END                           \
-    ") OR EXISTS (SELECT 1 FROM item e INDEXED BY item_long WHERE e.kind <> 64 AND " FAR_END "))"
+    "(kind <> 64 OR EXISTS (" SERIES_MEETING(                                                                \
+        "1", e, "e.kind <> 64") ") OR EXISTS (SELECT 1 FROM item e INDEXED BY item_long WHERE e.kind <> 64 " \
+                                "AND " FAR_END "))"
 
 // True if item `i` belongs to a block of claims whose last due time the job has not reached.
 #define IN_OPEN_BLOCK                                                                                        \
-    "EXISTS (SELECT 1 FROM item c WHERE c.kind = 64 AND c.count > 1 AND " SERIES_SAME(                       \
-        c, i) " AND " SERIES_MEETS(c, i) " AND NOT EXISTS (SELECT 1 FROM item e WHERE e.job = c.job AND "    \
-                                         "e.last >= c.last AND e.kind <> 64))"
+    "EXISTS (" SERIES_MEETING("1", c,                                                                        \
+                              "c.kind = 64 AND c.count > 1 AND NOT EXISTS (SELECT 1 FROM item e WHERE "      \
+                              "e.job = c.job AND e.last >= c.last AND e.kind <> 64)") ")"
 
 // True if item `i` shows that a stored event or run request has been handled. A numbered task does not,
 // because the record of its whole run does; its target is zero but for the last four bytes.
@@ -37,15 +37,17 @@ enum {
     "(cause IS NOT NULL AND cause IN (" SCHEMA_CAUSES                                                        \
     ") AND (target = x'' OR substr(target, 1, 8) <> zeroblob(8)))"
 
-// True if waiting work may depend on item `i`, according to its job's hold.
-#define IS_HELD                                                                                              \
+// True if waiting work may depend on item `i`, according to its job's hold. `among` is a condition on
+// items `e` that holds for all `i`, and bounds the search.
+#define IS_HELD(among)                                                                                       \
     "EXISTS (SELECT 1 FROM hold h WHERE h.job = i.job AND (i.last >= h.since AND (h.holds_all OR i.cause "   \
     "IS NOT NULL) OR "                                                                                       \
-    "EXISTS (SELECT 1 FROM item e WHERE e.job = i.job AND e.last = i.last AND " SCHEMA_IS_AWAITED ")))"
+    "(i.job, i.last) IN (SELECT e.job, e.last FROM hold h CROSS JOIN item e ON e.job = h.job WHERE " among   \
+    " AND " SCHEMA_IS_AWAITED ")))"
 // True if deleting item `i` would raise the low-water mark to within a minute of a row of the backlog.
 #define FOLLOWS_BACKLOG                                                                                      \
     "EXISTS (SELECT 1 FROM backlog b WHERE b.job = i.job AND b.stamp <= (i.last + 60000) << 16)"
-#define IS_PINNED "(" ANSWERS_CAUSE " OR " IS_HELD " OR " FOLLOWS_BACKLOG ")"
+#define IS_PINNED(among) "(" ANSWERS_CAUSE " OR " IS_HELD(among) " OR " FOLLOWS_BACKLOG ")"
 // The time from which runs of the job may still be waiting. The low-water mark stays below it.
 #define WAITING_SINCE(job)                                                                                   \
     "MIN(IFNULL((SELECT since FROM hold WHERE job = " job "), 1 << 62), "                                    \
@@ -237,8 +239,10 @@ static int find_batch_end(struct database *database, const struct prune_task *ta
 // many due times.
 int prune_step(struct database *database, struct prune_task *task)
 {
-    static const char batch[] = "SELECT ledger, position, run FROM item i WHERE job = ?1 AND last >= ?2 AND "
-                                "last < ?3 AND NOT " IS_PINNED " AND NOT " RAN_LATER " AND " ENDED;
+    static const char batch[] =
+        "SELECT ledger, position, run FROM item i WHERE job = ?1 AND last >= ?2 AND "
+        "last < ?3 AND NOT " IS_PINNED("h.job = ?1 AND e.last >= ?2 AND e.last < ?3") " AND NOT " RAN_LATER
+                                                                                      " AND " ENDED;
     int64_t end_ms = task->from_ms;
     int outcome = 0;
     for (int64_t count = BATCH_ITEM_COUNT; !outcome && end_ms <= task->from_ms; count *= 4) {
@@ -362,8 +366,8 @@ static int shorten_longest(struct database *database, const struct prune_progres
 static int drop_oldest_items(struct database *database, const struct prune_progress *progress,
                              int64_t count_max, size_t *ret_count)
 {
-    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item i WHERE NOT " IS_PINNED " AND " ENDED
-                              " AND NOT " IN_OPEN_BLOCK " ORDER BY ledger, position LIMIT ?1";
+    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item i WHERE NOT " IS_PINNED(
+        "TRUE") " AND " ENDED " AND NOT " IN_OPEN_BLOCK " ORDER BY ledger, position LIMIT ?1";
     AUTO_FREE struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
     size_t count = 0;
     int outcome = 0;
@@ -421,8 +425,8 @@ static int drop_largest(struct database *database, const struct prune_progress *
 {
     static const char output[] =
         "SELECT SUM(length(envelope)) FROM ledger WHERE row IN (SELECT ledger FROM segment)";
-    static const char pinned[] =
-        "SELECT 4 * (SELECT COUNT(*) FROM item i WHERE " IS_PINNED ") > 3 * (SELECT COUNT(*) FROM item)";
+    static const char pinned[] = "SELECT 4 * (SELECT COUNT(*) FROM item i WHERE " IS_PINNED(
+        "TRUE") ") > 3 * (SELECT COUNT(*) FROM item)";
     const int64_t batch_count = (int64_t)MIN_OF(used / BATCH_SHARE_BYTES + 1, (uint64_t)BATCH_COUNT);
     int64_t output_bytes = 0, is_pinned = 0;
     int outcome = database_number(database, output, NULL, &output_bytes);

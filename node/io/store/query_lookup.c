@@ -11,8 +11,11 @@
 #include "node/io/store/series.h"
 #include "node/io/store/tombstone_table.h"
 #include "node/ledger/backlog_row.h"
+#include "node/ledger/history_page.h"
 #include "node/ledger/history_seek.h"
 #include "node/ledger/row_accessors.h"
+
+#pragma GCC diagnostic ignored "-Woverlength-strings" // one statement has more than 4,095 characters
 
 static int gather(struct result_set *set, const char *sql, const struct sql_value *values)
 {
@@ -72,18 +75,14 @@ static int emit_meta(struct result_set *set, const char *sql, const char *prefix
 // SQL fragments that find runs which were assigned to a node (claimed) but have no result yet. Both a claim
 // and a result can cover several due times, so a claim is finished only when results cover all of its due
 // times.
-#define RESULT_OF_CLAIM SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
+#define LACKS_OWN_RESULT SCHEMA_FROM_SAME_RUN("1", "i", "kind = 66") " IS NULL"
+#define RANGE_RESULTS    SERIES_MEETING("1", r, "r.kind = 66 AND r.count > 1")
+#define BLOCK_RESULTS                                                                                        \
+    SERIES_MEETING("DISTINCT r.first, r.last", r, "r.kind = 66 AND (r.first - i.first) % i.step = 0")
 #define LACKS_RESULT                                                                                         \
-    "kind = 64 AND (count = 1 AND " SCHEMA_FROM_SAME_RUN(                                                    \
-        "1", "i",                                                                                            \
-        "kind = 66") " IS NULL "                                                                             \
-                     "AND "                                                                                  \
-                     "NOT EXISTS (SELECT 1 FROM item r WHERE r.kind = 66 AND r.count > 1 "                   \
-                     "AND " RESULT_OF_CLAIM ") OR count > 1 AND count > ("                                   \
-                     "SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / i.step + 1), 0) "  \
-                     "FROM ("                                                                                \
-                     "SELECT DISTINCT r.first, r.last FROM item r WHERE r.kind = 66 AND " RESULT_OF_CLAIM    \
-                     " AND (r.first - i.first) % i.step = 0) d))"
+    "kind = 64 AND (count = 1 AND " LACKS_OWN_RESULT " AND NOT EXISTS (" RANGE_RESULTS                       \
+    ") OR count > 1 AND count > (SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / "       \
+    "i.step + 1), 0) FROM (" BLOCK_RESULTS ") d))"
 // True for a numbered task of a batch's chunk that has succeeded. The record of the whole chunk stands for
 // it.
 #define IS_DONE_TASK                                                                                         \
@@ -97,11 +96,12 @@ static const char RECENT_OR_OPEN[] =
     "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
     "AND count = 1 AND NOT " IS_LOADED_BY_CAUSE " AS is_old FROM item i WHERE NOT " IS_DONE_TASK
     " AND (at >= ?1 OR last >= ?1 OR " IS_LOADED_BY_CAUSE " OR " LACKS_RESULT "))"
-    "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM found f JOIN item b "
-    "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND "
-    "b.count = 1 AND (b.kind IN (64, 66) OR b.target != f.target) "
-    "UNION SELECT b.ledger, b.position FROM hold h CROSS JOIN item e ON e.job = h.job CROSS JOIN item b "
-    "ON b.job = e.job AND b.last = e.last WHERE " SCHEMA_IS_AWAITED;
+    "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM (SELECT job, last, cause, "
+    "MIN(target) AS low, MAX(target) AS high FROM found WHERE is_old GROUP BY 1, 2, 3) f CROSS JOIN item b "
+    "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE b.cause IS f.cause AND "
+    "b.count = 1 AND (b.kind IN (64, 66) OR b.target != low OR b.target != high) "
+    "UNION SELECT b.ledger, b.position FROM (SELECT DISTINCT e.job, e.last FROM hold h CROSS JOIN item e ON "
+    "e.job = h.job WHERE " SCHEMA_IS_AWAITED ") f CROSS JOIN item b ON b.job = f.job AND b.last = f.last";
 
 // Loads the recent items and the claims that have no result. "Recent" counts back from now or from the last
 // stored due time, whichever is earlier, so a node that was off for a week still loads its last runs. The
@@ -179,17 +179,21 @@ static int answer_open(struct result_set *set, const struct effect_query *query)
     SERIES_SAME(r, i)                                                                                        \
     " AND r.last - r.first > " SERIES_LONG_MS " AND r.last >= i.first AND r.first <= "                       \
     "i.last"
-#define COVERS_CLAIM " AND r.first <= i.first AND r.last >= i.last AND (r.kind = 67 OR r.status = 9))"
+#define COVERS_CLAIM "r.first <= i.first AND r.last >= i.last AND (r.kind = 67 OR r.status = 9)"
+#define COVERING     SERIES_MEETING("1", r, COVERS_CLAIM)
+#define ENDS_IN(index)                                                                                       \
+    " UNION SELECT r.ledger, r.position, iif(r.kind = 66, 0, 2) FROM found i CROSS JOIN item r INDEXED "     \
+    "BY " index " ON r.kind <> 64 AND "
+#define NEAR_CLAIM " AND " SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
+#define PLAIN_ENDS ENDS_IN("item_job") "i.target < " SERIES_FIRST_NODE NEAR_CLAIM
+#define TASK_ENDS  ENDS_IN("item_task") "+r.target >= " SERIES_FIRST_NODE NEAR_CLAIM
+#define LONG_ENDS  ENDS_IN("item_long") LONG_SKIP_OF_CLAIM
     static const char sql[] =
         "WITH found AS MATERIALIZED (SELECT * FROM item i INDEXED BY item_job WHERE job = ?1 AND last >= ?2 "
-        "AND " LACKS_RESULT " AND NOT EXISTS (SELECT 1 FROM item r WHERE " RESULT_OF_CLAIM COVERS_CLAIM
-        " AND NOT EXISTS (SELECT 1 FROM item r INDEXED BY item_long WHERE " LONG_SKIP_OF_CLAIM COVERS_CLAIM
-        ")"
-        "SELECT ledger, position, 1 FROM found UNION SELECT r.ledger, r.position, iif(r.kind = 66, 0, 2) "
-        "FROM "
-        "found i CROSS JOIN item r INDEXED BY item_job ON r.kind <> 64 AND " RESULT_OF_CLAIM
-        " UNION SELECT r.ledger, r.position, iif(r.kind = 66, 0, 2) FROM found i CROSS JOIN item r INDEXED "
-        "BY item_long ON r.kind <> 64 AND " LONG_SKIP_OF_CLAIM " ORDER BY 3, 1, 2";
+        "AND " LACKS_RESULT " AND NOT EXISTS (" COVERING
+        ") AND NOT EXISTS (SELECT 1 FROM item r INDEXED BY item_long WHERE " LONG_SKIP_OF_CLAIM
+        " AND " COVERS_CLAIM "))"
+        "SELECT ledger, position, 1 FROM found" PLAIN_ENDS TASK_ENDS LONG_ENDS " ORDER BY 3, 1, 2";
     int64_t from_ms = 0;
     set->is_ordered = true;
     int outcome = job_records_start(set->database, query, &from_ms);
@@ -219,9 +223,11 @@ static int gather_series(struct result_set *set, const struct series *series)
 static int is_ok(struct result_set *set, const struct series *series, bool *ret_ok)
 {
     static const char sql[] =
-        "SELECT 1 FROM item WHERE" SERIES_IS "AND" SERIES_NEAR
-        "AND status = 9 UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS "AND" SERIES_FAR
-        "AND status = 9 LIMIT 1";
+        SERIES_SELECT("1", e, "?5",
+                      SERIES_IS
+                      "AND" SERIES_NEAR
+                      "AND status = 9") "UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS
+                                        "AND" SERIES_FAR "AND status = 9 LIMIT 1";
     sqlite3_stmt *statement = prepare_series(set, sql, series);
     int outcome;
     *ret_ok = database_next(set->database, statement, &outcome);
@@ -245,6 +251,8 @@ struct walk {
     struct listed *open; // owned; listed due times that later items may still overlap
     size_t open_count, open_capacity;
     size_t listed_count; // number of due times listed so far; reaches limit + 1 if there are more results
+    size_t time_count;   // distinct times among them, the oldest being `oldest_ms`
+    int64_t oldest_ms;
 };
 
 // Returns the run that the item is a task of, or the item's own series if it has no target. Of a range of
@@ -290,11 +298,13 @@ static int list(struct result_set *set, struct walk *walk, const struct series *
                 const struct series *series)
 {
     bool ok = false;
-    int outcome = walk->query->failed ? is_ok(set, series, &ok) : 0;
-    if (!outcome && !ok && walk->query->failed && !node_id_is_zero(&item->first.target))
-        outcome = is_ok(set, item, &ok);
+    int outcome = walk->query->failed && !node_id_is_zero(&item->first.target) ? is_ok(set, item, &ok) : 0;
+    if (!outcome && !ok && walk->query->failed)
+        outcome = is_ok(set, series, &ok);
     if (outcome || ok || walk->listed_count++ == walk->query->limit)
         return outcome;
+    walk->time_count += series->last_ms != walk->oldest_ms;
+    walk->oldest_ms = series->last_ms;
     *APPEND(walk->open, walk->open_count, walk->open_capacity) =
         (struct listed){.series = *series, .job_hash = hash_job(series)};
     bool is_inside =
@@ -318,7 +328,8 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
             walk->listed_count += end_ms < listed->result_ms && walk->listed_count < walk->query->limit;
             listed->result_ms = end_ms;
         }
-        if (is_new && set->count > LOOKUP_TASK_ITEM_COUNT_MAX && !node_id_is_zero(&item.first.target))
+        if (is_new && set->count > LOOKUP_TASK_ITEM_COUNT_MAX &&
+            walk->time_count >= HISTORY_PAGE_TIME_COUNT_MIN && !node_id_is_zero(&item.first.target))
             walk->listed_count = walk->query->limit;
         if (is_new)
             outcome = list(set, walk, &item, &series);
@@ -373,11 +384,11 @@ static int answer_runs(struct result_set *set, const struct effect_query *query,
 // so the summaries of a per-node job do not crowd out one node's failures.
 static int answer_results(struct result_set *set, const struct effect_query *query)
 {
-#define RESULTS                                                                                              \
-    "SELECT ledger, position FROM item INDEXED BY item_job WHERE job = ?1 AND last <= ?2 AND target = "      \
-    "?3 AND "
-    static const char ok[] = RESULTS "status = 9 ORDER BY last DESC LIMIT MIN(?4, 1)";
-    static const char failed[] = RESULTS "status IN (1, 2, 3, 5, 7, 8) ORDER BY last DESC LIMIT ?4";
+#define NEWEST(status)                                                                                       \
+    SERIES_SELECT("ledger, position, last", e, "?3", "job = ?1 AND last <= ?2 AND target = ?3 AND " status)  \
+    "ORDER BY last DESC "
+    static const char ok[] = NEWEST("status = 9") "LIMIT MIN(?4, 1)";
+    static const char failed[] = NEWEST("status IN (1, 2, 3, 5, 7, 8)") "LIMIT ?4";
     const struct sql_value *values = SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(until_of(query)),
                                                 SQL_NODE(query->target), SQL_NUMBER(query->limit));
     int outcome = gather(set, ok, values);

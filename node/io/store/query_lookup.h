@@ -8,8 +8,9 @@
 enum {
     LOOKUP_LIMIT_MAX = 10000, // maximum number of due times, segments or event-log entries per reply
     LOOKUP_STEP_COUNT_MAX = 50 * 1000 * 1000, // SQLite VM steps allowed per query; a few seconds of work
-    LOOKUP_TASK_ITEM_COUNT_MAX =
-        32 * 1024, // a reply with this many items lists no further run that has tasks
+    // A reply with this many items lists no further run that has tasks, once it has the runs of
+    // HISTORY_PAGE_TIME_COUNT_MIN milliseconds
+    LOOKUP_TASK_ITEM_COUNT_MAX = 32 * 1024,
     LOOKUP_ITEM_COUNT_MAX = 256 * 1024,
     // When searching for a run id, at most this many of the newest records that cover several due times are
     // examined.

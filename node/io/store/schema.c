@@ -105,6 +105,8 @@ static const char *const STEPS[] = {
     // The segment's struct ledger_cut; `cut_until` is NULL if it has none.
     ("ALTER TABLE segment ADD cut_from INTEGER; ALTER TABLE segment ADD cut_until INTEGER;"
      "CREATE INDEX segment_cut ON segment (run, cut_until) WHERE cut_until IS NOT NULL;"),
+    // Finds one node's task among the thousands of a run (SERIES_SELECT).
+    "CREATE INDEX item_task ON item (job, target, last) WHERE +target >= x'0000000000000001';",
 };
 
 size_t schema_version(void)

@@ -38,9 +38,22 @@ struct series {
 #a ".last >= " #b ".first AND " #a ".last <= " #b ".last + " SERIES_LONG_MS " AND " #a ".first <= " #b   \
        ".last"
 
+// Selects `columns` of the items, called `as`, that meet `condition`. That must name the job, and require the
+// target `target`. Tasks that are bound to a node have an index of their own, which other items do not pay
+// for; only one of the two halves is executed. The unary plus keeps SQLite from searching by that range of
+// targets.
+#define SERIES_FIRST_NODE "x'0000000000000001'"
+#define SERIES_SELECT(columns, as, target, condition)                                                        \
+    "SELECT " columns " FROM item " #as " INDEXED BY item_job WHERE " target " < " SERIES_FIRST_NODE         \
+    " AND " condition " UNION ALL SELECT " columns " FROM item " #as " INDEXED BY item_task WHERE +" #as     \
+    ".target >= " SERIES_FIRST_NODE " AND " condition " "
+// Likewise for the items that overlap the outer row `i`, except for long ones that end much later.
+#define SERIES_MEETING(columns, as, condition)                                                               \
+    SERIES_SELECT(columns, as, "i.target", SERIES_SAME(as, i) " AND " SERIES_MEETS(as, i) " AND " condition)
+
 // Selects (ledger, position, run) of the items that overlap the series bound by SERIES_VALUES.
 #define SERIES_ITEMS                                                                                         \
-    "SELECT ledger, position, run FROM item WHERE" SERIES_IS "AND" SERIES_NEAR                               \
+    SERIES_SELECT("ledger, position, run", e, "?5", SERIES_IS "AND" SERIES_NEAR)                             \
     "UNION ALL SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES_IS "AND" SERIES_FAR
 
 // Selects `columns` of the items that overlap the period from ?2 to ?3, newest first. `which` is "" or a

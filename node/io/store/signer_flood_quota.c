@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/io/store/series.h"
+#include "node/ledger/run_kind.h"
 
 enum { MINUTE_LONG = -1 }; // special minute number under which items that span more than a minute are counted
 
@@ -13,13 +14,14 @@ void quota_deinit(struct quota *quota)
     *quota = (struct quota){0};
 }
 
-static uint64_t key_of(const struct node_id *signer, const struct series *series)
+static uint64_t key_of(const struct node_id *signer, const struct series *series, uint64_t count_max)
 {
     bool is_long = series->last_ms - series->first.due_ms > QUOTA_SPAN_MS;
     struct hasher hasher;
     uint64_t key;
     hasher_start(&hasher, "katydid-quota");
     hasher_add(&hasher, signer->b, sizeof signer->b);
+    hasher_add_u64(&hasher, count_max);
     hasher_add_text(&hasher, series->first.job);
     hasher_add_u64(&hasher, (uint64_t)(is_long ? MINUTE_LONG : series->last_ms / QUOTA_SPAN_MS));
     const struct hash hash = hasher_finish(&hasher);
@@ -51,8 +53,12 @@ bool quota_consume(struct quota *quota, const struct node_id *signer, const stru
         for (size_t i = 0; i < QUOTA_ENTRY_COUNT; i++)
             quota->entries[i].count /= 2;
     }
-    struct quota_entry *entry = find_entry(quota, key_of(signer, series));
-    bool is_allowed = entry->count < QUOTA_COUNT_MAX;
+    const struct node_id *target = &series->first.target;
+    const uint64_t count_max = run_target_of(target) == RUN_ONE_NODE && !node_id_equal(target, signer)
+                                   ? QUOTA_TASK_COUNT_MAX
+                                   : QUOTA_COUNT_MAX;
+    struct quota_entry *entry = find_entry(quota, key_of(signer, series, count_max));
+    bool is_allowed = entry->count < count_max;
     entry->count += is_allowed;
     return is_allowed;
 }

@@ -183,7 +183,7 @@ static bool triggers_differ(const struct control_run *a, const struct control_ru
 static bool has_several_triggers(const struct list *list)
 {
     for (size_t i = 0; i < list->runs.count; i++)
-        for (size_t k = 0; k < i; k++)
+        for (size_t k = 0; !list->runs.rows[i].is_task && k < i; k++)
             if (triggers_differ(&list->runs.rows[i], &list->runs.rows[k]))
                 return true;
     return false;

@@ -6,6 +6,9 @@
 
 #include <cmocka.h>
 
+#include "node/io/store/series.h"
+#include "node/io/store/signer_flood_quota.h"
+#include "node/ledger/history_page.h"
 #include "proto/record/spread_settings.h"
 #include "tests/unit/support/store/support_store.h"
 
@@ -161,12 +164,72 @@ static void a_hold_keeps_a_failed_run_at_the_size_limit(void **state)
     support_rows_deinit(&rows);
 }
 
+static struct ledger_result task_result(int64_t due_ms, unsigned node, enum ledger_status status)
+{
+    struct ledger_occurrence task = support_due("p", due_ms);
+    task.target = (struct node_id){{1, (uint8_t)node, (uint8_t)(node >> 8)}};
+    return support_result(&task, status);
+}
+
+// A scan of the run for each task would exceed the work that a query may do.
+static void one_task_is_found_without_reading_the_others(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    for (unsigned node = 0; node < 2560; node += 32) {
+        struct ledger_result results[64];
+        struct buffer body = {0};
+        for (unsigned i = 0; i < COUNT_OF(results); i++)
+            results[i] = task_result(SUPPORT_WALL_MS, node + i / 2, i % 2 ? LEDGER_OK : LEDGER_FAILED);
+        ledger_results_encode(results, COUNT_OF(results), &body);
+        support_store_sign(fixture, 1, ENVELOPE_RESULT, &body);
+    }
+    support_store_query(
+        fixture,
+        &(struct effect_query){.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/p", .failed = true},
+        &rows);
+    assert_true(!rows.failed && rows.count == 0);
+    support_rows_deinit(&rows);
+}
+
+static void an_owner_may_sign_a_record_for_each_node(void **state)
+{
+    (void)state;
+    CLEANUP(quota_deinit) struct quota quota = {0};
+    const struct series task = {task_result(SUPPORT_WALL_MS, 1, LEDGER_OK).occurrence, SUPPORT_WALL_MS};
+    for (unsigned i = 0; i < 10000; i++) {
+        assert_true(quota_consume(&quota, &(struct node_id){{2}}, &task));
+        assert_int_equal(quota_consume(&quota, &task.first.target, &task), i < QUOTA_COUNT_MAX);
+    }
+}
+
+static void a_page_holds_a_whole_run_of_any_size(void **state)
+{
+    (void)state;
+    struct history_page *page = history_page_new(1, SUPPORT_WALL_MS, 20);
+    for (unsigned i = 0; i < 300; i++) {
+        const struct event_row row = {.kind = EVENT_ROW_RESULT,
+                                      .is.result =
+                                          task_result(SUPPORT_WALL_MS - i % 3 * MINUTE_MS, i, LEDGER_OK)};
+        history_page_row(page, &row, &row.signer);
+    }
+    assert_false(history_page_is_crowded(page));
+    assert_int_equal(history_page_cutoff_ms(page), SUPPORT_WALL_MS - MINUTE_MS);
+    history_page_free(page);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(finished_batches_displace_only_their_own_tasks, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(tasks_of_a_run_count_as_one_due_time, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_page_holds_a_whole_run_of_any_size, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(an_owner_may_sign_a_record_for_each_node, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(one_task_is_found_without_reading_the_others, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(tasks_of_a_successful_chunk_are_not_loaded, support_store_set_up,
                                         support_store_tear_down),
