@@ -9,6 +9,7 @@
 #include "node/cli/output/wrap.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
+#include "proto/base/hash_index.h"
 #include "proto/record/transient_job.h"
 
 enum { TIMEOUT_MS = 3000, PRINTED_COUNT_MAX = 10 };
@@ -80,20 +81,20 @@ static uint32_t *counter_of(struct one_off_item *item, const struct control_run 
 // Counts the latest task of each node, so that a retry replaces a failure.
 static bool count_exec(struct client *client, struct one_off_item *item)
 {
-    AUTO_FREE struct node_id *counted = NULL;
-    size_t count = 0, capacity = 0;
+    CLEANUP(hash_index_deinit) struct hash_index counted = {0};
     uint32_t *latest_run = NULL;
     client_send(client, &(struct control_request){.kind = CONTROL_RUNS, .job = item->name});
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
         const struct control_run *row = &reply.is.run;
         latest_run = latest_run ? latest_run : counter_of(item, row);
-        if (!node_id_is_zero(&row->target) && !node_id_is_among(&row->target, counted, count)) {
-            *APPEND(counted, count, capacity) = row->target;
+        const uint64_t node = short_hash(row->target.b, bytes_of_text(""));
+        if (!node_id_is_zero(&row->target) && !hash_index_get(&counted, node)) {
+            hash_index_put(&counted, node, 1);
             ++*counter_of(item, row);
         }
     }
     // Tasks can lack a row: all nodes are offline, or a rollout has not reached them.
-    if (count == item->ok_count && latest_run != &item->ok_count)
+    if (counted.count == item->ok_count && latest_run != &item->ok_count)
         ++*(clock_wall_ms() > item->expires_ms && latest_run != &item->running_count ? &item->unrun_count
                                                                                      : &item->waiting_count);
     return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;

@@ -101,6 +101,7 @@ enum {
     ANSWER_WAIT_POLL_MS_MAX = 5000,
     ANSWER_WAIT_TASK_MS = 4, // pause between two queries for each task, since a query reads all tasks again
     ANSWER_WAIT_MANY_COUNT = 100, // with fewer tasks, that pause shrinks in proportion
+    ANSWER_WAIT_REST_MS_MAX = 8000,
     // How long to keep waiting for news of a manual run after its request has expired
     ANSWER_WAIT_LONGEST_MS = 15000,
 };
@@ -130,9 +131,9 @@ static void wait_longer(struct api *api, struct answer *answer, size_t task_coun
     const uint64_t now_ms = api->self->now_ms;
     const uint64_t poll_ms = MIN_OF((now_ms - answer->began_ms) / 2, (uint64_t)ANSWER_WAIT_POLL_MS_MAX);
     answer->stage = ANSWER_WAITING;
-    answer->rest_ms = now_ms + task_count * ANSWER_WAIT_TASK_MS *
-                                   MIN_OF(task_count, (size_t)ANSWER_WAIT_MANY_COUNT) /
-                                   ANSWER_WAIT_MANY_COUNT;
+    const uint64_t rest_ms = task_count * ANSWER_WAIT_TASK_MS *
+                             MIN_OF(task_count, (size_t)ANSWER_WAIT_MANY_COUNT) / ANSWER_WAIT_MANY_COUNT;
+    answer->rest_ms = now_ms + MIN_OF(rest_ms, (uint64_t)ANSWER_WAIT_REST_MS_MAX);
     uint64_t next_ms =
         answer->rest_ms + (answer->is_stale ? 0 : MAX_OF(poll_ms, (uint64_t)ANSWER_WAIT_POLL_MS));
     if (answer->limit)

@@ -21,6 +21,7 @@ enum {
     PROGRESS_MS_MIN = 250,
     PROGRESS_MS_MAX = 1000,
     PROGRESS_NODE_MS = 4,
+    PROGRESS_NODES_MS_MAX = 7000,
     SLOW_MS = 10 * 1000, // after this, the nodes that have not finished are named
 };
 
@@ -109,7 +110,7 @@ static int cancel_offline(struct session *session, const struct exec_nodes *node
     for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
         if (node->state == EXEC_OFFLINE && !node->is_left_out && !node->task.has_run)
             offline[count++] = node->id;
-    for (size_t at = 0; at < count; at += LIMIT_TARGET_COUNT_MAX) {
+    for (size_t at = 0; at < count; at += is_rolling ? count : LIMIT_TARGET_COUNT_MAX) {
         const struct run_request request = {
             .action = RUN_REQUEST_CANCEL,
             .targets = offline + at,
@@ -166,7 +167,9 @@ static int follow(struct session *session, struct exec_report *report)
         if (waited_ms >= SLOW_MS && !is_noticed && !(nodes->style == EXEC_PLAIN && nodes->items->offset))
             notice_slow(nodes);
         is_noticed = waited_ms >= SLOW_MS;
-        RETURN_IF_ERROR(exec_nodes_update(nodes, (uint32_t)(wait_ms + PROGRESS_NODE_MS * nodes->count)));
+        RETURN_IF_ERROR(exec_nodes_update(
+            nodes,
+            (uint32_t)(wait_ms + MIN_OF(PROGRESS_NODE_MS * nodes->count, (size_t)PROGRESS_NODES_MS_MAX))));
         if (is_interrupted)
             RETURN_IF_ERROR(cancel_all(session, report));
         exec_report_progress(report);

@@ -9,6 +9,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/sorted_array.h"
 
 enum { FOLLOWER_COUNT_MAX = 24 }; // of the agent's 64 control connections
 
@@ -25,6 +26,7 @@ void exec_nodes_deinit(struct exec_nodes *nodes)
         buffer_deinit(&nodes->items[i].output[0]);
         buffer_deinit(&nodes->items[i].output[1]);
     }
+    free(nodes->by_id);
     free(nodes->items);
 }
 
@@ -38,6 +40,14 @@ size_t exec_nodes_count(const struct exec_nodes *nodes, enum exec_state state)
 
 // --- membership ---
 
+static struct exec_node *find_node(const struct exec_nodes *nodes, const struct node_id *id)
+{
+    size_t at;
+    return sorted_find(SORTED(nodes->by_id, nodes->count, sorted_pointers_by_node), id, &at)
+               ? nodes->by_id[at]
+               : NULL;
+}
+
 static void note_member(struct exec_node *node, const struct control_member *member)
 {
     node->is_offline = member->state != CONTROL_ALIVE && member->state != CONTROL_SUSPECT;
@@ -49,7 +59,7 @@ static void read_members(struct exec_nodes *nodes)
     struct control_reply reply;
     client_send(nodes->client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(nodes->client, CONTROL_REPLY_MEMBER, &reply)) {
-        struct exec_node *node = FIND_BY(nodes->items, nodes->count, id, &reply.is.member.node);
+        struct exec_node *node = find_node(nodes, &reply.is.member.node);
         if (node && !node->is_left_out)
             note_member(node, &reply.is.member);
     }
@@ -58,6 +68,20 @@ static void read_members(struct exec_nodes *nodes)
 static int by_name(const void *left, const void *right)
 {
     return strverscmp(((const struct exec_node *)left)->name, ((const struct exec_node *)right)->name);
+}
+
+static int by_id(const void *left, const void *right)
+{
+    return sorted_pointers_by_node(left, &(*(struct exec_node *const *)right)->id);
+}
+
+static void sort_nodes(struct exec_nodes *nodes)
+{
+    qsort(nodes->items, nodes->count, sizeof *nodes->items, by_name);
+    nodes->by_id = base_alloc(nodes->count, sizeof(struct exec_node *));
+    for (size_t i = 0; i < nodes->count; i++)
+        nodes->by_id[i] = &nodes->items[i];
+    qsort(nodes->by_id, nodes->count, sizeof(struct exec_node *), by_id);
 }
 
 int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definition)
@@ -94,11 +118,11 @@ int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definit
     if (worker_count)
         print_notice("leaving out %s; add --workers to run on workers too",
                      print_count(worker_count, "worker").text);
+    sort_nodes(nodes);
     if (is_unsure) { // an agent that has just started answers this once it has heard from its peers
         client_execute(nodes->client, &(struct control_request){.kind = CONTROL_STATUS});
         read_members(nodes);
     }
-    qsort(nodes->items, nodes->count, sizeof *nodes->items, by_name);
     return COMMAND_DONE;
 }
 
@@ -195,7 +219,7 @@ static void finish_output(struct exec_nodes *nodes, struct exec_node *node)
 
 static void note_row(struct exec_nodes *nodes, const struct control_run *row)
 {
-    struct exec_node *node = FIND_BY(nodes->items, nodes->count, id, &row->target);
+    struct exec_node *node = find_node(nodes, &row->target);
     if (node_id_is_zero(&row->target)) {
         nodes->has_ended = run_status_of_reply(row) != LEDGER_OPEN;
         reason_copy(nodes->reason.packed, sizeof nodes->reason.packed, row->reason);

@@ -41,6 +41,8 @@ struct exec_node {
     bool is_incomplete;  // some output was dropped or could not be fetched
     bool is_explained;   // the reason for the final state has been added to `output`
     bool is_printed;     // the final state has been printed
+    struct exec_node *first_alike,
+        *next_alike; // list of the nodes whose pending output may fold with this one's
 };
 
 struct exec_nodes {
@@ -50,7 +52,8 @@ struct exec_nodes {
     enum exec_style style;
     bool is_collecting; // output is read only at the end
     bool is_listed;     // the definition selects more nodes than these, so the run request must name them
-    struct exec_node *items; // owned, sorted by name
+    struct exec_node *items;  // owned, sorted by name
+    struct exec_node **by_id; // owned; the same nodes
     size_t count, capacity;
     size_t follower_count;
     bool has_ended;       // nothing more will happen on the online nodes

@@ -9,6 +9,7 @@
 #include "node/io/json/reply_json.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
+#include "proto/base/hash_index.h"
 #include "proto/record/transient_job.h"
 
 enum {
@@ -115,22 +116,45 @@ static bool folds_with(const struct exec_node *first, const struct exec_node *ot
            strcmp(state_text(first).text, state_text(other).text) == 0;
 }
 
-// Moves the next lines of `first` into a new block, and removes them from every node that has them too.
-static void add_block(struct exec_nodes *nodes, const struct exec_node *first, struct blocks *blocks)
+// Links the nodes that have something to print: all that are running, and finished ones by their output.
+static void link_alike(struct exec_nodes *nodes)
 {
-    AUTO_FREE bool *is_folded = base_alloc(nodes->count, sizeof *is_folded);
-    struct block block = {.first = first};
-    size_t size = first->output->size;
+    CLEANUP(hash_index_deinit) struct hash_index firsts = {0};
     for (size_t i = 0; i < nodes->count; i++) {
-        is_folded[i] = folds_with(first, &nodes->items[i]);
-        const size_t common = is_folded[i] ? common_size(first, &nodes->items[i]) : size;
+        struct exec_node *node = &nodes->items[i];
+        node->first_alike = node->next_alike = NULL;
+        if (!has_pending(node))
+            continue;
+        const uint64_t key =
+            node->state == EXEC_OPEN ? 0 : short_hash(nodes->request.hash.b, buffer_view(node->output));
+        hash_index_put(&firsts, key, i + 1);
+        node->first_alike = &nodes->items[hash_index_get(&firsts, key) - 1];
+    }
+    for (size_t i = nodes->count; i-- > 0;) {
+        struct exec_node *node = &nodes->items[i];
+        if (!node->first_alike || node->first_alike == node)
+            continue;
+        node->next_alike = node->first_alike->next_alike;
+        node->first_alike->next_alike = node;
+    }
+}
+
+// Moves the next lines of `first` into a new block, and removes them from every node that has them too.
+static void add_block(const struct exec_node *first, struct blocks *blocks)
+{
+    AUTO_FREE struct exec_node **folded = NULL;
+    struct block block = {.first = first};
+    size_t size = first->output->size, count = 0, capacity = 0;
+    for (struct exec_node *node = first->first_alike; node; node = node->next_alike) {
+        if (!folds_with(first, node))
+            continue;
+        *APPEND(folded, count, capacity) = node;
+        const size_t common = common_size(first, node);
         size = MIN_OF(size, common);
     }
     buffer_add(&block.lines, first->output->data, size);
-    for (size_t i = 0; i < nodes->count; i++) {
-        struct exec_node *node = &nodes->items[i];
-        if (!is_folded[i])
-            continue;
+    for (size_t i = 0; i < count; i++) {
+        struct exec_node *node = folded[i];
         buffer_add_format(&block.names, "%s%s", block.names.size ? " " : "", node->name);
         buffer_drop_front(node->output, size);
         node->is_printed = node->state != EXEC_OPEN;
@@ -184,11 +208,12 @@ void exec_report_progress(struct exec_report *report)
         if (!node->pending_ms && has_pending(node))
             node->pending_ms = now_ms;
     }
+    link_alike(nodes);
     for (enum exec_state state = EXEC_OPEN; state < EXEC_STATE_COUNT; state++)
         for (const struct exec_node *node = nodes->items; node < end; node++)
             while (node->state == state && node->pending_ms &&
                    (nodes->has_ended || nodes->count == 1 || now_ms - node->pending_ms >= FOLD_MS))
-                add_block(nodes, node, &blocks);
+                add_block(node, &blocks);
     for (size_t i = 0; i < blocks.count; i++)
         if (blocks.items[i].names.size <= NAME_WIDTH_MAX)
             report->name_width = MAX_OF(report->name_width, blocks.items[i].names.size);
