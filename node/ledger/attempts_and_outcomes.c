@@ -146,7 +146,7 @@ struct attempt *attempts_find_attempt(const struct attempts_row *due, const stru
     return FIND_BY(due->attempts, due->attempt_count, run, run);
 }
 
-static struct attempt *attempt_add(const struct attempt_table *table, struct attempts_row *due,
+static struct attempt *attempt_add(struct attempt_table *table, struct attempts_row *due,
                                    const struct row_run *run)
 {
     size_t at = due->attempt_count;
@@ -158,6 +158,7 @@ static struct attempt *attempt_add(const struct attempt_table *table, struct att
                               .executor = run->executor,
                               .generation = run->generation,
                               .takeover = table->takeover};
+    OWN(table, attempt_bound)++;
     return added;
 }
 
@@ -266,11 +267,11 @@ void attempts_skip(struct attempt_table *table, const struct ledger_skip *skip)
         return;
     if (run_kind_of(first) != RUN_CALENDAR)
         find_or_add(table, first, first->due_ms)->is_provisional = is_provisional;
-    for (size_t i = 0; i < table->count; i++) {
-        struct attempts_row *due = &table->items[i];
-        const struct attempts_key *key = &due->key;
-        if (key->due_ms >= first->due_ms && key->due_ms <= skip->last_due_ms &&
-            hash_equal(&key->cause, &first->cause) && attempts_key_compare_series(key, &one) == 0) {
+    const struct attempts_key last = attempts_key_of(first, skip->last_due_ms);
+    size_t at;
+    for ((void)find(table, &one, &at); at < table->count && compare(&table->items[at], &last) <= 0; at++) {
+        struct attempts_row *due = &table->items[at];
+        if (hash_equal(&due->key.cause, &first->cause) && attempts_key_compare_series(&due->key, &one) == 0) {
             add_skip(due, skip);
             raise_status(due, skip->status, skip->at_ms);
         }
@@ -404,15 +405,11 @@ struct attempt *attempts_find_fanout(const struct attempts_row *due)
     return NULL;
 }
 
-bool attempts_was_running(const struct attempt_table *table, const struct run_id *run,
+bool attempts_was_running(const struct attempts_row *due, const struct run_id *run,
                           const struct ledger_epoch *epoch)
 {
-    for (size_t i = 0; i < table->count; i++) {
-        const struct attempt *attempt = attempts_find_attempt(&table->items[i], run);
-        if (attempt)
-            return ledger_epoch_compare(&attempt->running, epoch) == 0;
-    }
-    return false;
+    const struct attempt *attempt = due ? attempts_find_attempt(due, run) : NULL;
+    return attempt && ledger_epoch_compare(&attempt->running, epoch) == 0;
 }
 
 bool attempts_is_unqueried(const struct attempt_table *table, const struct attempts_row *due,
@@ -587,6 +584,7 @@ static void defragment(struct attempt_table *table)
 void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
 {
     size_t settled = 0, kept = 0;
+    OWN(table, attempt_bound) = 0;
     evict_tasks(table, before_ms);
     const int64_t causes_ms = causes_before_ms(table, before_ms);
     for (size_t i = 0; i < table->count; i++)
@@ -603,6 +601,7 @@ void attempts_evict(struct attempt_table *table, int64_t before_ms, size_t keep)
             settled--;
             continue;
         }
+        OWN(table, attempt_bound) += (uint32_t)due->attempt_count;
         table->items[kept++] = *due;
     }
     assert(kept >= MIN_OF(keep, table->count));

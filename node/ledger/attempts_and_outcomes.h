@@ -99,7 +99,8 @@ struct attempt_table {
     WRITTEN_BY(attempts, struct finished_causes *, finished);
     // Owned; NULL until an at-most-once attempt fails (failure_receipts.h)
     WRITTEN_BY(attempts, struct receipts *, receipts);
-    WRITTEN_BY(attempts, uint32_t, takeover); // number of takeovers that this node has started
+    WRITTEN_BY(attempts, uint32_t, takeover);      // number of takeovers that this node has started
+    WRITTEN_BY(attempts, uint32_t, attempt_bound); // the rows have at most this many attempts in all
 };
 
 struct attempts_key attempts_key_of(const struct ledger_occurrence *occurrence, int64_t due_ms);
@@ -199,7 +200,8 @@ void attempts_clear_running(struct attempt_table *table);
 // Returns the occurrence's attempt if it is a fan-out run whose tasks this node is scheduling, or NULL. The
 // attempt may have been started by an earlier owner of the job.
 struct attempt *attempts_find_fanout(const struct attempts_row *due);
-bool attempts_was_running(const struct attempt_table *table, const struct run_id *run,
+// `due` may be NULL.
+bool attempts_was_running(const struct attempts_row *due, const struct run_id *run,
                           const struct ledger_epoch *epoch);
 // Returns true if the occurrence has an attempt from before `epoch` that this node learned of only after it
 // began taking over the job. The takeover did not ask any peer about that attempt, so it may have a result

@@ -1,6 +1,7 @@
 #include "node/ledger/rollout_batches.h"
 
 #include "node/ledger/run_outcome.h"
+#include "proto/base/sorted_array.h"
 #include "proto/record/definition.h"
 
 static int64_t last_claimed_ms(const struct attempts_row *task)
@@ -77,15 +78,43 @@ bool rollout_is_watched(const struct attempts_row *parent, const struct attempts
     return run_status_so_far(task) == LEDGER_OK && (!ended || last_claimed_ms(task) > ended->ended_ms);
 }
 
-bool rollout_is_canary(const struct attempt_table *table, const struct attempts_row *task,
-                       uint32_t canary_count)
+int64_t rollout_canaries_ms(const struct attempt_table *table, const struct attempts_row *parent,
+                            uint32_t canary_count)
 {
-    const struct attempts_key parent = attempts_parent_of(&task->key);
-    uint32_t earlier_count = 0;
-    for (const struct attempts_row *other = NULL; (other = attempts_next_task(table, &parent, other));)
-        earlier_count +=
-            run_status_so_far(other) == LEDGER_OK && last_claimed_ms(other) < last_claimed_ms(task);
-    return earlier_count < canary_count;
+    AUTO_FREE int64_t *first_ms = NULL;
+    size_t count = 0, capacity = 0, at;
+    if (!canary_count)
+        return INT64_MIN;
+    for (const struct attempts_row *task = NULL; (task = attempts_next_task(table, &parent->key, task));) {
+        const int64_t claimed_ms = last_claimed_ms(task);
+        if (run_status_so_far(task) != LEDGER_OK)
+            continue;
+        (void)sorted_find(SORTED(first_ms, count, sorted_by_int64), &claimed_ms, &at);
+        *SORTED_INSERT(first_ms, count, capacity, at) = claimed_ms;
+        count = MIN_OF(count, (size_t)canary_count);
+    }
+    return count ? first_ms[count - 1] : INT64_MAX;
+}
+
+bool rollout_is_canary(const struct attempts_row *task, int64_t canaries_ms)
+{
+    return last_claimed_ms(task) <= canaries_ms;
+}
+
+bool rollout_awaits_others(const struct attempt_table *table, const struct definition *definition,
+                           const struct attempts_key *key)
+{
+    const struct attempts_key parent = attempts_parent_of(key);
+    const struct attempts_row *own = run_target_of(&key->target) == RUN_ONE_NODE ? attempts_find(table, key)
+                                                                                 : NULL,
+                              *task = own;
+    if (!own)
+        return false;
+    do { // once round the tasks; NULL leads to the first
+        if (task && run_task_of_attempts(definition, task).status == LEDGER_OPEN)
+            return task != own;
+    } while ((task = attempts_next_task(table, &parent, task)) != own);
+    return false;
 }
 
 bool rollout_must_stop(const struct rollout *rollout, const struct spread *parts, uint32_t count)

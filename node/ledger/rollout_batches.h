@@ -17,9 +17,6 @@
 struct definition;
 struct spread;
 
-// Most nodes of one rollout. The records of all its tasks must fit into one takeover reply.
-enum { ROLLOUT_NODE_COUNT_MAX = 2048 };
-
 struct rollout { // summary of the tasks in the attempt table
     struct run_outcome tasks;
     uint32_t fresh_count; // number of failures since the rollout was last stopped
@@ -39,9 +36,14 @@ bool rollout_is_idle(const struct attempts_row *parent, int64_t resumed_ms);
 // Returns true if the task succeeded after the rollout's latest result. Its node must then stay online for
 // the rollout to continue.
 bool rollout_is_watched(const struct attempts_row *parent, const struct attempts_row *task);
-// Returns true if the task was among the first `canary_count` to succeed.
-bool rollout_is_canary(const struct attempt_table *table, const struct attempts_row *task,
-                       uint32_t canary_count);
+// Returns the wall time by which the canaries, the first `canary_count` tasks to succeed, had been claimed.
+int64_t rollout_canaries_ms(const struct attempt_table *table, const struct attempts_row *parent,
+                            uint32_t canary_count);
+bool rollout_is_canary(const struct attempts_row *task, int64_t canaries_ms);
+// Returns true if the task has ended and another of its run has not, so that the rollout has nothing to
+// decide. With k open tasks among n it looks at about n / k.
+bool rollout_awaits_others(const struct attempt_table *table, const struct definition *definition,
+                           const struct attempts_key *key);
 // Returns true if the rolling run was stopped and has not been resumed since.
 bool rollout_is_stopped(const struct attempts_row *parent, int64_t resumed_ms);
 // Returns true if the task failed before the rollout was last stopped and has had no attempt since.

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "node/cli/output/print.h"
-#include "node/ledger/rollout_batches.h"
 #include "proto/base/typo_suggestion.h"
 
 static const void *copy(struct arena *arena, const void *items, size_t count, size_t size)
@@ -159,9 +158,6 @@ static int check_spread(const struct definition *definition, size_t matching)
         return print_failure(
             "%s: needs %u nodes, but only %s; request fewer nodes, or %u shards, which can share a node", job,
             count, match.text, count);
-    if (spread->kind == SPREAD_ROLLING && matching > ROLLOUT_NODE_COUNT_MAX)
-        return print_failure("%s: a rolling run covers at most %d nodes, but %s; select fewer with a label",
-                             job, ROLLOUT_NODE_COUNT_MAX, match.text);
     if (spread->kind == SPREAD_SHARDS && matching && matching < count)
         print_notice("%s: %u shards, but only %s; some nodes will run several shards", job, count,
                      match.text);

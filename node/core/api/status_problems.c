@@ -322,7 +322,7 @@ static void find_refused_workers(const struct api *api, struct problem_list *fou
 static struct reason describe_unanswered(const struct api *api, const struct node_id *id)
 {
     const struct owner_view *view = owner_view_get(api->jobs);
-    const struct owner_view_node *owner = FIND_BY(view->nodes, view->count, rank.id, id);
+    const struct owner_view_node *owner = owner_view_find(view, id);
     char names[UNKNOWN_JOBS_SIZE] = "";
     size_t more = 0;
     JOBS_FOR_EACH (i, api->jobs) {

@@ -27,7 +27,6 @@
 #include "node/core/triggers/sources/stored_joins.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
-#include "node/ledger/rollout_batches.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/ids.h"
 #include "proto/record/ledger_records.h"
@@ -156,6 +155,18 @@ static size_t quota_below(const struct ingest *ingest, size_t excess_max)
                                                       : LEDGER_APPLY_PER_SIGNER_MAX;
 }
 
+// Returns how many further attempts the tasks of a fan-out run may take. A worker never owns a rollout over
+// others.
+static size_t quota_for_tasks(const struct ingest *ingest, const struct job *job,
+                              const struct node_id *signer)
+{
+    enum { ROLLOUT_COUNT = 4096, NODE_COUNT = 8 };
+    if (job->spec.fanout_kind != SPREAD_ROLLING)
+        return job->spec.fanout_kind ? 2 * SPREAD_COUNT_MAX : 0;
+    return ROLLOUT_COUNT +
+           (fleet_is_worker(ingest->fleet, signer) ? 0 : NODE_COUNT * ingest->self->directory.nodes.count);
+}
+
 // Makes room in memory for `count` more attempts of `signer`. At the limit, the signer's oldest finished
 // occurrences give way, since they are on disk. Returns false if the limit is taken up by unfinished ones.
 static bool reserve_quota(struct ingest *ingest, struct job *job, const struct node_id *signer,
@@ -163,11 +174,10 @@ static bool reserve_quota(struct ingest *ingest, struct job *job, const struct n
 {
     if (!count)
         return true;
-    const size_t task_count = job->spec.fanout_kind == SPREAD_ROLLING ? 2 * ROLLOUT_NODE_COUNT_MAX
-                              : job->spec.fanout_kind                 ? 2 * SPREAD_COUNT_MAX
-                                                                      : 0;
+    const size_t task_count = quota_for_tasks(ingest, job, signer);
     const size_t kept_count = task_count + quota_below(ingest, LEDGER_APPLY_MANY_COUNT);
-    const size_t needed = is_self(ingest, signer) ? 0 : attempts_count_of(&job->attempts, signer) + count;
+    const bool has_room = is_self(ingest, signer) || job->attempts.attempt_bound + count <= kept_count;
+    const size_t needed = has_room ? 0 : attempts_count_of(&job->attempts, signer) + count;
     if (needed > kept_count) {
         // Evict an eighth more than necessary, so that not every record has to do this.
         attempts_evict_oldest(&job->attempts, signer, needed - kept_count + kept_count / 8);
@@ -363,7 +373,8 @@ static void apply_result(struct ingest *ingest, struct job *job, const struct ev
         ingest->self->is_ready && job->ownership.role == OWNER_STATE_OWNER && !is_self(ingest, &row->signer);
     // Accept the result of a run that was in progress on another node when we took the job over, even if it
     // is dated in the future. That node's clock may be ahead of ours.
-    bool is_awaited = is_owned && attempts_was_running(&job->attempts, &result->run, &job->ownership.epoch);
+    bool is_awaited = is_owned && attempts_was_running(attempts_find(&job->attempts, &key), &result->run,
+                                                       &job->ownership.epoch);
     if ((row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) && !is_awaited) ||
         !reserve_quota(ingest, job, &row->signer, count_new_runs(job, row)))
         return;

@@ -9,7 +9,6 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
-#include "proto/base/sorted_array.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
@@ -294,11 +293,6 @@ static struct hash key_of(const struct job *job, const struct attempts_key *key)
                : jobs_occurrence_id(job, &(struct attempts_key){.target = key->target}).hash;
 }
 
-static int compare_view_node(const void *element, const void *id)
-{
-    return sorted_by_node(&((const struct owner_view_node *)element)->rank.id, id);
-}
-
 bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *request,
                       struct node_id *ret_node)
 {
@@ -319,13 +313,10 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
         return false;
     if (run_target_of(&request->key->target) == RUN_NUMBERED)
         find_tasks(&choice);
-    size_t first = 0, end = view->count;
-    if (is_pinned(request->key))
-        end = sorted_find(SORTED(view->nodes, view->count, compare_view_node), &request->key->target, &first)
-                  ? first + 1
-                  : 0;
-    for (size_t i = first; i < end; i++) {
-        const struct owner_view_node *node = &view->nodes[i];
+    const struct owner_view_node *first =
+        is_pinned(request->key) ? owner_view_find(view, &request->key->target) : view->nodes;
+    for (size_t i = 0; first && i < (is_pinned(request->key) ? 1 : view->count); i++) {
+        const struct owner_view_node *node = &first[i];
         if (!is_allowed(&choice, &node->rank.id) || !owner_may_run(job, &reach, node))
             continue;
         const struct candidate candidate = rate_node(&choice, node);

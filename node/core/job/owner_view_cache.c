@@ -10,6 +10,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
+#include "proto/base/sorted_array.h"
 #include "proto/record/member_records.h"
 
 #include <string.h>
@@ -147,6 +148,18 @@ struct hash owner_view_hash(const struct jobs *jobs)
 struct hash owner_view_peers_hash(const struct jobs *jobs)
 {
     return hash_view(jobs, false);
+}
+
+static int compare_view_node(const void *element, const void *id)
+{
+    return sorted_by_node(&((const struct owner_view_node *)element)->rank.id, id);
+}
+
+const struct owner_view_node *owner_view_find(const struct owner_view *view, const struct node_id *id)
+{
+    size_t at;
+    return sorted_find(SORTED(view->nodes, view->count, compare_view_node), id, &at) ? &view->nodes[at]
+                                                                                     : NULL;
 }
 
 const struct owner_view *owner_view_get(struct jobs *jobs)

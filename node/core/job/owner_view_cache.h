@@ -48,5 +48,6 @@ struct hash owner_view_peers_hash(const struct jobs *jobs);
 // Returns the cached list of the nodes that take part in owner ranking, rebuilding it if it is out of date.
 // The next call may invalidate the result.
 const struct owner_view *owner_view_get(struct jobs *jobs);
+const struct owner_view_node *owner_view_find(const struct owner_view *view, const struct node_id *id);
 
 #endif

@@ -18,7 +18,7 @@
 #include "node/core/transport/links.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/attempts_and_outcomes.h"
-#include "node/ledger/rollout_batches.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -61,7 +61,10 @@ static void clear_peers(struct job *job)
 
 static struct job_takeover_peer *find_peer(const struct job *job, const struct node_id *id)
 {
-    return FIND_BY(jobs_takeover(job)->peers, jobs_takeover(job)->peer_count, id, id);
+    const struct job_takeover *takeover = jobs_takeover(job);
+    return takeover->peer_count
+               ? bsearch(id, takeover->peers, takeover->peer_count, sizeof *takeover->peers, sorted_by_node)
+               : NULL;
 }
 
 bool takeover_is_queried(const struct job *job, const struct node_id *id)
@@ -106,7 +109,9 @@ static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const s
         return;
     jobs_wake(takeovers->jobs, job);
     struct job_takeover *takeover = edit(job);
-    *APPEND(takeover->peers, takeover->peer_count, takeover->peer_capacity) =
+    size_t at;
+    (void)sorted_find(SORTED(takeover->peers, takeover->peer_count, sorted_by_node), id, &at);
+    *SORTED_INSERT(takeover->peers, takeover->peer_count, takeover->peer_capacity, at) =
         (struct job_takeover_peer){.id = *id, .asked_ms = takeovers->self->now_ms};
     mark_unsent(takeovers, job);
 }
@@ -154,7 +159,7 @@ static void add_executors(struct takeovers *takeovers, struct job *job)
             const struct attempt *attempt = &due->attempts[k];
             if (attempt->status == LEDGER_OPEN && attempts_is_remote(attempt) &&
                 takeover_is_unsettled(takeovers, job, due))
-                add_peer_up_to(takeovers, job, &attempt->executor, JOBS_QUERIED_MAX + ROLLOUT_NODE_COUNT_MAX);
+                add_peer_up_to(takeovers, job, &attempt->executor, LIMIT_MEMBER_COUNT_MAX);
         }
     }
 }
@@ -364,18 +369,13 @@ void takeover_repeat_all(struct takeovers *takeovers)
     }
 }
 
-// Returns the job's takeover request that has not yet been sent to `to`, or NULL if there is none. If `to` is
-// NULL, a request to any node matches. `job` may be NULL for a deleted job.
+// Returns the job's takeover request that has not yet been sent to `to`, or NULL. `job` may be NULL.
 static struct job_takeover_peer *find_unsent(struct takeovers *takeovers, const struct job *job,
                                              const struct node_id *to)
 {
-    for (size_t i = 0; job && job->ownership.role != OWNER_STATE_NONE && i < jobs_takeover(job)->peer_count;
-         i++) {
-        struct job_takeover_peer *peer = &jobs_takeover(job)->peers[i];
-        if (!peer->sent && (!to || node_id_equal(&peer->id, to)) && owes_reply(takeovers, peer))
-            return peer;
-    }
-    return NULL;
+    struct job_takeover_peer *peer =
+        job && job->ownership.role != OWNER_STATE_NONE ? find_peer(job, to) : NULL;
+    return peer && !peer->sent && owes_reply(takeovers, peer) ? peer : NULL;
 }
 
 static void send_requests(struct takeovers *takeovers, const struct node_id *to,
@@ -434,11 +434,14 @@ static void send_to_peer(struct takeovers *takeovers, size_t from, const struct 
 // Sends the unsent takeover requests for the job at queue index `at`. Returns false if some must still wait.
 static bool send_for_job(struct takeovers *takeovers, size_t at, const struct job *job)
 {
-    for (size_t i = 0; job && i < jobs_takeover(job)->peer_count; i++)
-        if (find_unsent(takeovers, job, &jobs_takeover(job)->peers[i].id) &&
-            window_for(takeovers, &jobs_takeover(job)->peers[i].id))
-            send_to_peer(takeovers, at, &jobs_takeover(job)->peers[i].id);
-    return !find_unsent(takeovers, job, NULL);
+    bool is_sent = true;
+    for (size_t i = 0; job && i < jobs_takeover(job)->peer_count; i++) {
+        const struct node_id *to = &jobs_takeover(job)->peers[i].id;
+        if (find_unsent(takeovers, job, to) && window_for(takeovers, to))
+            send_to_peer(takeovers, at, to);
+        is_sent &= !find_unsent(takeovers, job, to);
+    }
+    return is_sent;
 }
 
 // Looks at all deferred requests, as some may have expired.

@@ -87,8 +87,10 @@ enum {
     TAKEOVER_HISTORY_SIZE_MAX = BOUND(1024 * 1024, 4096),
     // Max bytes of records per reply; jobs that do not fit are requested again
     TAKEOVER_ANSWER_SIZE_MAX = BOUND(2 * 1024 * 1024, 8192),
-    // A reply is taken to be under way for as long as its records need at this rate, but no longer than the
-    // maximum. A repeated request is not answered again in that time.
+    TAKEOVER_TASK_SIZE =
+        4096, // further bytes per node of the fleet, for the tasks of a rollout
+              // A reply is taken to be under way for as long as its records need at this rate, but no longer
+              // than the maximum. A repeated request is not answered again in that time.
     TAKEOVER_TRANSIT_BYTES_PER_MS = 16,
     TAKEOVER_TRANSIT_MS_MAX = 10 * 1000,
     TAKEOVER_LEAP_MAX = 1 << 24,
@@ -136,11 +138,12 @@ struct takeover_answer {
     size_t unfinished;   // number of queries still running
     struct tree records; // owned
     size_t records_size, history_size;
+    size_t sent_count, sent_size; // of the records, which a large reply sends in parts
     // Id of the disk write that stores the epochs acknowledged in this reply. The reply is sent only after
     // that write.
     uint64_t ticket;
-    // Once the reply is sent: the id of the link that carries it, and the monotonic time by which it should
-    // have arrived. Both are 0 before.
+    // The id of the link that carries the reply or its parts, and once all is sent, the monotonic time by
+    // which it should have arrived. Both are 0 before.
     uint64_t link, arrival_ms;
 };
 
@@ -270,8 +273,9 @@ void takeover_settled(struct takeovers *takeovers);
 
 // Starts the disk queries for the records that the candidate needs.
 void takeover_records_query(struct takeovers *takeovers, struct takeover_answer *answer);
-// Sends the collected records to the candidate. Returns false if not all could be sent.
-bool takeover_records_send(struct takeovers *takeovers, const struct takeover_answer *answer);
+// Sends the candidate the next TAKEOVER_ANSWER_SIZE_MAX bytes of the collected records. Returns false if that
+// fails.
+bool takeover_records_send(struct takeovers *takeovers, struct takeover_answer *answer);
 void takeover_records_free(struct takeover_answer *answer); // may be called more than once
 // These two functions receive the rows, and the end, of a disk query made for a takeover reply.
 void takeover_row(struct takeovers *takeovers, uint64_t query, const struct event_row *row);

@@ -221,7 +221,7 @@ static void add_item(struct takeovers *takeovers, struct reply *reply, const str
 
 // Sends the node that is taking over the collected records and then the reply itself. Both go over the same
 // link in order, so once that node has the reply, it has all the records too.
-static void send_reply(struct takeovers *takeovers, const struct takeover_answer *answer)
+static void send_reply(struct takeovers *takeovers, struct takeover_answer *answer)
 {
     struct reply reply = {.jobs = base_alloc(answer->item_count, sizeof *reply.jobs),
                           .cursors =
@@ -276,15 +276,34 @@ static void mark_sent(struct takeovers *takeovers, struct takeover_answer *answe
     takeover_records_free(answer);
 }
 
+// Sends the reply. One that would overflow the link goes in parts, each once the link has drained. If the
+// link is lost meanwhile, so is the reply, and the candidate asks again.
+static void send_parts(struct takeovers *takeovers, struct takeover_answer *answer)
+{
+    const struct link *link = links_find_working(takeovers->net, &answer->to, false);
+    const uint64_t link_id = link ? link->id : 0;
+    bool is_intact = !answer->sent_count || (link && link_id == answer->link);
+    answer->link = link_id;
+    while (is_intact) {
+        if (answer->sent_count && links_is_congested(takeovers->net, &answer->to))
+            return;
+        if (answer->records_size - answer->sent_size <= TAKEOVER_ANSWER_SIZE_MAX) {
+            send_reply(takeovers, answer);
+            mark_sent(takeovers, answer);
+            return;
+        }
+        is_intact = takeover_records_send(takeovers, answer);
+    }
+    answer->arrival_ms = takeovers->self->now_ms;
+}
+
 void takeover_settled(struct takeovers *takeovers)
 {
     for (size_t i = takeovers->count; i-- > 0;) {
         struct takeover_answer *answer = takeovers->answers[i];
         if (!answer->arrival_ms && !answer->unfinished && is_promised(takeovers, answer) &&
-            !awaits_pre_vote(takeovers, answer)) {
-            send_reply(takeovers, answer);
-            mark_sent(takeovers, answer);
-        }
+            !awaits_pre_vote(takeovers, answer))
+            send_parts(takeovers, answer);
         if (!answer->arrival_ms || is_under_way(takeovers, answer))
             continue;
         takeovers->answers[i] = takeovers->answers[--takeovers->count];

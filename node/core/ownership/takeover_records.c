@@ -204,13 +204,15 @@ static struct takeover_answer *find_query(struct takeovers *takeovers, uint64_t 
 
 // Returns true if a record fits into this node's takeover reply. A job whose records do not fit is normally
 // left out and requested again. The first job in the reply is never left out, or a job with many records
-// could never be taken over; it gets 50% extra space instead. Its records beyond that are dropped, so their
-// due times may run again.
-static bool fits_in_reply(struct takeover_answer *answer, const struct takeover_query *query, size_t size)
+// could never be taken over; it gets 50% extra space instead, and space for a task on each node. Its records
+// beyond that are dropped, so their due times may run again.
+static bool fits_in_reply(const struct takeovers *takeovers, struct takeover_answer *answer,
+                          const struct takeover_query *query, size_t size)
 {
+    const size_t extra_size =
+        TAKEOVER_ANSWER_SIZE_MAX / 2 + TAKEOVER_TASK_SIZE * takeovers->self->directory.nodes.count;
     bool is_first = query->item == answer->queries[0].item;
-    if (answer->records_size + size <=
-        TAKEOVER_ANSWER_SIZE_MAX + (is_first ? TAKEOVER_ANSWER_SIZE_MAX / 2 : 0))
+    if (answer->records_size + size <= TAKEOVER_ANSWER_SIZE_MAX + (is_first ? extra_size : 0))
         return true;
     answer->items[query->item].is_omitted = !is_first;
     return false;
@@ -273,14 +275,14 @@ void takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
     bool is_too_much = query.is_history && answer->history_size + size > TAKEOVER_HISTORY_SIZE_MAX;
     if (!size || is_from_candidate || is_too_much || tree_find(&answer->records, &row->record) ||
         candidate_has(takeovers, answer, &answer->items[query.item].request, row) ||
-        !fits_in_reply(answer, &query, size))
+        !fits_in_reply(takeovers, answer, &query, size))
         return;
     if (query.is_history)
         answer->history_size += size;
     add_record(answer, row);
 }
 
-bool takeover_records_send(struct takeovers *takeovers, const struct takeover_answer *answer)
+bool takeover_records_send(struct takeovers *takeovers, struct takeover_answer *answer)
 {
     size_t count = 0;
     AUTO_FREE struct bytes *envelopes = base_alloc(answer->records.count + 1, sizeof *envelopes);
@@ -290,7 +292,10 @@ bool takeover_records_send(struct takeovers *takeovers, const struct takeover_an
              record = tree_find_after(&answer->records, &record->id))
             if (record->is_claim == (pass == 0))
                 envelopes[count++] = buffer_view(&record->envelope);
-    return replication_send(takeovers->ledger, &answer->to, envelopes, count);
+    const size_t first = answer->sent_count, end_size = answer->sent_size + TAKEOVER_ANSWER_SIZE_MAX;
+    while (answer->sent_count < count && answer->sent_size < end_size)
+        answer->sent_size += envelopes[answer->sent_count++].size;
+    return replication_send(takeovers->ledger, &answer->to, envelopes + first, answer->sent_count - first);
 }
 
 void takeover_rows_done(struct takeovers *takeovers, uint64_t number)

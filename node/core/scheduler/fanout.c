@@ -126,8 +126,7 @@ static int by_start_order(const void *left, const void *right)
 // Returns true if the node is offline, or has only just returned and may still lack the records for its task.
 static bool is_absent(const struct fanout *fanout, const struct node_id *id)
 {
-    const struct owner_view *view = owner_view_get(fanout->schedule->jobs);
-    const struct owner_view_node *node = FIND_BY(view->nodes, view->count, rank.id, id);
+    const struct owner_view_node *node = owner_view_find(owner_view_get(fanout->schedule->jobs), id);
     return !node || (rollout_awaits_nodes(row_of(fanout)) && (node->is_returning || !node->takes_work));
 }
 
@@ -141,11 +140,12 @@ static bool is_selected(const struct definition *version, const struct directory
 static void list_nodes(struct fanout *fanout)
 {
     const struct schedule *schedule = fanout->schedule;
+    const struct jobs_reach reach = jobs_reach_of(schedule->jobs, fanout->job);
     int64_t begun_ms = fanout->rollout.started_ms ? fanout->rollout.started_ms : INT64_MAX;
     for (const struct directory_node *node = NULL; (node = directory_next(&schedule->self->directory, node));)
         if (fleet_state_of(schedule->fleet, &node->id) != FLEET_LEFT &&
             !fleet_is_obsolete(schedule->fleet, node) && directory_node_joined_ms(node) <= begun_ms &&
-            jobs_runs_on(schedule->jobs, fanout->job, &node->id) && is_selected(fanout->version, node) &&
+            jobs_reaches(&reach, node) && is_selected(fanout->version, node) &&
             directory_node_labelled_ms(node, &jobs_definition(schedule->jobs, fanout->job)->where) <=
                 begun_ms &&
             placement_allows(schedule->jobs, &fanout->key, &node->id))
@@ -256,7 +256,7 @@ static void cancel_task(struct fanout *fanout, const struct attempts_row *task)
 {
     const struct attempt *ended = attempts_last_ended(task);
     const struct attempt *open = attempts_open_above(task, ended ? ended->number : 0);
-    if (!open || task->skip != LEDGER_OPEN)
+    if (!open || open->is_cancelled || task->skip != LEDGER_OPEN)
         return;
     const struct run_id run = open->run;
     runs_cancel(fanout->schedule->runs, fanout->job->name, &run);
@@ -358,8 +358,6 @@ static struct reason find_stop_reason(const struct fanout *fanout)
         return reason_make(REASON_VERSION_UNUSABLE);
     if (is_superseded(fanout))
         return reason_make(REASON_FANOUT_SUPERSEDED);
-    if (fanout->count > ROLLOUT_NODE_COUNT_MAX)
-        return reason_make(REASON_FANOUT_TOO_MANY_NODES);
     if (schedule->self->wall_ms > start_time_limit_ms(schedule->jobs, fanout->job, &fanout->key))
         return reason_make(REASON_FANOUT_TOTAL_LIMIT);
     if (schedule->self->wall_ms > deadline_ms(fanout))
@@ -375,20 +373,22 @@ static bool check_finished_nodes(struct fanout *fanout)
     const struct fleet *fleet = fanout->schedule->fleet;
     const struct attempt_table *table = &fanout->job->attempts;
     struct rollout rollout = fanout->rollout;
+    const struct attempts_row *run = row_of(fanout);
+    const int64_t canaries_ms = rollout_canaries_ms(table, run, fanout->parts.canary_count);
     bool is_certain = true;
     for (const struct attempts_row *task = NULL; (task = attempts_next_task(table, &fanout->key, task));) {
         const struct node_id *node = &task->key.target;
-        if (!rollout_is_watched(row_of(fanout), task) || fleet_is_expelled(fleet, node) ||
+        if (!rollout_is_watched(run, task) || fleet_is_expelled(fleet, node) ||
             node_id_equal(node, &fanout->schedule->self->id))
             continue;
-        if (fleet_may_sleep(fleet, node) && !rollout_is_canary(table, task, fanout->parts.canary_count))
+        if (fleet_may_sleep(fleet, node) && !rollout_is_canary(task, canaries_ms))
             continue;
         if (!fleet_is_offline(fleet, node)) {
             is_certain &= fleet_state_of(fleet, node) == FLEET_ALIVE;
             continue;
         }
         rollout.fresh_count++;
-        if (rollout_is_canary(table, task, fanout->parts.canary_count) ||
+        if (rollout_is_canary(task, canaries_ms) ||
             rollout_must_stop(&rollout, &fanout->parts, fanout->count)) {
             stop_rollout(fanout, reason_make(REASON_ROLLOUT_NODE_DIED, fleet_node_name(fleet, node)).packed);
             return false;

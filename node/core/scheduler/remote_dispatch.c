@@ -133,7 +133,9 @@ bool remote_dispatch_choose_executor(struct schedule *schedule, const struct job
                                      struct placement_request request, struct node_id *ret_node)
 {
     struct node_id declined[REMOTE_DISPATCH_OFFER_COUNT];
-    for (size_t i = 0; i < schedule->remote.count && request.declined_count < COUNT_OF(declined); i++) {
+    const bool has_choice = run_target_of(&request.key->target) != RUN_ONE_NODE;
+    for (size_t i = 0;
+         has_choice && i < schedule->remote.count && request.declined_count < COUNT_OF(declined); i++) {
         const struct remote_dispatch_item *item = &schedule->remote.items[i];
         bool has_not_agreed = item->state == REMOTE_DISPATCH_DECLINED ||
                               (item->state == REMOTE_DISPATCH_OFFERED && item->tries);

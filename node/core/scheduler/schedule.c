@@ -397,7 +397,8 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
     return run;
 }
 
-void schedule_wake(struct schedule *schedule, struct job *job)
+// `ended` is the occurrence whose result is the reason, or NULL.
+static void wake(struct schedule *schedule, struct job *job, const struct attempts_key *ended)
 {
     JOBS_WORK_ON(schedule->jobs, job);
     // The run that just ended may have been one failure too many, in which case the circuit breaker suspends
@@ -409,10 +410,17 @@ void schedule_wake(struct schedule *schedule, struct job *job)
             claim_trigger(schedule, job, &job->triggers[i]);
         vote_wait_for_causes(schedule, job);
         admit_pending(schedule, job);
-        fanout_advance(schedule, job);
+        if (!ended || job->spec.fanout_kind != SPREAD_ROLLING ||
+            !rollout_awaits_others(&job->attempts, jobs_definition(schedule->jobs, job), ended))
+            fanout_advance(schedule, job);
         backlog_wake(&schedule->backlogs, job, 0);
     }
     schedule_job(schedule, job);
+}
+
+void schedule_wake(struct schedule *schedule, struct job *job)
+{
+    wake(schedule, job, NULL);
 }
 
 void schedule_run_ended(struct schedule *schedule, struct job *job, const struct attempts_key *key)
@@ -420,7 +428,7 @@ void schedule_run_ended(struct schedule *schedule, struct job *job, const struct
     task_backlog_on_end(schedule, job, key);
     if (job->row && job->ownership.role == OWNER_STATE_OWNER && !schedule->self->is_stopping)
         recovery_after_end(schedule, job, key);
-    schedule_wake(schedule, job);
+    wake(schedule, job, key);
 }
 
 void schedule_run_request(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms)

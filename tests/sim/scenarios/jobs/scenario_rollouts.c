@@ -1,7 +1,6 @@
 // scenario_rollouts.c - a rollout keeps one version, watches its finished nodes and waits for offline ones.
 #include "tests/sim/world/scenario.h"
 
-#include "node/ledger/rollout_batches.h"
 #include "proto/reason/reason.h"
 
 static const struct spread CAREFUL = {.kind = SPREAD_ROLLING, .canary_count = 1, .wait_ms = 60000};
@@ -301,34 +300,9 @@ static void nodes_that_may_sleep_come_last_and_stop_a_rollout_only_as_canaries(v
     }
 }
 
-// The fleet may have grown since the command line checked the job.
-static void rollout_over_too_many_nodes_starts_on_none(void **state)
-{
-    (void)state;
-    struct sim *sim = sim_new(5, 1, scenario_time("2026-09-22 10:00:00"));
-    sim_fleet_free(sim->fleet);
-    sim->fleet = sim_fleet_new(ROLLOUT_NODE_COUNT_MAX + 1);
-    sim_fleet_identify(sim->fleet, 0, 1);
-    sim->nodes[0]->identity = &sim->fleet->identities[0];
-    sim_node_switch_on(sim->nodes[0]);
-    sim_run(sim, SECONDS(30));
-    struct sim_record joining[2]; // a node that has just joined expects the nodes that it has not heard from
-    sim_fleet_sign_joining(sim->fleet, 1, sim_wall_ms(sim), joining);
-    for (size_t i = 0; i < COUNT_OF(joining); i++)
-        assert_int_equal(sim_client_put(sim, sim->nodes[0], joining[i]), SIM_PUT_ADDED);
-    scenario_define(sim->nodes[0],
-                    &(struct sim_job){.name = "work", .every_ms = HOURS(24), .parts = CAREFUL});
-    scenario_run_now(sim->nodes[0], "work");
-    sim_run(sim, SECONDS(10));
-    assert_run(sim, LEDGER_MISSED, REASON_FANOUT_TOO_MANY_NODES);
-    assert_int_equal(sim->check->start_count, 0);
-    scenario_end(sim);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(rollout_over_too_many_nodes_starts_on_none),
         cmocka_unit_test(edit_during_the_canary_changes_no_later_task),
         cmocka_unit_test(resume_after_a_failed_canary_uses_the_fixed_command),
         cmocka_unit_test(death_of_a_finished_node_stops_the_rollout_until_it_is_resumed),

@@ -213,7 +213,7 @@ static void reply_conveys_active_runs_and_cursors(void **state)
     assert_int_equal(job->ownership.role, OWNER_STATE_OWNER);
     assert_int_equal(job->triggers[0].cursor.decided_ms,
                      core->self.wall_ms); // the reported cursor is clamped to the local clock
-    assert_true(attempts_was_running(&job->attempts, &claim.run, &job->ownership.epoch));
+    assert_true(attempts_was_running(job->attempts.items, &claim.run, &job->ownership.epoch));
     assert_int_equal(job->pending.count, 0); // the run continues on the other node
 }
 
@@ -375,6 +375,38 @@ static void a_job_whose_records_do_not_fit_is_not_answered(void **state)
     assert_string_equal(answer_to(1).job, "main/report");
 }
 
+static void a_reply_for_many_tasks_is_sent_whole_as_the_link_drains(void **state)
+{
+    (void)state;
+    static const uint8_t filling[60000];
+    const struct message_takeover_job asked = {.job = "main/backup",
+                                               .incarnation = 1,
+                                               .epoch_number = 2,
+                                               .decided_ms = SUPPORT_WALL_MS,
+                                               .open = {{SUPPORT_WALL_MS, SUPPORT_WALL_MS}},
+                                               .open_count = 1};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    message_takeover_encode(&asked, 1, &body);
+    assert_true(takeover_on_request(&core->takeovers, &other, buffer_view(&body)));
+    const struct takeover_answer *answer = core->takeovers.answers[0];
+    core->self.directory.nodes.count += 10000;
+    for (uint8_t i = 0; i < 120; i++)
+        takeover_row(&core->takeovers, answer->first_query,
+                     &(struct event_row){.kind = EVENT_ROW_RESULT,
+                                         .record = {{i}},
+                                         .envelope = bytes_of(filling, sizeof filling)});
+    core->self.directory.nodes.count -= 10000;
+    struct link *link = links_add(&core->net, 2, false);
+    link->node = other;
+    link->is_open = true;
+    link->unread_size = LINKS_FLOOD_BYTES;
+    settle();
+    assert_true(answer->sent_count == 35 && !answer->arrival_ms);
+    links_drained(&core->net, link->id);
+    takeover_settled(&core->takeovers);
+    assert_true(answer->sent_count == 120 && answer->arrival_ms);
+}
+
 static void per_node_jobs_are_never_taken_over(void **state)
 {
     (void)state;
@@ -472,6 +504,7 @@ int main(void)
         TEST(a_lower_epoch_is_refused_at_once),
         TEST(request_for_unknown_incarnation_waits_for_the_definition),
         TEST(a_job_whose_records_do_not_fit_is_not_answered),
+        TEST(a_reply_for_many_tasks_is_sent_whole_as_the_link_drains),
         TEST(per_node_jobs_are_never_taken_over),
         TEST(a_node_is_asked_about_more_jobs_as_it_answers),
         TEST(reply_omits_claims_that_the_requester_already_has),
