@@ -265,7 +265,7 @@ static void add_row(struct view_set *set, const struct table_job *row)
 static void add_secret(struct view_set *set, const struct table_job *row, const struct node_id *worker)
 {
     for (const struct table_record *record = row ? row->records : NULL; record; record = record->next)
-        if (record->is_live && worker)
+        if (record->is_live && secret_concerns(record, worker, true))
             add(set, record->stamp, &record->id);
 }
 

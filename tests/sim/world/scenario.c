@@ -79,7 +79,8 @@ static void check_refusals(struct sim *sim, const struct core *core)
         for (size_t k = 0; k < core->ingest.held.count; k++)
             if (node_id_equal(&core->ingest.held.items[k].signer, &identity->id) &&
                 held_is_reported(&core->ingest.held.items[k], &core->self))
-                sim_fail(sim, "a record of honest worker %s was refused: %s", identity->name,
+                sim_fail(sim, "%s refused a record of honest worker %s: %s",
+                         fleet_node_name(&core->fleet, &core->self.id), identity->name,
                          core->ingest.held.items[k].job);
     }
 }
