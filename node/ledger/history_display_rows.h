@@ -36,6 +36,7 @@ struct history_run {
     bool is_rerun;       // a claim says that the previous attempt was lost or presumed lost
     bool has_started;    // a result says that the command was started
     bool is_cut_off;     // there is no result, and the executor has not been online since
+    bool is_unasked;     // the executor is one of many workers, and was not asked whether it runs
     bool is_live;        // currently running, on any node
     uint64_t claim_holders, result_holders; // bit i is set if history.sources[i] stores the record
 };

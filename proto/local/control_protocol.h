@@ -486,7 +486,8 @@ struct control_metrics {
     const char *node;
     enum control_state state; // the node's state, as seen by the node that received the request
     const char *version;
-    bool answered; // false if the node is offline, slow or does not support the query
+    bool is_unasked; // one of many online workers
+    bool answered;   // false if the node is offline, slow or does not support the query
     bool accepts_work, clock_trusted;
     uint64_t up_ms;
     int64_t clock_offset_ms; // offset from the median of the other clocks
@@ -589,6 +590,7 @@ struct control_reply {
     const char *text;
     bool complete;
     bool is_own_only;               // the node is a worker, and the answer covers only its own runs
+    uint32_t unasked_count;         // online workers that were not asked, and may know more
     const char *const *unreachable; // node names
     size_t unreachable_count;
     // In the last reply of runs: a reason that says where the history ends if the answer reaches that far, or

@@ -94,6 +94,8 @@ enum message_type {
     MESSAGE_LIVE_RUN, // since 1.1 (proto/peer/live_run_message.h)
     MESSAGE_VIEW,     // since 1.1; between an attached worker and a peer (node/core/workers/view_sync.h)
     MESSAGE_ROSTER,   // since 1.1 (proto/peer/roster_message.h)
+    // Since 1.1. Body: the id of an attached worker | the body of its MESSAGE_HEALTH.
+    MESSAGE_HEALTH_FORWARDED,
     MESSAGE_TYPE_COUNT,
 };
 
@@ -387,7 +389,8 @@ struct message_health { // one node's view of a job (node/core/alerts/health_che
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
     struct health_summary summary;
-    // In a reply to a status query, why the job cannot run or is overdue; otherwise "". In the arena.
+    // In a reply to a status query or from an attached worker, why the job cannot run or is overdue;
+    // otherwise "". In the arena.
     const char *problem;
 };
 struct message_health_list {
@@ -402,6 +405,9 @@ size_t message_health_encode(const struct message_health *items, size_t count, s
 // One page of a node's metrics. A page with neither `metrics` nor `last_job` means "not ready, retry later".
 struct message_metrics {
     struct message_health_list jobs;
+    // What the node knows of the jobs on attached workers (node/core/alerts/worker_health.h). Since 1.1; sent
+    // as the reply's `latest`.
+    struct message_health_list workers;
     char last_job[NAME_JOB_SIZE]; // the next page starts after this job
     // The node's own metrics, on the last page only: an encoded CONTROL_REPLY_METRICS
     struct bytes metrics;

@@ -225,6 +225,7 @@
     ROW(TOO_MANY_WAITING, OTHER, "too many runs of the job are already waiting") \
     /* Runs */ \
     ROW(CLAIMED, OTHER, "claimed, not started yet") \
+    ROW(CLAIMED_ON_WORKER, OTHER, "no result yet; --node asks the worker whether it has started") \
     ROW(RUNNING, OTHER, "running") \
     ROW(FINISHING, OTHER, "finished, saving the result") \
     ROW(IN_PROGRESS, OTHER, "in progress") \

@@ -28,7 +28,8 @@ struct active_runs active_runs_fetch(const struct client *origin, const char *jo
                                 run_status_of_reply(row) == LEDGER_OPEN) ||
                                is_idle_rollout;
             runs.may_be_starting |= is_open && !row->task_count && row->due_ms <= clock_wall_ms() &&
-                                    reason_code(row->reason) == REASON_CLAIMED;
+                                    (reason_code(row->reason) == REASON_CLAIMED ||
+                                     reason_code(row->reason) == REASON_CLAIMED_ON_WORKER);
             if (run_reply_is_retrying(row)) {
                 runs.retry_count++;
                 snprintf(runs.retry_node, sizeof runs.retry_node, "%s", row->node);

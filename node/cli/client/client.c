@@ -119,7 +119,11 @@ void client_close(struct client *client)
     if (client->is_own_only && !has_noticed)
         print_notice("this node is a worker and knows only its own runs; for the rest, use a peer from "
                      "`katydid members`");
-    has_noticed |= client->is_own_only;
+    if (client->unasked_count && !has_noticed)
+        print_notice("%u of the workers may know more than the peers; `katydid runs --node NAME` and "
+                     "`katydid queue --node NAME` ask one",
+                     client->unasked_count);
+    has_noticed |= client->is_own_only || client->unasked_count;
     if (client->directory && client->socket >= 0)
         close(client->socket);
     free(client->directory);
@@ -308,6 +312,7 @@ static bool next(struct client *client, struct control_reply *ret_reply)
         client->arena = (struct arena){0};
         client->end = reply;
         client->is_own_only |= reply.is_own_only;
+        client->unasked_count = MAX_OF(client->unasked_count, reply.unasked_count);
         client->is_ended = true;
     }
     if (reply.kind == CONTROL_REPLY_END)

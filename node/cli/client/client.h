@@ -24,9 +24,10 @@ struct client {
     bool no_timeout;   // disables the reply timeout, for commands that stream output or wait for a run
     bool wants_health; // looking up a job asks every node about its health, not only the owner
     bool folds_last;   // looking up a per-node job gives its last run as a whole
-    bool is_own_only;  // an answer came from a worker and covered only its own runs
-    const char *awaited; // what the "waiting for ..." notice names, or NULL to name the agent
-    client_wait *wait;   // optional callback that waits for a reply instead of the built-in wait
+    uint32_t unasked_count; // the most workers that an answer has left out
+    bool is_own_only;       // an answer came from a worker and covered only its own runs
+    const char *awaited;    // what the "waiting for ..." notice names, or NULL to name the agent
+    client_wait *wait;      // optional callback that waits for a reply instead of the built-in wait
     void *wait_context;
     struct buffer input;   // owned
     size_t decoded_size;   // number of bytes of `input` that are already decoded

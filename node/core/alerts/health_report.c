@@ -26,6 +26,8 @@
 
 #define MODULE job_health
 
+#include <string.h>
+
 enum {
     READ_COUNT = BOUND(16, 4), // number of recent due times read from disk to determine a job's health
     // Number of recent failures to read from disk per job. One is not enough, because the latest failure does
@@ -33,6 +35,7 @@ enum {
     RECALL_COUNT = 4,
     READ_CHANNEL_COUNT = BOUND(2048, 4), // number of past alerts read from disk per alert channel
     DATAGRAM_COUNT_MAX = BOUND(32, 2),   // reports per batch that are also sent by datagram
+    DATAGRAM_PROBLEM_SIZE = 256,         // a longer problem text is left out of a datagram
     CHECK_INTERVAL_S = 4,                // how often a job is checked while no new failure has arrived
     MISSED_WAIT_S = 10, // delay before reporting a missed run, so that a catch-up run can clear it first
     // Delay before reporting a failure that arrived as part of older history, because a later success may
@@ -127,11 +130,15 @@ static void send_to(struct schedule *schedule, const struct node_id *to, enum me
     }
 }
 
-static void add_recipient(struct schedule *schedule, const struct node_id *id, struct hasher *hasher)
+static void add_recipient(struct health *health, const struct node_id *id)
 {
-    struct health *health = &schedule->sources->health;
     if (!node_id_is_among(id, health->recipients, health->recipient_count))
         *APPEND(health->recipients, health->recipient_count, health->recipient_capacity) = *id;
+}
+
+static void add_channel_owner(struct schedule *schedule, const struct node_id *id, struct hasher *hasher)
+{
+    add_recipient(&schedule->sources->health, id);
     hasher_add(hasher, id, sizeof *id);
     hasher_add_u64(hasher, is_self(schedule, id) ? 0 : fleet_generation(schedule->fleet, id));
 }
@@ -149,12 +156,62 @@ static struct hash find_recipients(struct schedule *schedule)
         struct owner_rank rank;
         owner_rank(schedule->jobs, channel, NULL, 0, &rank);
         if (rank.count && !rank.none_eligible)
-            add_recipient(schedule, &rank.nodes[0], &hasher);
+            add_channel_owner(schedule, &rank.nodes[0], &hasher);
         if (channel->ownership.role == OWNER_STATE_OWNER)
-            add_recipient(schedule, &schedule->self->id, &hasher);
+            add_channel_owner(schedule, &schedule->self->id, &hasher);
         hasher_add(&hasher, &channel->spec.definition_id, sizeof channel->spec.definition_id);
     }
     return hasher_finish(&hasher);
+}
+
+// Makes the job's replicas recipients of this worker's reports. So are the peers of 1.0, which may own a
+// channel and understand no forwarded report.
+static void add_replicas(struct schedule *schedule, const struct job *job)
+{
+    struct owner_rank rank;
+    owner_rank(schedule->jobs, job, NULL, 0, &rank);
+    const struct owner_view *view = owner_view_get(schedule->jobs);
+    for (size_t i = 0; i < view->count; i++) {
+        const struct directory_node *node = view->nodes[i].entry;
+        if (!node->is_worker && (!node->has_views || node_id_is_among(&node->id, rank.nodes, rank.count)))
+            add_recipient(&schedule->sources->health, &node->id);
+    }
+}
+
+// Drops the recipients of this worker that are offline or hold none of its reports any more. A former replica
+// thus still learns of a recovery. Returns a hash that changes when a peer comes, goes or restarts.
+static struct hash review_replicas(struct schedule *schedule)
+{
+    struct health *health = &schedule->sources->health;
+    const struct owner_view *view = owner_view_get(schedule->jobs);
+    struct hasher hasher;
+    for (size_t i = health->recipient_count; i-- > 0;)
+        if (schedule->self->now_ms - health->sent_ms > HEALTH_KEEP_MS ||
+            !fleet_is_counted(schedule->fleet, &health->recipients[i]))
+            SORTED_REMOVE(health->recipients, health->recipient_count, i);
+    hasher_start(&hasher, "katydid-hearers");
+    for (const struct owner_view_node *node = view->nodes; node < view->nodes + view->count; node++)
+        if (!node->entry->is_worker) {
+            hasher_add(&hasher, &node->rank.id, sizeof node->rank.id);
+            hasher_add_u64(&hasher, fleet_generation(schedule->fleet, &node->rank.id));
+        }
+    return hasher_finish(&hasher);
+}
+
+// Passes a worker's report on to the owners of the channels. The worker's next repetition makes up for a
+// loss.
+static void forward(struct schedule *schedule, const struct node_id *worker,
+                    const struct message_health *report)
+{
+    const struct health *health = &schedule->sources->health;
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    buffer_add(&body, worker->b, sizeof worker->b);
+    (void)message_health_encode(report, 1, &body);
+    for (size_t i = 0; i < health->recipient_count; i++)
+        if (!is_self(schedule, &health->recipients[i]) &&
+            !links_is_congested(schedule->net, &health->recipients[i]))
+            (void)links_send(schedule->net, &health->recipients[i], MESSAGE_HEALTH_FORWARDED,
+                             buffer_view(&body));
 }
 
 // A node that has just begun to receive health reports gets them again after this delay, in case it was not
@@ -164,7 +221,9 @@ enum { SOON_MS = 5000 };
 void health_report_tick(struct schedule *schedule)
 {
     struct health *health = &schedule->sources->health;
-    health->recipient_count = 0;
+    health->is_attached = fleet_is_attached(schedule->fleet, &schedule->self->id);
+    if (!health->is_attached)
+        health->recipient_count = 0;
     if (!hash_equal(&health->view, &schedule->jobs->owners.fingerprint) ||
         !fleet_is_settled(schedule->fleet)) {
         health->view = schedule->jobs->owners.fingerprint;
@@ -174,11 +233,16 @@ void health_report_tick(struct schedule *schedule)
             health->peers_view_ms = schedule->self->now_ms;
         health->peers_view = peers_view;
     }
-    if (!health->channel_count)
+    if (!health_has_audience(health))
         return;
-    const struct hash digest = find_recipients(schedule);
+    const struct hash digest = health->is_attached ? review_replicas(schedule) : find_recipients(schedule);
     bool is_change = !hash_equal(&digest, &health->recipients_digest);
     health->recipients_digest = digest;
+    if (is_change)
+        health->recipients_ms = schedule->self->now_ms;
+    for (size_t i = 0; is_change && i < health->report_count; i++)
+        if (health->reports[i].is_of_worker)
+            forward(schedule, &health->reports[i].from, &health->reports[i].message);
     health->is_repeating = is_change || schedule->self->now_ms >= health->repeat_ms;
     if (health->is_repeating)
         health->repeat_ms = schedule->self->now_ms + (is_change ? SOON_MS : HEALTH_REPEAT_MS);
@@ -224,7 +288,7 @@ static void recall_offline_nodes(struct schedule *schedule, struct job *job)
         if ((known && (known->is_recalled || known->good_ms > booted_ms)) ||
             !health_is_node_offline(schedule, job, node))
             continue;
-        if (!owner_is_replica(schedule->jobs, job))
+        if (!job->evidence.replica_ms)
             break;
         if (health->query_count >= HEALTH_QUERY_COUNT_MAX)
             return;
@@ -278,6 +342,36 @@ static void note_changes(const struct schedule *schedule, struct job *job,
                                                        : schedule->self->wall_ms;
 }
 
+// Sets `is_unreported` if the peers of this worker need to know of a change for `status`, which shows more
+// than alerts do: retries, and problems that have affected no run yet.
+static void note_detail(struct job *job, const struct health_check *check)
+{
+    const struct health_summary *summary = &check->summary;
+    const uint32_t detail =
+        health_is_bad(summary->state) || summary->retry_ms
+            ? ((uint32_t)summary->retry_ms + reason_code(check->problem.packed)) << 4 | summary->state
+            : 0;
+    edit(job)->is_unreported |= detail != jobs_health(job)->detail;
+    edit(job)->detail = detail;
+}
+
+// Returns true if an unchanged report is sent again. An attached worker repeats a recovery only for as long
+// as a peer may still hold the failure, or may be new.
+static bool is_repeated(const struct schedule *schedule, const struct job *job,
+                        const struct health_summary *summary)
+{
+    const struct health *health = &schedule->sources->health;
+    const struct job_health *own = jobs_health(job);
+    const uint64_t now_ms = schedule->self->now_ms;
+    if (!health->is_repeating || summary->state == HEALTH_UNKNOWN)
+        return false;
+    const bool is_recent = own->open_ms || summary->bad_ms > schedule->self->wall_ms - ALERT_FRESH_MS;
+    if (!health->is_attached)
+        return is_recent;
+    return own->detail || (own->changed_ms && now_ms - own->changed_ms < HEALTH_KEEP_MS) ||
+           (is_recent && now_ms - health->recipients_ms < HEALTH_KEEP_MS);
+}
+
 static bool can_report(const struct schedule *schedule, const struct job *job)
 {
     const uint64_t old_ms = outcomes_of(job)->old_failure_ms;
@@ -296,7 +390,10 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
     if (outcomes_of(job)->last.status == LEDGER_SKIPPED && !outcomes_of(job)->good_ms && is_responsible(job))
         (void)health_report_load(schedule, job);
     recall_offline_nodes(schedule, job);
-    if (!health->channel_count || !job->row || job->spec.is_paused)
+    if (job->spec.is_paused &&
+        jobs_health(job)->detail) // the report will expire, so send it again after the pause
+        edit(job)->detail = 0;
+    if (!health_has_audience(health) || !job->row || job->spec.is_paused)
         return;
     if (backlog_is_responsible(job))
         read_disk(schedule, job);
@@ -307,17 +404,23 @@ void health_report_tick_job(struct schedule *schedule, struct job *job)
         check.summary.bad_ms > schedule->self->wall_ms - OVERDUE_REPLICA_MS)
         check.summary.state = HEALTH_UNKNOWN; // leave a new failure to the owner
     note_changes(schedule, job, &check.summary);
+    if (health->is_attached)
+        note_detail(job, &check);
     struct job_health *own = edit(job);
-    const bool is_recent = check.summary.state != HEALTH_UNKNOWN &&
-                           (own->open_ms || check.summary.bad_ms > schedule->self->wall_ms - ALERT_FRESH_MS);
-    if (!can_report(schedule, job) || !(own->is_unreported || (health->is_repeating && is_recent)))
+    if (!can_report(schedule, job) || !(own->is_unreported || is_repeated(schedule, job, &check.summary)))
         return;
+    if (own->is_unreported)
+        own->changed_ms = schedule->self->now_ms;
     own->is_unreported = false;
     own->state =
         check.summary.since_ms || !health_is_bad(check.summary.state) ? check.summary.state : HEALTH_OK;
     own->status = check.summary.status;
-    *APPEND(health->unsent, health->unsent_count, health->unsent_capacity) =
-        health_check_message(job, &check.summary);
+    struct message_health *report = APPEND(health->unsent, health->unsent_count, health->unsent_capacity);
+    *report = health_check_message(job, &check.summary);
+    report->problem = base_copy_text(health->is_attached ? check.problem.packed : "");
+    health->sent_ms = schedule->self->now_ms;
+    if (health->is_attached)
+        add_replicas(schedule, job);
 }
 
 // Sends the first queued reports in datagrams as well, one each, since no link may ever open.
@@ -326,7 +429,10 @@ static void send_datagrams(struct schedule *schedule, const struct node_id *to)
     const struct health *health = &schedule->sources->health;
     for (size_t i = 0; i < MIN_OF(health->unsent_count, (size_t)DATAGRAM_COUNT_MAX); i++) {
         CLEANUP(buffer_deinit) struct buffer body = {0};
-        (void)message_health_encode(&health->unsent[i], 1, &body);
+        struct message_health report = health->unsent[i];
+        if (strlen(report.problem) > DATAGRAM_PROBLEM_SIZE)
+            report.problem = "";
+        (void)message_health_encode(&report, 1, &body);
         gossip_send_to(schedule->fleet->gossip, to, FLEET_CLASS_HEALTH, buffer_view(&body));
     }
 }
@@ -341,7 +447,7 @@ void health_report_send(struct schedule *schedule)
         send_to(schedule, to, MESSAGE_HEALTH,
                 &(struct message_health_list){health->unsent, health->unsent_count});
     }
-    health->unsent_count = 0;
+    health_clear_unsent(health);
 }
 
 // --- requesting and receiving reports ---
@@ -378,22 +484,37 @@ bool health_report_received(struct schedule *schedule, const struct node_id *fro
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_health_list list = {0};
-    bool is_well_formed = message_health_decode(body, &arena, &list) == 0;
-    if (type == MESSAGE_HEALTH_WANT)
+    struct reader reader = reader_of(body);
+    const struct node_id *origin = type == MESSAGE_HEALTH_FORWARDED
+                                       ? (const struct node_id *)reader_bytes(&reader, NODE_ID_SIZE).data
+                                       : from;
+    if (reader.failed || message_health_decode(reader.rest, &arena, &list))
+        return false;
+    const bool is_of_worker = fleet_is_attached(schedule->fleet, origin);
+    if (type == MESSAGE_HEALTH_WANT) {
         reply_reports(schedule, from, &list);
-    else
-        for (size_t i = 0; i < list.count; i++)
-            if (worker_is_heard(schedule->jobs, from, MESSAGE_HEALTH, list.items[i].job))
-                health_receive(schedule->sources, from, &list.items[i]);
-    return is_well_formed;
+        return true;
+    }
+    for (size_t i = 0; i < list.count; i++) {
+        const struct message_health *report = &list.items[i];
+        const bool is_heard =
+            type == MESSAGE_HEALTH
+                ? worker_is_heard(schedule->jobs, origin, MESSAGE_HEALTH, report->job)
+                : is_of_worker && worker_may_speak(schedule->jobs, origin, MESSAGE_HEALTH, report->job);
+        if (is_heard)
+            health_receive(schedule->sources, origin, report);
+        if (is_heard && is_of_worker && type == MESSAGE_HEALTH)
+            forward(schedule, origin, report);
+    }
+    return true;
 }
 
 bool health_report_is_settled(const struct schedule *schedule, const struct job *job)
 {
     const struct job_health *own = jobs_health(job);
-    if (!schedule->sources->health.channel_count)
+    if (!health_has_audience(&schedule->sources->health))
         return true;
-    if (own->is_unreported || own->open_ms || own->problem_ms || health_is_bad(own->state))
+    if (own->is_unreported || own->open_ms || own->problem_ms || own->detail || health_is_bad(own->state))
         return false;
     return backlog_is_responsible(job) ? own->is_read : own->state == HEALTH_UNKNOWN;
 }
@@ -403,7 +524,7 @@ uint64_t health_report_rest_ms(const struct schedule *schedule, const struct job
     const struct health *health = &schedule->sources->health;
     if (jobs_health(job)->wait_s || health->query_count >= HEALTH_QUERY_COUNT_MAX)
         return 0;
-    if (!health->channel_count)
+    if (!health_has_audience(health))
         return UINT64_MAX;
     const uint64_t period_ms = CHECK_INTERVAL_S * UINT64_C(1000);
     return jobs_health(job)->is_unreported

@@ -7,6 +7,8 @@
 // request, and nothing is sent in a fleet without channels. While there is no link to a channel's owner,
 // reports also go by datagram, so that a node without TCP cannot fail unnoticed.
 //
+// An attached worker knows no channels, and always reports to the replicas of its jobs (worker_health.h).
+//
 // Memory holds little history from before this process started. A job's newest due times are therefore read
 // from disk before its first report, as are a channel's deliveries of the last day.
 #ifndef NODE_CORE_ALERTS_HEALTH_REPORT_H
@@ -31,7 +33,8 @@ bool health_report_load(struct schedule *schedule, struct job *job);
 
 void health_report_request(struct schedule *schedule,
                            const struct job *job); // asks the job's owner for a report on its health
-// Handles MESSAGE_HEALTH and MESSAGE_HEALTH_WANT. Returns false if the message is malformed.
+// Handles MESSAGE_HEALTH, MESSAGE_HEALTH_FORWARDED and MESSAGE_HEALTH_WANT. Returns false if the message is
+// malformed.
 bool health_report_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
                             struct bytes body);
 

@@ -2,6 +2,7 @@
 
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/base/sorted_array.h"
@@ -13,8 +14,27 @@
 
 enum { AHEAD_MS = 60 * 1000 }; // maximum skew between trusted clocks
 
+static void free_problem(const struct message_health *message)
+{
+    free((char *)(uintptr_t)message->problem);
+}
+
+void health_clear_unsent(struct health *health)
+{
+    while (health->unsent_count)
+        free_problem(&health->unsent[--health->unsent_count]);
+}
+
+bool health_has_audience(const struct health *health)
+{
+    return health->channel_count || health->is_attached;
+}
+
 void health_deinit(struct health *health)
 {
+    health_clear_unsent(health);
+    for (size_t i = 0; i < health->report_count; i++)
+        free_problem(&health->reports[i].message);
     free(health->channels);
     free(health->reports);
     free(health->recipients);
@@ -51,6 +71,24 @@ static int by_subject(const void *element, const void *key)
     return order ? order : memcmp(&a->from, &b->from, sizeof a->from);
 }
 
+size_t health_find_reports(const struct health *health, const struct node_id *subject)
+{
+    size_t at;
+    (void)sorted_find(SORTED(health->reports, health->report_count, by_subject),
+                      &(struct health_report){.subject = *subject}, &at);
+    return at;
+}
+
+// An attached worker soon stops repeating a recovery. The alert about a flapping job needs it for longer, so
+// it is kept while there is room.
+static uint64_t keep_ms(const struct health *health, const struct health_report *report)
+{
+    const bool is_recovery = report->is_of_worker && report->message.summary.state == HEALTH_OK;
+    return is_recovery && health->channel_count && health->report_count < HEALTH_REPORT_COUNT_MAX / 2
+               ? ALERT_FRESH_MS
+               : HEALTH_KEEP_MS;
+}
+
 // Drops the reports that were not repeated in time.
 static void expire(void *context, struct timeout *timer)
 {
@@ -59,16 +97,34 @@ static void expire(void *context, struct timeout *timer)
     size_t kept = 0;
     if (self->now_ms - health->dropped_ms >= HEALTH_KEEP_MS)
         health->full_since_ms = 0;
-    uint64_t oldest_ms = health->full_since_ms ? health->dropped_ms : self->now_ms;
-    for (size_t i = 0; i < health->report_count; i++)
-        if (self->now_ms - health->reports[i].received_ms < HEALTH_KEEP_MS) {
-            oldest_ms = MIN_OF(oldest_ms, health->reports[i].received_ms);
+    uint64_t next_ms = (health->full_since_ms ? health->dropped_ms : self->now_ms) + HEALTH_KEEP_MS;
+    for (size_t i = 0; i < health->report_count; i++) {
+        const uint64_t until_ms = health->reports[i].received_ms + keep_ms(health, &health->reports[i]);
+        if (self->now_ms < until_ms) {
+            next_ms = MIN_OF(next_ms, until_ms);
             health->reports[kept++] = health->reports[i];
+        } else {
+            free_problem(&health->reports[i].message);
         }
+    }
     health->report_count = kept;
     if (kept || health->full_since_ms)
-        timer_start_lazy(&self->timers, timer, timer_next_second_ms(oldest_ms + HEALTH_KEEP_MS), expire,
-                         self);
+        timer_start_lazy(&self->timers, timer, timer_next_second_ms(next_ms), expire, self);
+}
+
+// A worker's report of trouble fits into a full table if it is the first about its job, so that `status`
+// misses no job.
+static bool has_room(const struct health *health, const struct health_report *report)
+{
+    if (health->report_count < HEALTH_REPORT_COUNT_MAX)
+        return true;
+    if (!report->is_of_worker || !health_is_bad(report->message.summary.state))
+        return false;
+    for (size_t i = health_find_reports(health, &report->subject);
+         i < health->report_count && node_id_equal(&health->reports[i].subject, &report->subject); i++)
+        if (health->reports[i].is_of_worker && health_is_bad(health->reports[i].message.summary.state))
+            return false;
+    return true;
 }
 
 static void note_dropped(struct trigger_sources *sources)
@@ -85,7 +141,9 @@ void health_receive(struct trigger_sources *sources, const struct node_id *from,
     struct health *health = &sources->health;
     const struct job *job = jobs_find(sources->jobs, message->job);
     const struct health_summary *summary = &message->summary;
-    if (!health->channel_count || !job || !job->row || job->incarnation != message->incarnation ||
+    const bool is_of_worker = fleet_is_attached(sources->jobs->fleet, from);
+    if (!(health->channel_count || is_of_worker) || !job || !job->row ||
+        job->incarnation != message->incarnation ||
         MAX_OF(MAX_OF(summary->bad_ms, summary->good_ms), summary->since_ms) >
             sources->self->wall_ms + AHEAD_MS ||
         (summary->bad_ms && !ledger_status_is(summary->status, LEDGER_IS_PROBLEM)))
@@ -93,8 +151,8 @@ void health_receive(struct trigger_sources *sources, const struct node_id *from,
     struct health_report report = {.subject = alert_subject(job->name, job->incarnation),
                                    .from = *from,
                                    .message = *message,
+                                   .is_of_worker = is_of_worker,
                                    .received_ms = sources->self->now_ms};
-    report.message.problem = "";
     timer_start_lazy(&sources->self->timers, &health->expiry, report.received_ms + HEALTH_KEEP_MS, expire,
                      sources->self);
     size_t at;
@@ -104,12 +162,17 @@ void health_receive(struct trigger_sources *sources, const struct node_id *from,
     const struct health_summary *before = is_known ? &health->reports[at].message.summary : NULL;
     report.first_ms =
         before && before->bad_ms == summary->bad_ms ? health->reports[at].first_ms : report.received_ms;
-    if (is_known && summary->state == HEALTH_UNKNOWN)
-        SORTED_REMOVE(health->reports, health->report_count, at);
-    else if (is_known)
-        health->reports[at] = report;
-    else if (summary->state != HEALTH_UNKNOWN && health->report_count < HEALTH_REPORT_COUNT_MAX)
-        *SORTED_INSERT(health->reports, health->report_count, health->report_capacity, at) = report;
-    else if (summary->state != HEALTH_UNKNOWN)
+    if (is_known)
+        free_problem(&health->reports[at].message);
+    if (summary->state == HEALTH_UNKNOWN) {
+        if (is_known)
+            SORTED_REMOVE(health->reports, health->report_count, at);
+    } else if (is_known || has_room(health, &report)) {
+        report.message.problem = base_copy_text(is_of_worker ? message->problem : "");
+        *(is_known ? &health->reports[at]
+                   : SORTED_INSERT(health->reports, health->report_count, health->report_capacity, at)) =
+            report;
+    } else {
         note_dropped(sources);
+    }
 }

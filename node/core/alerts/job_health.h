@@ -2,6 +2,7 @@
 //
 // Reports (alerts/health_report.h) are soft state: they expire unless repeated. Each node's report is kept
 // separately, so that a node that says nothing, or says that all is well, cannot hide another's.
+// A peer also keeps the reports of attached workers if there is no channel (alerts/worker_health.h).
 #ifndef NODE_CORE_ALERTS_JOB_HEALTH_H
 #define NODE_CORE_ALERTS_JOB_HEALTH_H
 
@@ -21,9 +22,10 @@ enum {
 struct health_report {
     struct node_id subject; // id of the job, from alert_subject(); must be the first field
     struct node_id from;
-    struct message_health message;
-    uint64_t received_ms; // monotonic time of receipt
-    uint64_t first_ms;    // monotonic time at which the sender first reported the latest failure
+    struct message_health message; // owns its problem text
+    bool is_of_worker;             // `from` is an attached worker
+    uint64_t received_ms;          // monotonic time of receipt
+    uint64_t first_ms;             // monotonic time at which the sender first reported the latest failure
 };
 
 struct health {
@@ -39,11 +41,14 @@ struct health {
     struct timeout expiry;
     // The remaining fields are used by alerts/health_report.h.
     size_t query_count;         // disk queries in progress
-    struct node_id *recipients; // owned; the nodes that own alert channels
+    struct node_id *recipients; // owned; the nodes that own alert channels or, on a worker, replicas
     size_t recipient_count, recipient_capacity;
     // Hash of the nodes that receive health reports; changes when one is added, removed or restarted
     struct hash recipients_digest;
-    struct message_health *unsent; // owned
+    uint64_t recipients_ms;        // monotonic time at which that hash last changed
+    uint64_t sent_ms;              // monotonic time of the last report
+    bool is_attached;              // this node is an attached worker, and reports to peers
+    struct message_health *unsent; // owned, with their problem texts
     size_t unsent_count, unsent_capacity;
     struct hash view;       // fingerprint of the membership view (job/owner_ranking.h)
     uint64_t view_ms;       // monotonic time at which that view last changed
@@ -54,6 +59,11 @@ struct health {
 };
 
 void health_deinit(struct health *health);
+// Returns true if any node wants this node's reports.
+bool health_has_audience(const struct health *health);
+void health_clear_unsent(struct health *health);
+// Returns the index of the first report about the subject, or of the place where it would be.
+size_t health_find_reports(const struct health *health, const struct node_id *subject);
 void health_set_channel(struct trigger_sources *sources, struct job *job,
                         bool is_channel); // adds the job to the list of alert channels, or removes it
 // Forgets what was reported. Called when a job is deleted and created again under the same name.

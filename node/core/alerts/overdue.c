@@ -287,8 +287,8 @@ static void find_offline_task(struct search *search)
     const struct jobs *jobs = search->schedule->jobs;
     const struct job *job = search->job;
     const struct members *members = gossip_members(fleet->gossip);
-    for (size_t i = 0; outcomes_of(job)->served_ms && i < members->count; i++) {
-        const struct node_id *id = &members->nodes[i]->id;
+    for (size_t i = 0; outcomes_of(job)->served_ms && i < members->all_count; i++) {
+        const struct node_id *id = &members->all[i]->id;
         if (fleet_state_of(fleet, id) != FLEET_DEAD || fleet_may_sleep(fleet, id))
             continue;
         const int64_t since_ms = search->wall_ms - (int64_t)fleet_silent_ms(fleet, id);

@@ -1,11 +1,13 @@
 #include "node/core/api/api.h"
 
+#include "node/core/alerts/worker_health.h"
 #include "node/core/api/run_counter.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/signer_check.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
@@ -187,6 +189,14 @@ void api_query_latest(struct api *api, struct answer *answer)
 {
     answer_begin_query(api->answers, answer);
     answer->health_query = answer->query;
+    const size_t count = !answer->local && worker_are_many(api->jobs, NULL) ? api->jobs->count : 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct job *job = api->jobs->items[i];
+        struct message_health health;
+        if ((!answer->job[0] || strcmp(answer->job, job->name) == 0) &&
+            worker_health_get_status(api->ingest->schedule, job, answer->failed, &health))
+            api_latest(api, answer->query, &health);
+    }
     peer_query_latest(api->ingest, answer);
     if (!answer->waiting)
         finish_query(api, answer);

@@ -49,14 +49,19 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
     struct answer *answer = answer_new(api->answers, client, request);
     struct answer_metrics *metrics = &answer->metrics;
     metrics->has_jobs = !request->without_jobs;
+    metrics->spares_workers = !request->local && worker_are_many(api->jobs, NULL);
     metrics->end_ms = api->self->now_ms + TIMEOUT_MS;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         bool is_own = is_self(api, &node->id);
         if (request->local || fleet_is_worker(api->fleet, &api->self->id) ? !is_own : !is_listed(api, node))
             continue;
         bool can_reply = is_own || is_reachable(fleet_state_of(api->fleet, &node->id));
+        const bool is_unasked = can_reply && !is_own && node->is_attached && metrics->spares_workers;
+        answer->targets.unasked_count += is_unasked;
         *APPEND(metrics->sources, metrics->source_count, metrics->source_capacity) =
-            (struct answer_source){.node = node->id, .query_ms = can_reply ? api->self->now_ms : UINT64_MAX};
+            (struct answer_source){.node = node->id,
+                                   .is_unasked = is_unasked,
+                                   .query_ms = can_reply && !is_unasked ? api->self->now_ms : UINT64_MAX};
     }
     answer->stage = ANSWER_METRICS_QUERY;
     answer_begin_query(api->answers, answer);
@@ -113,12 +118,28 @@ static void merge_report(struct api *api, struct answer_metrics *metrics, const 
         return;
     const bool is_of_other_node = summary->state == HEALTH_OVERDUE && summary->is_outage;
     entry->is_owed |= is_of_other_node;
-    uint16_t *count =
+    uint32_t *count =
         health_is_bad(summary->state) && !is_of_other_node ? &entry->failing_count : &entry->healthy_count;
     if (*count < metrics->source_count)
         ++*count;
     if (summary->good_ms && (!entry->good_ms || summary->good_ms < entry->good_ms))
         entry->good_ms = summary->good_ms;
+}
+
+// Merges what a peer knows of the job on the workers that are not asked. Each replica speaks for all of them.
+static void merge_workers(struct api *api, struct answer_metrics *metrics, struct message_health report)
+{
+    const struct job *job = jobs_find_incarnation(api->jobs, report.job, report.incarnation);
+    struct answer_job_status *entry =
+        job && job->row && job->spec.is_per_node ? find_status(api, metrics, job) : NULL;
+    if (!entry) {
+        merge_report(api, metrics, &report);
+        return;
+    }
+    entry->failing_worker_count = MAX_OF(entry->failing_worker_count, report.summary.offline_failed_count);
+    entry->workers_good_ms = MAX_OF(entry->workers_good_ms, report.summary.good_ms);
+    report.summary.offline_failed_count = 0;
+    (void)health_merge(&entry->summary, &report.summary, true);
 }
 
 // Sends a node's metrics to the client. Its name, state and version come from local membership data, not from
@@ -137,6 +158,7 @@ static void reply_metrics(struct api *api, const struct answer *answer, const st
     reply.is.metrics.state = member.state;
     reply.is.metrics.version = member.version;
     reply.is.metrics.answered = source->has_answered;
+    reply.is.metrics.is_unasked = source->is_unasked;
     answer_reply(api->answers, answer->client, &reply);
 }
 
@@ -165,6 +187,8 @@ static void handle_page(struct api *api, struct answer *answer, struct answer_so
     for (size_t i = 0; is_valid && answer->metrics.has_jobs && i < page->jobs.count; i++)
         if (worker_is_heard(api->jobs, &source->node, MESSAGE_REPLY, page->jobs.items[i].job))
             merge_report(api, &answer->metrics, &page->jobs.items[i]);
+    for (size_t i = 0; is_valid && answer->metrics.spares_workers && i < page->workers.count; i++)
+        merge_workers(api, &answer->metrics, page->workers.items[i]);
     source->has_answered = is_valid && is_last;
     if (source->has_answered)
         reply_metrics(api, answer, source, &last.is.metrics);
@@ -228,9 +252,28 @@ void api_metrics_more(struct api *api, struct answer *answer)
 
 // --- final listing ---
 
-static void reply_job_status(struct api *api, const struct answer *answer, const struct job *job)
+// Adds the workers that were not asked to the status of a job that runs on every node. One without a report
+// is healthy.
+static void add_workers(struct api *api, struct answer_metrics *metrics, const struct job *job)
 {
-    const struct answer_metrics *metrics = &answer->metrics;
+    size_t count = 0;
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(api->jobs, job, node));)
+        count += node->is_attached && fleet_is_counted(api->fleet, &node->id);
+    struct answer_job_status *entry = count ? find_status(api, metrics, job) : NULL;
+    if (!entry)
+        return;
+    const uint32_t failing_count = (uint32_t)MIN_OF(count, (size_t)entry->failing_worker_count);
+    entry->failing_count += failing_count;
+    entry->healthy_count += (uint32_t)count - failing_count;
+    if (entry->workers_good_ms && (!entry->good_ms || entry->workers_good_ms < entry->good_ms))
+        entry->good_ms = entry->workers_good_ms;
+}
+
+static void reply_job_status(struct api *api, struct answer *answer, const struct job *job)
+{
+    struct answer_metrics *metrics = &answer->metrics;
+    if (metrics->spares_workers && job->spec.is_per_node)
+        add_workers(api, metrics, job);
     const struct answer_job_status *report =
         job->index < metrics->status_count ? &metrics->statuses[job->index] : NULL;
     struct control_reply reply = {.kind = CONTROL_REPLY_HEALTH,
@@ -280,7 +323,9 @@ void api_metrics_list(struct api *api, struct answer *answer)
         if (source->has_answered)
             continue;
         reply_metrics(api, answer, source, &(struct control_metrics){0});
-        answer_unreachable(answer, fleet_node_name(api->fleet, &source->node));
+        const bool is_spared = metrics->spares_workers && fleet_is_attached(api->fleet, &source->node);
+        if (!is_spared || (!source->is_unasked && answer->unreachable_count < WORKER_ASKED_COUNT_MAX))
+            answer_unreachable(answer, fleet_node_name(api->fleet, &source->node));
     }
     if (!metrics->source_count && (!metrics->has_jobs || list_jobs(api, answer)))
         answer_finish_anyway(api->answers, answer);

@@ -16,6 +16,7 @@
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
@@ -214,6 +215,14 @@ static bool is_abandoned(const struct api *api, const struct history_item *row)
            api->self->wall_ms - history_time_ms(row) > ABANDONED_MS;
 }
 
+// Returns true if the node is one of many workers and has just returned, so that its records may be on their
+// way.
+static bool may_deliver(const struct api *api, const struct node_id *node)
+{
+    return fleet_is_attached(api->fleet, node) && evidence_is_delivering(api->jobs, node) &&
+           worker_are_many(api->jobs, NULL);
+}
+
 struct run_task api_task_of(const struct api *api, const struct history_item *row)
 {
     const struct job *job = jobs_find(api->jobs, row->job);
@@ -227,7 +236,8 @@ struct run_task api_task_of(const struct api *api, const struct history_item *ro
     task.is_offline = fleet_is_offline(api->fleet, node);
     if (fleet_is_expelled(api->fleet, node))
         task.status = LEDGER_LOST;
-    else if (row->is_derived && !task.is_offline && api->self->wall_ms > api_run_deadline_ms(api, row))
+    else if (row->is_derived && !task.is_offline && api->self->wall_ms > api_run_deadline_ms(api, row) &&
+             !may_deliver(api, node))
         task.status = LEDGER_MISSED;
     return task;
 }

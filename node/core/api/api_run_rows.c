@@ -7,6 +7,7 @@
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/query/query_targets.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/vote_wait.h"
@@ -31,6 +32,8 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
                 run->is_live = true;
                 run->started_ms = answer->live[k].started_ms;
             }
+        run->is_unasked = run->status == LEDGER_OPEN && history_time_ms(due) <= api->self->wall_ms &&
+                          targets_is_unasked(api->ingest, answer, &run->executor);
         run->is_cut_off = run->status == LEDGER_OPEN && due->run_count > 1 &&
                           fleet_is_offline(api->fleet, &run->executor) &&
                           fleet_generation(api->fleet, &run->executor) <= run->generation;
@@ -97,7 +100,7 @@ static const char *open_reason(const struct api *api, const struct history_item 
     if (job && run && node_id_equal(&run->executor, &api->self->id) &&
         history_time_ms(due) <= api->self->wall_ms && vote_wait_since_ms(api->ingest->schedule, job))
         return job->vote_problem;
-    return REASON_CONST(CLAIMED);
+    return run && run->is_unasked ? REASON_CONST(CLAIMED_ON_WORKER) : REASON_CONST(CLAIMED);
 }
 
 // Returns the random delay (jitter) between the due time and the start. It is computed from the job's current

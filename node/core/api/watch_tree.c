@@ -1,15 +1,21 @@
 #include "node/core/api/watch_tree.h"
 
 #include "node/core/api/api.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 
+static bool is_spared(const struct api *api, const struct node_id *id)
+{
+    return fleet_is_attached(api->fleet, id) && worker_are_many(api->jobs, NULL);
+}
+
 static bool is_watchable(const struct api *api, const struct node_id *id)
 {
     return !node_id_equal(id, &api->self->id) && fleet_is_counted(api->fleet, id) &&
-           !fleet_is_worker(api->fleet, &api->self->id);
+           !fleet_is_worker(api->fleet, &api->self->id) && !is_spared(api, id);
 }
 
 static bool is_forwarded(const struct subscriptions_peer *peer, const struct node_id *origin)
@@ -76,6 +82,8 @@ void watch_tree_renew(struct api *api, uint32_t lease_ms)
 void watch_tree_renew_node(struct api *api, const struct node_id *id)
 {
     struct subscriptions *watch = &api->answers->watch;
+    if (is_spared(api, id))
+        return;
     if (watch->member_count <= WATCH_TREE_DIRECT_COUNT) {
         subscribe(api, id, SUBSCRIPTIONS_LEASE_MS);
         return;

@@ -2,7 +2,8 @@
 //
 // A watching node subscribes to at most WATCH_TREE_DIRECT_COUNT nodes itself. In a larger fleet, each peer
 // among those also subscribes to up to MESSAGE_WATCHED_MAX further nodes and forwards their updates. Nodes
-// that fit nowhere are reported as dropped updates, upon which clients query again.
+// that fit nowhere are reported as dropped updates, upon which clients query again. So are the outcomes
+// that a peer receives from attached workers, if those are too many to subscribe to (worker_are_many()).
 #ifndef NODE_CORE_API_WATCH_TREE_H
 #define NODE_CORE_API_WATCH_TREE_H
 

@@ -193,7 +193,7 @@ static void wake_on_change(struct core *core)
     for (size_t i = 0; i < log->operator_count; i++)
         validity = validity * 31 + jobs_is_grant_invalid(&core->ingest, &log->operators[i].id);
     const bool has_changed = validity != core->key_validity;
-    const bool repeats = core->sources.health.is_repeating && core->sources.health.channel_count;
+    const bool repeats = core->sources.health.is_repeating && health_has_audience(&core->sources.health);
     core->key_validity = validity;
     for (size_t i = 0; (has_changed || repeats) && i < core->jobs.count; i++) {
         const struct job *job = core->jobs.items[i];

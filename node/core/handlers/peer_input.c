@@ -255,6 +255,7 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
     case MESSAGE_PERMITTED:
         return groups_received(&core->groups, from, (enum message_type)type, body);
     case MESSAGE_HEALTH:
+    case MESSAGE_HEALTH_FORWARDED:
     case MESSAGE_HEALTH_WANT:
         return health_report_received(&core->schedule, from, (enum message_type)type, body);
     case MESSAGE_VOTE:

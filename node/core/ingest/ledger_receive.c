@@ -10,6 +10,7 @@
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/signer_check.h"
+#include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/anti_entropy.h"
@@ -114,6 +115,14 @@ static void replicate_for_clone(const struct batch *batch, const struct event_ro
         replication_record(batch->ingest->ledger, &row->record, row->envelope, &job, 1);
 }
 
+// Tells subscribers that they have missed an outcome on a worker that nobody watches (api/watch_tree.h).
+static void note_unwatched(const struct ingest *ingest, const struct node_id *from)
+{
+    if (subscriptions_are_open(&ingest->answers->watch) && fleet_is_attached(ingest->fleet, from) &&
+        worker_are_many(ingest->jobs, NULL))
+        subscriptions_drop(&ingest->answers->watch);
+}
+
 static void apply_item(void *context, const struct event_row *row)
 {
     struct batch *batch = context;
@@ -139,6 +148,7 @@ static void apply_item(void *context, const struct event_row *row)
                                                    : row_written_ms(row));
     if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP) {
         provisional_forget(batch->ingest->ledger, row);
+        note_unwatched(batch->ingest, batch->from);
         answer_cause_settled(batch->ingest->answers, batch->ingest->net, &row_occurrence(row)->cause);
     }
 }

@@ -209,6 +209,8 @@ struct job_health {
     int64_t open_ms;       // `since_ms` of the reported trouble until a later run has ended, otherwise 0
     int64_t problem_ms;    // wall time at which this node noticed the job's current problem, or 0
     uint64_t recall_ms;    // monotonic time at which the outcomes of offline nodes were last requested
+    uint64_t changed_ms;   // monotonic time at which a change was last reported, or 0
+    uint32_t detail;       // on an attached worker: stands for what `status` shows of the job; 0 if nothing
     uint8_t state, status; // enum health_state and enum ledger_status in the last report
     uint8_t wait_s;        // seconds to wait for further results before reporting
     bool is_unreported;    // changed since it was last reported

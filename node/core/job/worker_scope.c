@@ -12,6 +12,15 @@
 
 #include <stdio.h>
 
+bool worker_are_many(const struct jobs *jobs, const struct job *job)
+{
+    size_t count = 0;
+    for (const struct directory_node *node = NULL;
+         count <= WORKER_ASKED_COUNT_MAX && (node = directory_next(&jobs->self->directory, node));)
+        count += node->is_attached && !node->is_revoked && (!job || jobs_runs_on(jobs, job, &node->id));
+    return count > WORKER_ASKED_COUNT_MAX;
+}
+
 bool worker_may_speak(const struct jobs *jobs, const struct node_id *node, uint8_t type, const char *job)
 {
     const enum worker_rule rule = worker_rule_from(jobs->fleet, node, WORKER_MESSAGE, type);

@@ -3,10 +3,18 @@
 #ifndef NODE_CORE_JOB_WORKER_SCOPE_H
 #define NODE_CORE_JOB_WORKER_SCOPE_H
 
+#include "proto/base/base.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 
+struct job;
 struct jobs;
+
+enum { WORKER_ASKED_COUNT_MAX = BOUND(32, 1) }; // attached workers that one request asks without naming them
+
+// Returns true if more attached workers than that, online or not, can run the job or, for NULL, are in the
+// fleet. Peers then answer for them.
+bool worker_are_many(const struct jobs *jobs, const struct job *job);
 
 // Returns true if `node` may speak of the job in a message of this type: the job runs there, or did until
 // recently. A worker calls this with its own id before it reports on a job.

@@ -3,6 +3,7 @@
 #include "node/core/alerts/health_check.h"
 #include "node/core/alerts/health_report.h"
 #include "node/core/alerts/job_health.h"
+#include "node/core/alerts/worker_health.h"
 #include "node/core/effect.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
@@ -131,6 +132,7 @@ static bool reports_on(struct ingest *ingest, const struct job *job)
 struct walk {
     struct message_health *items; // owned, capacity NODE_METRICS_JOB_COUNT
     size_t count;
+    struct message_health_list workers; // the same; without items unless this node speaks for workers
     const struct job *passed; // the last job that was fully processed for this page, or NULL if none
     // Number of jobs left for a later page, starting with the first whose data is still being read from disk
     size_t held_count;
@@ -155,6 +157,9 @@ static void visit_job(struct ingest *ingest, struct walk *walk, struct job *job)
         if (reports || check.summary.offline_failed_count)
             walk->items[walk->count++] = health_check_message(job, &check.summary);
     }
+    if (walk->workers.items &&
+        worker_health_get(ingest->schedule, job, &walk->workers.items[walk->workers.count]))
+        walk->workers.items[walk->workers.count++].problem = "";
     walk->passed = job;
 }
 
@@ -165,13 +170,14 @@ static bool walk_jobs(struct ingest *ingest, const char *after, struct walk *wal
     const uint64_t *scores = &ingest->self->effort.scores, budget = *scores + OWNER_STEP_SCORES;
     size_t at = jobs_count_up_to(ingest->jobs, after);
     const size_t end = MIN_OF(at + NODE_METRICS_SCAN_COUNT, ingest->jobs->count);
-    while (at < end && walk->count < NODE_METRICS_JOB_COUNT && walk->held_count < HEALTH_QUERY_COUNT_MAX &&
-           *scores < budget && *steps < steps_max)
+    while (at < end && walk->count + walk->workers.count < NODE_METRICS_JOB_COUNT &&
+           walk->held_count < HEALTH_QUERY_COUNT_MAX && *scores < budget && *steps < steps_max)
         visit_job(ingest, walk, ingest->jobs->items[at++]);
     // The page ends at the first job whose data is still being read from disk. If that leaves it less than a
     // quarter full, return no jobs yet. Otherwise the client would fetch many tiny pages, one per disk read.
     if (walk->held_count && walk->count < NODE_METRICS_JOB_COUNT / 4)
-        *walk = (struct walk){.items = walk->items, .held_count = walk->held_count};
+        *walk = (struct walk){
+            .items = walk->items, .workers.items = walk->workers.items, .held_count = walk->held_count};
     return at == ingest->jobs->count && !walk->held_count;
 }
 
@@ -179,11 +185,14 @@ void node_metrics_page(struct ingest *ingest, const char *after, struct message_
 {
     struct walk walk = {.items = base_alloc(NODE_METRICS_JOB_COUNT, sizeof *walk.items)};
     struct buffer metrics = {0};
+    if (worker_are_many(ingest->jobs, NULL))
+        walk.workers.items = base_alloc(NODE_METRICS_JOB_COUNT, sizeof *walk.items);
     bool is_last = load_disk_usage(ingest);
     is_last = (!after || walk_jobs(ingest, after, &walk)) && is_last;
     if (is_last)
         write_metrics(ingest, &metrics);
-    *ret_page = (struct message_metrics){.jobs = {walk.items, walk.count}, .metrics = buffer_view(&metrics)};
+    *ret_page = (struct message_metrics){
+        .jobs = {walk.items, walk.count}, .workers = walk.workers, .metrics = buffer_view(&metrics)};
     if (!is_last && walk.passed)
         memcpy(ret_page->last_job, walk.passed->name, strlen(walk.passed->name) + 1);
 }
@@ -191,5 +200,6 @@ void node_metrics_page(struct ingest *ingest, const char *after, struct message_
 void node_metrics_page_deinit(struct message_metrics *page)
 {
     free(page->jobs.items);
+    free(page->workers.items);
     free((void *)(uintptr_t)page->metrics.data);
 }

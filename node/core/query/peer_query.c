@@ -3,6 +3,7 @@
 #include "crdt/table_record.h"
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/alerts/health_check.h"
+#include "node/core/alerts/worker_health.h"
 #include "node/core/backlog/backlog.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
@@ -295,18 +296,34 @@ static bool is_worth_reporting(const struct ingest *ingest, const struct message
     return summary->retry_ms || summary->bad_ms > ingest->self->wall_ms - ALERT_REMINDER_MS;
 }
 
+static void add_latest(struct ingest *ingest, const struct peer_query_incoming *incoming,
+                       struct message_reply *reply, struct message_health health)
+{
+    const bool has_problem = health.problem[0];
+    reply->latest[reply->latest_count] = health;
+    reply->latest[reply->latest_count++].problem = has_problem ? health.problem : "";
+    if (reply->latest_count < PEER_QUERY_LATEST_COUNT && !has_problem)
+        return; // a message has room for one problem text only
+    send_reply(ingest, incoming, reply);
+    reply->latest_count = 0;
+}
+
 // Sends node `to` the health of the jobs that this node knows about, in as few messages as possible.
 static void reply_latest(struct ingest *ingest, const struct node_id *to, const struct message_query *message)
 {
     AUTO_FREE struct message_health *latest = base_alloc(PEER_QUERY_LATEST_COUNT, sizeof *latest);
     struct message_reply reply = {.latest = latest};
     const struct peer_query_incoming incoming = {.from = *to, .number = message->number};
+    const bool speaks_for_workers = worker_are_many(ingest->jobs, NULL);
     JOBS_FOR_EACH (i, ingest->jobs) {
         const struct job *job = ingest->jobs->items[i];
         struct health_check check;
-        if (message->failed && jobs_is_quiet(ingest->jobs, job))
+        struct message_health health;
+        if (message->job[0] && strcmp(message->job, job->name) != 0)
             continue;
-        if (!job->row || (message->job[0] && strcmp(message->job, job->name) != 0) ||
+        if (speaks_for_workers && worker_health_get_status(ingest->schedule, job, message->failed, &health))
+            add_latest(ingest, &incoming, &reply, health);
+        if ((message->failed && jobs_is_quiet(ingest->jobs, job)) || !job->row ||
             !worker_may_speak(ingest->jobs, &ingest->self->id, MESSAGE_REPLY, job->name))
             continue;
         health_check_job(ingest->schedule, job, HEALTH_FOR_PEER, &check);
@@ -315,12 +332,9 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
         if ((job->spec.is_paused && !backlog_is_responsible(job)) ||
             !(check.problem.packed[0] || is_worth_reporting(ingest, message, &check.summary)))
             continue;
-        latest[reply.latest_count] = health_check_message(job, &check.summary);
-        latest[reply.latest_count++].problem = check.problem.packed[0] ? check.problem.packed : "";
-        if (reply.latest_count < PEER_QUERY_LATEST_COUNT && !check.problem.packed[0])
-            continue; // a message has room for one problem text only
-        send_reply(ingest, &incoming, &reply);
-        reply.latest_count = 0;
+        health = health_check_message(job, &check.summary);
+        health.problem = check.problem.packed;
+        add_latest(ingest, &incoming, &reply, health);
     }
     struct node_id referrals[MESSAGE_REFERRAL_MAX];
     targets_refer(ingest, message->job, true, referrals, &reply);
@@ -382,6 +396,8 @@ static void reply_metrics(struct ingest *ingest, const struct node_id *to,
     const struct peer_query_incoming incoming = {.from = *to, .number = message->number};
     struct message_reply reply = {.done = true};
     node_metrics_page(ingest, message->wants_jobs ? message->after_job : NULL, &reply.metrics);
+    reply.latest = reply.metrics.workers.items;
+    reply.latest_count = reply.metrics.workers.count;
     send_reply(ingest, &incoming, &reply);
     node_metrics_page_deinit(&reply.metrics);
 }
@@ -543,9 +559,13 @@ void peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
     struct node_id offline[MESSAGE_OFFLINE_MAX], referrals[MESSAGE_REFERRAL_MAX];
     struct message_reply reply = {
         .done = true, .live = live, .live_started_ms = started_ms, .offline = offline};
-    reply.offline_count = targets_find_offline(ingest, incoming->job, offline);
-    targets_refer(ingest, incoming->job, incoming->wants_executors && is_shown_all(ingest, incoming),
-                  referrals, &reply);
+    if (fleet_is_attached(ingest->fleet, &incoming->from)) {
+        targets_refer_worker(ingest, incoming->job, &reply);
+    } else {
+        reply.offline_count = targets_find_offline(ingest, incoming->job, offline);
+        targets_refer(ingest, incoming->job, incoming->wants_executors && is_shown_all(ingest, incoming),
+                      referrals, &reply);
+    }
     add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);
     for (; is_shown_all(ingest, incoming) && reply.live_count < incoming->live_count; reply.live_count++) {
         live[reply.live_count] = incoming->live[reply.live_count].run;

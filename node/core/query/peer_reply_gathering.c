@@ -240,9 +240,13 @@ static bool apply_reply(struct api *api, struct answer *answer, uint8_t type,
     case MESSAGE_QUERY_QUEUE:
         api_queue_received(api, answer, &reply->queue, from);
         return true;
-    case MESSAGE_QUERY_METRICS:
-        api_metrics_received(api, answer, &reply->metrics, from);
+    case MESSAGE_QUERY_METRICS: {
+        struct message_metrics page = reply->metrics;
+        if (!is_limited(api, from))
+            page.workers = (struct message_health_list){reply->latest, reply->latest_count};
+        api_metrics_received(api, answer, &page, from);
         return true;
+    }
     case MESSAGE_QUERY_PREFLIGHT:
         api_preflight_received(api, answer, reply->preflight_problem, from);
         return true;

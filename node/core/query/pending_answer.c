@@ -32,6 +32,7 @@ static void answer_free(struct answer *answer)
     free(answer->unreachable);
     buffer_deinit(&answer->targets.request);
     free(answer->targets.nodes);
+    free(answer->targets.workers);
     if (answer->counter) {
         buffer_deinit(&answer->counter->jobs);
         buffer_deinit(&answer->counter->active);
@@ -192,7 +193,7 @@ void answer_begin_query(struct answers *answers, struct answer *answer)
     answer->query = query_id_new(answers->self, QUERY_API);
     answer->asked_ms = answers->self->now_ms;
     answer->waiting = answer->targets.count = 0;
-    answer->targets.may_grow = answer->is_seeking = false;
+    answer->targets.may_grow = answer->targets.seeks_workers = answer->is_seeking = false;
     answer->seek = (struct history_seek){0};
     hash_index_deinit(&answer->verified);
 }
@@ -220,7 +221,9 @@ static void finish(struct answers *answers, struct answer *answer, uint32_t exit
             answer->is_truncated ? "too many runs in one millisecond to list; query one job at a time" : "",
         .next_ms = answer->next_ms,
         .history_end = end.packed,
-        .complete = count == 0 && !answer->is_truncated && !answer->is_own_only,
+        .complete =
+            count == 0 && !answer->is_truncated && !answer->is_own_only && !answer->targets.unasked_count,
+        .unasked_count = (uint32_t)answer->targets.unasked_count,
         .is_own_only = answer->is_own_only,
         .unreachable = names,
         .unreachable_count = count};

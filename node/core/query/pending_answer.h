@@ -83,6 +83,7 @@ struct answer_source { // a node that is queried for metrics
     struct node_id node;
     uint64_t query_ms;         // monotonic time of the next query, or UINT64_MAX if none is planned
     char after[NAME_JOB_SIZE]; // name of the last job that the node has reported
+    bool is_unasked;           // one of many online workers
     bool has_answered;         // the node's reply is complete
 };
 
@@ -90,8 +91,10 @@ struct answer_job_status { // a job's status, merged from the nodes' metrics rep
     struct health_summary summary;
     int64_t good_ms; // the latest success; for a job that runs on every node, the oldest of the nodes' latest
     uint32_t tag;    // hash of the job name, or 0 if the entry is unused
-    uint16_t failing_count, healthy_count;
-    bool is_owed; // the job runs on every node, and is overdue on one that is offline
+    uint32_t failing_count, healthy_count;
+    uint16_t failing_worker_count; // among the workers that were not asked
+    int64_t workers_good_ms;       // like `good_ms`, for those workers
+    bool is_owed;                  // the job runs on every node, and is overdue on one that is offline
 };
 
 struct answer_metrics {
@@ -102,6 +105,7 @@ struct answer_metrics {
     size_t status_count;
     uint64_t end_ms; // monotonic deadline for collecting metrics
     bool has_jobs;
+    bool spares_workers; // peers answer for the attached workers
 };
 
 struct answer_last_run {     // the last run of a per-node job as a whole, for a JOB or JOBS request
@@ -116,9 +120,15 @@ struct answer_targets {    // the nodes to which the current query has gone (que
     uint8_t type;          // its enum message_type
     struct node_id *nodes; // owned, sorted
     size_t count, capacity;
-    bool may_grow;         // referrals are followed
-    bool wants_all;        // a replica has referred to all nodes
-    size_t informed_count; // replicas that have not
+    bool may_grow;           // referrals are followed
+    bool wants_all;          // a replica has referred to all nodes
+    size_t informed_count;   // replicas that have not
+    char job[NAME_JOB_SIZE]; // the job that the query names, or ""
+    bool spares_workers;     // the attached workers are too many to ask them all
+    bool seeks_workers;      // once the peers have answered, some workers may be asked
+    struct node_id *workers; // owned; those that any query of the request has chosen from many
+    size_t worker_count, worker_capacity;
+    size_t unasked_count; // the most workers that a query has left out although they may know more
 };
 
 struct answer_counter { // progress of counting the runs of some jobs (api/run_counter.h)

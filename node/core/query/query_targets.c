@@ -17,6 +17,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/ledger/history_page.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 #include "proto/record/definition.h"
@@ -83,11 +84,20 @@ static void refer(const struct ingest *ingest, const struct node_id *id, struct 
     if (reply->refers_to_all || node_id_equal(id, &ingest->self->id) ||
         !fleet_is_counted(ingest->fleet, id) || node_id_is_among(id, storage, reply->referral_count))
         return;
+    if (reply->referral_count >= WORKER_ASKED_COUNT_MAX && fleet_is_attached(ingest->fleet, id))
+        return; // the requester finds further workers by itself
     reply->refers_to_all = reply->referral_count == MESSAGE_REFERRAL_MAX;
     if (reply->refers_to_all)
         reply->referral_count = 0;
     else
         storage[reply->referral_count++] = *id;
+}
+
+void targets_refer_worker(const struct ingest *ingest, const char *name, struct message_reply *reply)
+{
+    const struct job *job = jobs_find(ingest->jobs, name);
+    reply->refers_to_all = !job || !job->evidence.replica_ms || ingest->self->storage != EVENT_STORAGE_OK ||
+                           ingest->self->now_ms - job->evidence.replica_ms < EVIDENCE_SYNC_MS;
 }
 
 void targets_refer(const struct ingest *ingest, const char *name, bool wants_executors,
@@ -101,10 +111,14 @@ void targets_refer(const struct ingest *ingest, const char *name, bool wants_exe
         return;
     const bool may_stand_in =
         ingest->self->now_ms - job->evidence.replica_ms < ANTI_ENTROPY_STALE_MS + EVIDENCE_SYNC_MS;
-    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
+    const bool spares_workers = worker_are_many(ingest->jobs, job);
+    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+        if (node->is_attached && (spares_workers || !jobs_runs_on(ingest->jobs, job, &node->id)))
+            continue;
         if (!evidence_has_records(ingest->jobs, job, &node->id) ||
             (may_stand_in && !fleet_may_own(ingest->fleet, &node->id)))
             refer(ingest, &node->id, storage, reply);
+    }
     if (wants_executors)
         refer(ingest, &job->ownership.promised.node, storage, reply);
     for (size_t i = 0; wants_executors && job->live && !job->spec.is_per_node && i < job->live->count; i++)
@@ -128,7 +142,7 @@ static bool may_ask(const struct ingest *ingest, const struct answer *answer,
 }
 
 // Sends the query to the node. Returns NULL if the node is offline, may not be asked, or has been asked.
-static struct answer_peer *ask(struct ingest *ingest, struct answer *answer, const struct node_id *id)
+static struct answer_peer *send_query(struct ingest *ingest, struct answer *answer, const struct node_id *id)
 {
     struct answer_targets *targets = &answer->targets;
     const struct directory_node *node = directory_find(&ingest->self->directory, id);
@@ -141,14 +155,103 @@ static struct answer_peer *ask(struct ingest *ingest, struct answer *answer, con
     return query_window_add(ingest, answer, id, targets->type, buffer_view(&targets->request));
 }
 
+// Returns false for an attached worker that must not learn the name of the query's job.
+static bool may_know_job(const struct ingest *ingest, const struct answer *answer, const struct node_id *id)
+{
+    if (!answer->targets.job[0] || !fleet_is_attached(ingest->fleet, id))
+        return true;
+    const struct job *job = jobs_find(ingest->jobs, answer->targets.job);
+    return job && job->row && jobs_runs_on(ingest->jobs, job, id);
+}
+
+// Like send_query(), for a node that the client or the job names.
+static struct answer_peer *ask_named(struct ingest *ingest, struct answer *answer, const struct node_id *id)
+{
+    return may_know_job(ingest, answer, id) ? send_query(ingest, answer, id) : NULL;
+}
+
+static bool is_spared(const struct ingest *ingest, const struct answer *answer, const struct node_id *id)
+{
+    return answer->targets.spares_workers && fleet_is_attached(ingest->fleet, id);
+}
+
+// Like ask_named(), but passes over one of many workers.
+static struct answer_peer *ask(struct ingest *ingest, struct answer *answer, const struct node_id *id)
+{
+    return is_spared(ingest, answer, id) ? NULL : ask_named(ingest, answer, id);
+}
+
+bool targets_is_unasked(const struct ingest *ingest, const struct answer *answer, const struct node_id *id)
+{
+    return is_spared(ingest, answer, id) && fleet_is_counted(ingest->fleet, id) &&
+           !sorted_find(SORTED(answer->targets.nodes, answer->targets.count, sorted_by_node), id,
+                        &(size_t){0});
+}
+
+// Sends the query to an attached worker that knows the job. Returns false if the request has asked too many
+// others.
+static bool ask_worker(struct ingest *ingest, struct answer *answer, const struct node_id *id)
+{
+    struct answer_targets *targets = &answer->targets;
+    const bool is_new = !node_id_is_among(id, targets->workers, targets->worker_count);
+    if (is_new && targets->worker_count == WORKER_ASKED_COUNT_MAX)
+        return sorted_find(SORTED(targets->nodes, targets->count, sorted_by_node), id, &(size_t){0});
+    if (send_query(ingest, answer, id) && is_new)
+        *APPEND(targets->workers, targets->worker_count, targets->worker_capacity) = *id;
+    return true;
+}
+
+// Like ask_worker(), but adds a worker that is left out to the set `unasked`.
+static void ask_or_count(struct ingest *ingest, struct answer *answer, const struct node_id *id,
+                         struct hash_index *unasked)
+{
+    if (fleet_is_attached(ingest->fleet, id) && fleet_is_counted(ingest->fleet, id) &&
+        !ask_worker(ingest, answer, id))
+        hash_index_put(unasked, bytes_load(id->b, sizeof(uint64_t)) | 1, 1);
+}
+
+static void ask_executors(struct ingest *ingest, struct answer *answer, const struct history *history,
+                          struct hash_index *unasked)
+{
+    for (size_t i = 0; i < history->count; i++) {
+        const struct history_item *due = &history->items[i];
+        const bool may_run = due->skip == LEDGER_OPEN && history_status(due) != LEDGER_OK &&
+                             history_time_ms(due) <= ingest->self->wall_ms &&
+                             (!answer->targets.job[0] || strcmp(answer->targets.job, due->job) == 0);
+        for (size_t k = 0; may_run && k < due->run_count; k++)
+            if (due->runs[k].status == LEDGER_OPEN)
+                ask_or_count(ingest, answer, &due->runs[k].executor, unasked);
+    }
+}
+
+// Asks the attached workers that may know more than the peers have answered.
+static void seek_workers(struct ingest *ingest, struct answer *answer)
+{
+    CLEANUP(hash_index_deinit) struct hash_index unasked = {0};
+    answer->targets.seeks_workers = false;
+    ask_executors(ingest, answer, &answer->history, &unasked);
+    for (size_t i = 0; answer->page && i < HISTORY_PAGE_BUCKETS; i++)
+        ask_executors(ingest, answer, &answer->page->buckets[i].rows, &unasked);
+    for (const struct directory_node *node = NULL;
+         answer->targets.spares_workers && (node = directory_next(&ingest->self->directory, node));)
+        if (node->is_attached &&
+            (evidence_is_delivering(ingest->jobs, &node->id) || stall_of(ingest->fleet, &node->id)) &&
+            may_know_job(ingest, answer, &node->id))
+            ask_or_count(ingest, answer, &node->id, &unasked);
+    answer->targets.unasked_count = MAX_OF(answer->targets.unasked_count, unasked.count);
+}
+
 void targets_follow(struct ingest *ingest, struct answer *answer, const struct message_reply *reply)
 {
     if (!answer->targets.may_grow)
         return;
     for (size_t i = 0; i < reply->referral_count; i++)
-        if (!ask(ingest, answer, &reply->referrals[i]) &&
-            fleet_state_of(ingest->fleet, &reply->referrals[i]) == FLEET_DEAD &&
-            !fleet_is_worker(ingest->fleet, &reply->referrals[i]))
+        if (is_spared(ingest, answer, &reply->referrals[i]) &&
+            may_know_job(ingest, answer, &reply->referrals[i]))
+            (void)ask_worker(ingest, answer, &reply->referrals[i]);
+        else if (!ask(ingest, answer, &reply->referrals[i]) &&
+                 fleet_state_of(ingest->fleet, &reply->referrals[i]) == FLEET_DEAD &&
+                 !fleet_is_worker(ingest->fleet, &reply->referrals[i]))
             answer_unreachable(answer, fleet_node_name(ingest->fleet, &reply->referrals[i]));
     for (size_t i = 0; i < reply->offline_count; i++) // this node may reach what the replica cannot
         (void)ask(ingest, answer, &reply->offline[i]);
@@ -176,11 +279,14 @@ void targets_widen(struct ingest *ingest, struct answer *answer)
 {
     struct answer_targets *targets = &answer->targets;
     const bool is_doubtful = targets->wants_all && targets->informed_count <= OWNER_REPLICA_COUNT / 2;
-    if (!targets->may_grow || !(is_doubtful || needs_former_replicas(answer)))
-        return;
-    targets->may_grow = false;
-    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));)
-        (void)ask(ingest, answer, &node->id);
+    if (targets->may_grow && (is_doubtful || needs_former_replicas(answer))) {
+        targets->may_grow = false;
+        for (const struct directory_node *node = NULL;
+             (node = directory_next(&ingest->self->directory, node));)
+            (void)ask(ingest, answer, &node->id);
+    }
+    if (targets->seeks_workers && answer->waiting == 1)
+        seek_workers(ingest, answer);
 }
 
 static bool is_metered(const struct ingest *ingest, const struct node_id *id)
@@ -189,7 +295,7 @@ static bool is_metered(const struct ingest *ingest, const struct node_id *id)
 }
 
 // Asks the nodes that wrote the records which the request has collected, and the voters if the job needs
-// them. An event log is not replicated.
+// them. An event log is not replicated. Of many workers, only those of the task that is shown are asked.
 static void ask_writers(struct ingest *ingest, struct answer *answer, const struct job *job)
 {
     const struct voter_list voters = voter_list_current(&ingest->self->authority);
@@ -197,10 +303,15 @@ static void ask_writers(struct ingest *ingest, struct answer *answer, const stru
         (void)ask(ingest, answer, &voters.nodes[i]);
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *due = &answer->history.items[i];
+        const struct ledger_occurrence of = attempts_occurrence(due->job, due->incarnation, &due->key);
+        const struct occurrence_id id = occurrence_id_of(&of);
+        const bool is_shown = hash_equal(&id.hash, &answer->cause);
+        if (is_shown)
+            (void)ask_named(ingest, answer, &due->key.target);
         (void)ask(ingest, answer, &due->skipped_by);
         for (size_t k = 0; k < due->run_count; k++) {
             (void)ask(ingest, answer, &due->runs[k].owner);
-            (void)ask(ingest, answer, &due->runs[k].executor);
+            (void)(is_shown ? send_query : ask)(ingest, answer, &due->runs[k].executor);
         }
     }
 }
@@ -212,6 +323,8 @@ static void ask_without_referral(struct ingest *ingest, struct answer *answer, c
     const bool is_small = owner_view_get(ingest->jobs)->count <= TARGETS_SMALL_FLEET_COUNT;
     const bool asks_selected = job->spec.is_per_node && answer->kind != CONTROL_WAIT;
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+        if (is_spared(ingest, answer, &node->id))
+            continue;
         const bool is_selected = asks_selected && jobs_runs_on(ingest->jobs, job, &node->id);
         const bool is_wanted = is_metered(ingest, &node->id)
                                    ? is_selected && answer->targets.type == MESSAGE_QUERY_STATUS
@@ -291,8 +404,15 @@ static void ask_fleet(struct ingest *ingest, struct answer *answer)
     const bool may_spare =
         answer->targets.type == MESSAGE_QUERY_STATUS || answer->targets.type == MESSAGE_QUERY_RUNS;
     AUTO_FREE struct node_id *spared = NULL;
-    size_t count = 0, capacity = 0;
+    const bool is_private =
+        answer->targets.type == MESSAGE_QUERY_QUEUE || answer->targets.type == MESSAGE_QUERY_EVENT_LOG;
+    size_t count = 0, capacity = 0, unasked_count = 0;
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+        if (is_spared(ingest, answer, &node->id)) {
+            unasked_count += is_private && targets_is_unasked(ingest, answer, &node->id) &&
+                             may_know_job(ingest, answer, &node->id);
+            continue;
+        }
         const struct contact_span span = contact_history_get(ingest->fleet, &node->id);
         if (may_spare && is_metered(ingest, &node->id) && span.is_alive &&
             span.until_ms - span.since_ms >= EVIDENCE_SYNC_MS)
@@ -300,6 +420,7 @@ static void ask_fleet(struct ingest *ingest, struct answer *answer)
         else
             (void)ask(ingest, answer, &node->id);
     }
+    answer->targets.unasked_count = MAX_OF(answer->targets.unasked_count, unasked_count);
     if (count && !ask_involved(ingest, answer, spared, count))
         while (count)
             (void)ask(ingest, answer, &spared[--count]);
@@ -309,6 +430,8 @@ static void report_offline(struct ingest *ingest, struct answer *answer, const s
                            size_t only_count)
 {
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+        if (node->is_attached && !only_count && answer->unreachable_count >= WORKER_ASKED_COUNT_MAX)
+            continue; // the client is shown only the first names
         const enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
         if ((state != FLEET_DEAD && state != FLEET_UNHEARD) || !may_ask(ingest, answer, node) ||
             (only_count && !node_id_is_among(&node->id, only, only_count)))
@@ -319,20 +442,38 @@ static void report_offline(struct ingest *ingest, struct answer *answer, const s
     }
 }
 
+// Returns true if the client is shown whether runs are in progress, or the core decides by their records. A
+// wait is repeated until the replicas have every task.
+static bool needs_latest_runs(const struct answer *answer)
+{
+    const uint8_t type = answer->targets.type;
+    return (type == MESSAGE_QUERY_RUNS || type == MESSAGE_QUERY_RUN || type == MESSAGE_QUERY_DUE ||
+            type == MESSAGE_QUERY_CAUSE) &&
+           answer->kind != CONTROL_WAIT && !answer->counter && !answer->parent;
+}
+
 void targets_query(struct ingest *ingest, struct answer *answer, const struct message_query *message,
                    const struct node_id *only, size_t only_count)
 {
     const bool is_about_nodes = answer->kind == CONTROL_QUEUE || answer->kind == CONTROL_EVENT_LOG;
-    const struct job *job = message->job[0] && !is_about_nodes ? jobs_find(ingest->jobs, message->job) : NULL;
+    const struct job *job = message->job[0] ? jobs_find(ingest->jobs, message->job) : NULL;
+    struct node_id named;
     answer->targets.type = (uint8_t)message->type;
+    memcpy(answer->targets.job, message->job, sizeof answer->targets.job);
+    answer->targets.spares_workers =
+        !only_count && worker_are_many(ingest->jobs, job && job->row ? job : NULL);
+    answer->targets.seeks_workers = !only_count && !answer->node[0] && needs_latest_runs(answer);
     answer->targets.wants_all = false;
     answer->targets.informed_count = 0;
     buffer_clear(&answer->targets.request);
     message_query_encode(message, &answer->targets.request);
     report_offline(ingest, answer, only, only_count);
     for (size_t i = 0; i < only_count; i++)
-        (void)ask(ingest, answer, &only[i]);
-    if (!only_count && job && job->row)
+        (void)ask_named(ingest, answer, &only[i]);
+    if (answer->node[0] && fleet_find_node(ingest->fleet, answer->node, &named) &&
+        is_spared(ingest, answer, &named))
+        (void)ask_named(ingest, answer, &named);
+    if (!only_count && job && job->row && !is_about_nodes)
         ask_about_job(ingest, answer, job);
     else if (!only_count && !answer->counter)
         ask_fleet(ingest, answer);

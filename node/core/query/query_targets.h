@@ -15,6 +15,11 @@
 // Any other query goes to all nodes, and so does every query in a fleet of at most TARGETS_SMALL_FLEET_COUNT,
 // where that is cheaper than a second round trip. In both cases a metered node is spared unless it may know
 // something that others do not. Offline nodes that may hold records are reported as unreachable.
+//
+// Attached workers count as such nodes only while few of them can run the job (worker_are_many()). Otherwise
+// peers answer first. A history query then goes to the executors of unfinished attempts and to workers that
+// have just returned, up to WORKER_ASKED_COUNT_MAX for the whole request, and the client is told how many
+// were left out. A worker that the client or a pin names is always asked.
 #ifndef NODE_CORE_QUERY_QUERY_TARGETS_H
 #define NODE_CORE_QUERY_QUERY_TARGETS_H
 
@@ -36,11 +41,15 @@ void targets_query(struct ingest *ingest, struct answer *answer, const struct me
 // already.
 void targets_follow(struct ingest *ingest, struct answer *answer, const struct message_reply *reply);
 // Sends the query to all nodes if the replicas refer to all, or if its result reaches back to history that
-// was not copied to them. Call when the last reply has arrived.
+// was not copied to them, and then to the workers that may know more. Call when the last reply has arrived.
 void targets_widen(struct ingest *ingest, struct answer *answer);
 // Sets the referrals of a reply about the job `name`, which then point to `storage`.
 void targets_refer(const struct ingest *ingest, const char *name, bool wants_executors,
                    struct node_id storage[MESSAGE_REFERRAL_MAX], struct message_reply *reply);
+// Like targets_refer() for a reply to an attached worker, in constant time and without naming a node.
+void targets_refer_worker(const struct ingest *ingest, const char *name, struct message_reply *reply);
+// Returns true if the node is one of many online workers, and did not get the request's latest query.
+bool targets_is_unasked(const struct ingest *ingest, const struct answer *answer, const struct node_id *id);
 // Lists the nodes that this node cannot reach and that may store records of the job. The list is sent to the
 // requesting node, which may have joined too late to know these nodes and would otherwise report its answer
 // as complete.

@@ -30,9 +30,20 @@ bool subscriptions_is_within(uint32_t count, uint32_t per_s, enum ledger_status 
     return count < (is_routine ? per_s : 2 * per_s);
 }
 
+bool subscriptions_are_open(const struct subscriptions *watch)
+{
+    return watch->is_watched || watch->peer_count;
+}
+
+void subscriptions_drop(struct subscriptions *watch)
+{
+    timer_hasten(watch->timers, &watch->timer);
+    watch->local_drops++;
+}
+
 static bool admit_update(struct subscriptions *watch, enum ledger_status status)
 {
-    if (!watch->is_watched && !watch->peer_count)
+    if (!subscriptions_are_open(watch))
         return false;
     bool fits = watch->update_size < SUBSCRIPTIONS_SIZE_MAX &&
                 subscriptions_is_within(watch->queued_count, SUBSCRIPTIONS_UPDATES_PER_S, status);

@@ -78,6 +78,9 @@ void subscriptions_result(struct subscriptions *watch, const struct job *job,
 void subscriptions_skip(struct subscriptions *watch, const struct job *job, const struct ledger_skip *skip);
 void subscriptions_job(struct subscriptions *watch,
                        const char *name); // reports a change to the job's signed records
+bool subscriptions_are_open(const struct subscriptions *watch); // true if a client or a peer is subscribed
+// Counts an update as dropped. There must be a subscriber.
+void subscriptions_drop(struct subscriptions *watch);
 // Queues an update with the number of dropped updates, bypassing the rate limit.
 void subscriptions_report_drops(struct subscriptions *watch);
 bool subscriptions_is_within(uint32_t count, uint32_t per_s, enum ledger_status status);

@@ -54,6 +54,7 @@ static uint64_t reply_delay_ms(const struct link *link, enum message_type type)
     case MESSAGE_LIVE_RUN:
     case MESSAGE_VIEW:
     case MESSAGE_HEALTH:
+    case MESSAGE_HEALTH_FORWARDED:
     case MESSAGE_WATCH:
     case MESSAGE_WATCH_EVENTS:
     case MESSAGE_WATCH_FORWARDED:

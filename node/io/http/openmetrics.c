@@ -313,7 +313,8 @@ static void write_node(const struct writer *writer, enum family family)
 {
     const struct control_metrics *report = writer->report;
     bool is_of_disk = family >= STORAGE_SIZE && family <= DISK_FREE;
-    if ((family >= UPTIME && !report->answered) || (is_of_disk && !report->storage_max_bytes))
+    if ((family >= UPTIME && !report->answered) || (family == NODE_ANSWERED && report->is_unasked) ||
+        (is_of_disk && !report->storage_max_bytes))
         return;
     if (family == NODE_VERSION)
         labelled(writer, "version", writer->node->version, 1);

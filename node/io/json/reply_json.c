@@ -345,6 +345,7 @@ static void describe_metrics(struct object out, const void *item)
     object_enum(out, "state", OBJECT_WORDS(reply_json_member_states), metrics->state);
     object_text(out, "version", metrics->version);
     object_bool(out, "answered", metrics->answered);
+    object_bool(out, "unasked", metrics->is_unasked);
     object_count(out, "up_ms", metrics->up_ms);
     object_bool(out, "accepts_work", metrics->accepts_work);
     object_bool(out, "clock_trusted", metrics->clock_trusted);
@@ -463,6 +464,7 @@ static void describe_end(struct object out, const void *item)
     object_text(out, "text", end->text);
     object_bool(out, "complete", end->complete);
     object_texts(out, "unreachable", end->unreachable, end->unreachable_count);
+    object_count(out, "unasked_workers", end->unasked_count);
     object_integer_if(out, "next_ms", end->next_ms, end->next_ms);
     object_reason(out, "history_end", end->history_end);
 }

@@ -56,6 +56,7 @@ void sim_client_reply(struct sim *sim, uint64_t client, struct bytes message, bo
     arena_allow(&arena, message.size);
     int outcome = control_reply_decode(message, &arena, &reply);
     assert(outcome == 0);
+    answer->unasked_count = reply.unasked_count;
     if (last)
         finish(answer, reply.exit_status, reply.text);
     if (last)

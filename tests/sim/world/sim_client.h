@@ -17,6 +17,7 @@ struct sim_answer { // the replies to one request
     size_t progress_count; // reports of progress
     uint32_t exit_status;  // 3 if the node died before answering
     char text[256];
+    uint32_t unasked_count;    // from the final END
     struct reason history_end; // from the final END
     struct buffer *messages;   // owned; encoded replies, without the final END
     size_t count, capacity;

@@ -235,7 +235,8 @@ static int show_task(const struct command_line *line, struct client *client, con
         print_notice("%s%s%s: %s%s%s%s", row->task_text, names_node ? " on " : "",
                      names_node ? row->node : "", run_text_of_reply(row), row->reason[0] ? ", " : "",
                      reason_text(row->reason).text, is_silent ? "; no output" : "");
-    return is_silent ? COMMAND_DONE : follow(line, client, &ref, filter, NULL);
+    const bool is_unasked = reason_code(row->reason) == REASON_CLAIMED_ON_WORKER;
+    return is_silent || is_unasked ? COMMAND_DONE : follow(line, client, &ref, filter, NULL);
 }
 
 // Prints the output of the named tasks of a batch in turn. Of several, leaves out those that still wait.
