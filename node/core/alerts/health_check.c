@@ -43,12 +43,14 @@ static bool may_sleep(const struct schedule *schedule, const struct job *job)
 
 // --- problems ---
 
-// Finds a job that this one depends on by name and that does not exist.
+// Finds a job that this one depends on by name and that does not exist. An attached worker cannot tell, as it
+// holds only its own jobs.
 static bool find_missing_upstream(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
     struct joins_wait wait = {0};
-    if (job->spec.expect_within_ms == DEFINITION_EXPECT_MS_NONE ||
-        !joins_find_wait(schedule->sources, job, &wait) || !wait.is_missing)
+    if (job->spec.is_paused || job->spec.expect_within_ms == DEFINITION_EXPECT_MS_NONE ||
+        !joins_find_wait(schedule->sources, job, &wait) || !wait.is_missing ||
+        fleet_is_attached(schedule->fleet, &schedule->self->id))
         return false;
     *ret = reason_make(REASON_UPSTREAM_MISSING, wait.upstream);
     return true;
@@ -75,9 +77,18 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
         return true;
     }
     if (!problem || problem == job->path_warning)
-        return !job->spec.is_paused && find_missing_upstream(schedule, job, ret);
+        return find_missing_upstream(schedule, job, ret);
     reason_append(ret, problem);
     return true;
+}
+
+// Finds the problem that a replica reports in place of the job's workers.
+static bool find_problem_of_workers(const struct schedule *schedule, const struct job *job,
+                                    struct reason *ret)
+{
+    return job->spec.has_dependencies && job->evidence.replica_ms &&
+           definition_allows_workers(jobs_definition(schedule->jobs, job)) &&
+           find_missing_upstream(schedule, job, ret);
 }
 
 static int64_t tolerated_wait_ms(const char *vote_problem)
@@ -342,8 +353,9 @@ static void check_job(const struct schedule *schedule, const struct job *job, en
     *summary = summarize(schedule, job);
     ret->problem.packed[0] = '\0';
     const bool is_asleep = job->problem && outcomes_is_outage(job->problem) && may_sleep(schedule, job);
-    if (!is_asleep && (is_owner || audience == HEALTH_FOR_CLIENT) &&
-        find_problem(schedule, job, &ret->problem)) {
+    if (!is_asleep &&
+        (is_owner || audience == HEALTH_FOR_CLIENT ? find_problem(schedule, job, &ret->problem)
+                                                   : find_problem_of_workers(schedule, job, &ret->problem))) {
         const bool has_failed = outcomes_of(job)->failure.due_ms > summary->good_ms;
         summary->state = HEALTH_PROBLEM;
         summary->since_ms = affected_ms(schedule, job, summary);

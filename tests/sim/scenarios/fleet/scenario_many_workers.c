@@ -247,12 +247,32 @@ static void failures_and_recoveries_show_without_a_channel(void **state)
     scenario_end(sim);
 }
 
+static void only_peers_judge_whether_an_upstream_job_exists(void **state)
+{
+    (void)state;
+    static const char *const UPSTREAM[] = {"main/private"};
+    static const struct definition_trigger AFTER = {
+        .kind = DEFINITION_AFTER, .jobs = UPSTREAM, .job_count = 1, .outcome = DEFINITION_OUTCOME_OK};
+    struct sim *sim = scenario_begin_with_workers(4, PEER_COUNT, 1, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "private", .every_ms = HOURS(24 * 30)});
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "work", .waits = &AFTER, .node = "n6", .workers = DEFINITION_WORKERS_YES});
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(ASK(sim->nodes[0], CONTROL_METRICS).failing, 0);
+    scenario_delete(sim->nodes[0], "private");
+    sim_run(sim, SECONDS(5));
+    assert_int_equal(ASK(sim->nodes[0], CONTROL_METRICS).failing, 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(queries_reach_a_bounded_number_of_workers),
         cmocka_unit_test(a_hung_task_is_reported_despite_losses_and_restarts),
         cmocka_unit_test(failures_and_recoveries_show_without_a_channel),
+        cmocka_unit_test(only_peers_judge_whether_an_upstream_job_exists),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
