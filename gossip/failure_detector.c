@@ -74,8 +74,8 @@ static uint64_t suspicion_end_ms(const struct gossip *gossip, const struct membe
     // For a local suspicion, each failed probe takes the place of an accuser.
     const size_t accusers = node->accusation_count ? node->accusation_count : MAX_OF(node->unanswered, 1U);
     uint64_t timeout_ms = suspicion_timeout_ms(minimum_ms, accusers, needed);
-    timeout_ms += overload_backoff_ms(gossip);
-    return MAX_OF(node->state_ms, node->evidence_ms) + MAX_OF(timeout_ms, stream_patience_ms(gossip, node));
+    timeout_ms = MAX_OF(timeout_ms + overload_backoff_ms(gossip), stream_patience_ms(gossip, node));
+    return MIN_OF(MAX_OF(node->state_ms, node->evidence_ms) + timeout_ms, closed_port_end_ms(gossip, node));
 }
 
 // Returns true if a suspicion of the member, or its refutation, must cross a stream, a relay or a lossy
@@ -262,7 +262,8 @@ void detector_on_packet(struct gossip *gossip, struct members_node *node)
 
 void detector_sign_suspicion(struct gossip *gossip, const struct members_node *node)
 {
-    struct member_suspicion body = {node->id, node->generation, node->incarnation, 0};
+    struct member_suspicion body = {node->id, node->generation, node->incarnation,
+                                    closed_port_reason(gossip, node)};
     outputs_add(&gossip->outbox,
                 &(struct gossip_output){.kind = GOSSIP_SIGN_SUSPICION, .node = node->id, .suspicion = body});
 }

@@ -317,7 +317,7 @@ static void own_suspicion_signed(struct gossip *gossip, const struct gossip_reco
         return;
     node->accusing = false;
     struct claims_claim claim = {record->signer, record->envelope};
-    if (claims_add_suspicion(&gossip->members, &claim, suspicion, gossip->now_ms) != 0)
+    if (closed_port_add_suspicion(gossip, &claim, suspicion) != 0)
         return;
     spread_record(gossip, RUMOR_SUSPICION, record, rumor_key(&node->id, &record->signer));
     packet_builder_send_item(gossip, node, RUMOR_SUSPICION, record->envelope);
@@ -349,7 +349,7 @@ int gossip_add_suspicion(struct gossip *gossip, const struct gossip_record *reco
     if (node_id_equal(&suspicion->target, &gossip->members.self))
         return handle_self_suspicion(gossip, record, suspicion);
     struct claims_claim claim = {record->signer, record->envelope};
-    int outcome = claims_add_suspicion(&gossip->members, &claim, suspicion, gossip->now_ms);
+    int outcome = closed_port_add_suspicion(gossip, &claim, suspicion);
     struct members_node *node = members_find(&gossip->members, &suspicion->target);
     if (outcome == CLAIMS_STALE)
         packet_builder_correct(gossip, &record->from, node);

@@ -23,6 +23,7 @@
 #define GOSSIP_MEMBERS_H
 
 #include "gossip/clock_offset.h"
+#include "gossip/closed_port.h"
 #include "gossip/monitors.h"
 #include "gossip/roster.h"
 #include "gossip/roundtrip_estimate.h"
@@ -105,6 +106,7 @@ struct members_node {
     // Time of the last traffic that shows that the member both hears and sends: an ack, or data on a stream.
     // Other datagrams do not show this, since a node that receives nothing keeps sending them.
     uint64_t evidence_ms;
+    struct closed_port port;
     struct roundtrip roundtrip;
     struct clock_offset clock;
     uint64_t clock_since_ms; // pings sent before this time are not used as clock samples

@@ -190,7 +190,8 @@ struct event {
         struct {
             uint64_t stream;
             struct address peer;
-            bool accepted; // true for an incoming connection
+            bool accepted;   // true for an incoming connection
+            bool is_refused; // the stream has closed because its SYN was answered with a TCP reset
             struct bytes data;
         } stream;
     } is;

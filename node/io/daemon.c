@@ -555,13 +555,18 @@ static void confine(struct confine_report *report)
 
 static void run(struct daemon *daemon, uint64_t generation)
 {
+    int error = tcp_hold_ports(&daemon->tcp, CHILD_PORTS_WRITE_FD);
+    if (error)
+        process_log(EFFECT_WARNING,
+                    "cannot leave the port with the runner, so a slow restart may cause a failover: %s",
+                    strerror(-error));
     listen_log(&daemon->listen);
     listen_save_ports(CHILD_NET_FD, &daemon->options.listen, &daemon->listen);
     uv_signal_start(&daemon->terminate, on_terminate, SIGTERM);
     uv_prepare_start(&daemon->before_sleep, before_sleep);
     daemon->clock_checked_ms = clock_now_ms();
     uv_timer_start(&daemon->beat, beat, 0, 0);
-    const int error = crash_log_open(CHILD_NET_FD, core_quarantine(daemon->core));
+    error = crash_log_open(CHILD_NET_FD, core_quarantine(daemon->core));
     if (error)
         process_log(
             EFFECT_WARNING,
@@ -582,6 +587,7 @@ static int start_and_run(struct daemon *daemon)
     }
     open_loop(daemon);
     daemon->core = core_new();
+    daemon->tcp.inherited = held_ports_receive(CHILD_PORTS_READ_FD);
     if (!open_modules(daemon)) {
         daemon->exit_status = CHILD_STATUS_FAILED;
         close_all(daemon);

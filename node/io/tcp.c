@@ -27,7 +27,7 @@ struct tcp_stream {
     uv_shutdown_t shutdown;
     struct address peer;
     enum stream_state state;
-    bool is_accepted;
+    bool is_accepted, is_refused;
     uint64_t deadline_ms; // timeout in the states CONNECTING and FINISHING
     size_t unread_size;   // bytes sent since the last EVENT_STREAM_DRAINED
 };
@@ -90,7 +90,10 @@ static struct event event_of(const struct tcp_stream *stream, enum event_kind ki
 {
     return (struct event){
         .kind = kind,
-        .is.stream = {.stream = stream->id, .peer = stream->peer, .accepted = stream->is_accepted},
+        .is.stream = {.stream = stream->id,
+                      .peer = stream->peer,
+                      .accepted = stream->is_accepted,
+                      .is_refused = stream->is_refused},
     };
 }
 
@@ -229,8 +232,9 @@ int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret
     tcp->listener_count++; // count the listener now, so that its handle is closed later even if binding fails
     socket_from_address(address, &system);
     const unsigned flags = address->ip_size == 16 ? UV_TCP_IPV6ONLY : 0;
-    int descriptor;
-    result = uv_tcp_bind(&listener->handle, (const struct sockaddr *)&system, flags);
+    int descriptor = held_ports_take(&tcp->inherited, address);
+    result = descriptor >= 0 ? uv_tcp_open(&listener->handle, descriptor)
+                             : uv_tcp_bind(&listener->handle, (const struct sockaddr *)&system, flags);
     if (result == UV_EADDRNOTAVAIL && uv_fileno((uv_handle_t *)&listener->handle, &descriptor) == 0 &&
         socket_allow_missing(descriptor))
         result = uv_tcp_bind(&listener->handle, (const struct sockaddr *)&system, flags);
@@ -254,6 +258,16 @@ void tcp_unbind_last(struct tcp *tcp)
     uv_close((uv_handle_t *)&listener->handle, NULL);
 }
 
+int tcp_hold_ports(struct tcp *tcp, int to)
+{
+    struct held_ports ports = {0};
+    held_ports_close(&tcp->inherited);
+    for (size_t i = 0; i < tcp->listener_count && ports.count < COUNT_OF(ports.sockets); i++)
+        if (uv_fileno((uv_handle_t *)&tcp->listeners[i].handle, &ports.sockets[ports.count]) == 0)
+            ports.count++;
+    return held_ports_send(&ports, to);
+}
+
 void tcp_start(struct tcp *tcp)
 {
     tcp->is_started = true;
@@ -267,6 +281,10 @@ static void connected(uv_connect_t *request, int status)
     struct tcp_stream *stream = request->data;
     if (is_dropped(stream))
         return;
+    int descriptor;
+    stream->is_refused = status == UV_ECONNREFUSED &&
+                         uv_fileno((uv_handle_t *)&stream->handle, &descriptor) == 0 &&
+                         socket_was_reset(descriptor);
     if (status < 0)
         fail_stream(stream);
     else

@@ -11,6 +11,7 @@
 
 #include "crdt/avl_tree.h"
 #include "node/io/event_feed.h"
+#include "node/io/held_ports.h"
 
 enum {
     // Maximum number of listeners. Closed ones count too, because their array entries are not reused.
@@ -38,6 +39,7 @@ struct tcp {
     struct feed *feed;
     struct tcp_listener listeners[TCP_LISTENER_COUNT_MAX];
     size_t listener_count;
+    struct held_ports inherited; // owned; set by the caller, and used by tcp_bind instead of new sockets
     bool is_started;
     struct tree streams;     // owned; by id
     struct tree timed;       // those that have a deadline
@@ -55,6 +57,8 @@ void tcp_open(struct tcp *tcp, uv_loop_t *loop, struct feed *feed);
 // `*ret_bound`. Connections wait until tcp_start.
 int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret_bound) WARN_UNUSED;
 void tcp_unbind_last(struct tcp *tcp);
+// Leaves the listeners for the next network process (held_ports.h). Returns 0 or a negative errno.
+int tcp_hold_ports(struct tcp *tcp, int to) WARN_UNUSED;
 void tcp_start(struct tcp *tcp);
 void tcp_connect(struct tcp *tcp, uint64_t stream, const struct address *to);
 void tcp_send(struct tcp *tcp, uint64_t stream, struct bytes data);

@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <linux/tcp.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -128,4 +129,11 @@ bool socket_resolve(const char *text, uint16_t port, struct socket_lookup *ret)
         freeaddrinfo(found);
     ret->why = error ? gai_strerror(error) : ret->count ? NULL : "no address found";
     return ret->count > 0;
+}
+
+bool socket_was_reset(int descriptor)
+{
+    struct tcp_info info = {0};
+    (void)getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info});
+    return info.tcpi_segs_in > 0;
 }

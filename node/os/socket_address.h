@@ -30,5 +30,8 @@ struct socket_lookup {
 bool socket_is_endpoint(const char *text, uint16_t port) WARN_UNUSED;
 // Resolves HOST[:PORT], blocking as long as DNS takes. Returns false and sets `ret->why` on failure.
 bool socket_resolve(const char *text, uint16_t port, struct socket_lookup *ret) WARN_UNUSED;
+// For a TCP socket whose connect() has failed with ECONNREFUSED, returns whether that was a reset and not the
+// ICMP error of a firewall. Always false before Linux 4.2.
+bool socket_was_reset(int descriptor);
 
 #endif

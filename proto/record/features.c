@@ -6,6 +6,7 @@ enum { ONE_USER_TAG = 4 };
 
 static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_BACKLOG,
+                                        FEATURES_HELD_PORT,
                                         FEATURES_OUTPUT_WINDOW,
                                         FEATURES_TASK_CHANGES,
                                         FEATURES_LIVE_RUNS,

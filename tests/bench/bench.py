@@ -318,7 +318,8 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "successor": measure_successor, "http": serving.measure,
          "metered": metered.measure, "scale": scale.measure, "budgets": budgets.measure,
          "at-most-once": functools.partial(at_most_once.measure, build=BUILD),
-         "outbound": failover.measure_outbound, "drain": failover.measure_drain, "regression": regression.measure}
+         "outbound": failover.measure_outbound, "drain": failover.measure_drain, "regression": regression.measure,
+         "kill": regression.measure_kill}
 
 
 def main():
@@ -338,6 +339,7 @@ def main():
     table, begun = Table(), time.monotonic()
     parts = {**PARTS, "drain": functools.partial(PARTS["drain"], soak_minutes=options.soak_minutes)}
     parts["regression"] = functools.partial(PARTS["regression"], build=BUILD, against=options.against, only=options.only)
+    parts["kill"] = functools.partial(PARTS["kill"], against=options.against)
     parts["batch"] = functools.partial(PARTS["batch"], against=options.against)
     parts["fleet"] = functools.partial(PARTS["fleet"], node_count=options.nodes)
     parts["history"] = functools.partial(PARTS["history"], run_count=options.runs, build=BUILD)

@@ -59,9 +59,9 @@ class BusyFleet:
                 newest.setdefault(row["job"], row["node"])
         return newest == owners
 
-    def kill(self):
-        """Kills an owner. Returns the ms until a successor first starts a run, and until a survivor detects the
-        failure."""
+    def kill(self, is_silent=False):
+        """Kills an owner, or freezes it. Returns the ms until a successor first starts a run, and until a survivor
+        detects the failure."""
         owners = fleet.wait_until(self.owned, 40, "all three nodes are alive and agree")
         fleet.wait_until(lambda: self.runs_everywhere(owners), 40, "every owner runs what it owns")
         names = sorted(self.nodes)
@@ -69,10 +69,12 @@ class BusyFleet:
         jobs = {job for job, owner in owners.items() if owner == victim}
         survivors = [self.nodes[name] for name in names if name != victim]
         killed_ms = round(time.time() * 1000)
-        self.nodes[victim].kill()
+        self.nodes[victim].freeze() if is_silent else self.nodes[victim].kill()
         known_ms = self.wait_known(survivors, victim)
         start_ms = fleet.wait_until(lambda: self.first_start(survivors[0], victim, jobs, killed_ms), 30,
                                     "a successor starts a run")
+        if is_silent:
+            self.nodes[victim].kill()
         self.nodes[victim].start()
         return start_ms - killed_ms, known_ms - killed_ms
 

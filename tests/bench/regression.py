@@ -41,8 +41,14 @@ def compare_failover(table, rounds, binaries):
     with contextlib.ExitStack() as stack:
         fleets = [failover.BusyFleet(stack.enter_context(tables.Agents(binary=binary))) for binary in binaries]
         for number in range(rounds):
-            took_ms = [alternate(number + kill, fleets, lambda busy: busy.kill()[0]) for kill in range(KILL_COUNT)]
-            table.add("failover after kill -9", *map(statistics.mean, zip(*took_ms)), "ms", AT_MOST)
+            for name, is_silent, goal in (("kill -9", False, "<= 0.5"), ("a silent death", True, AT_MOST)):
+                took_ms = [alternate(number + kill, fleets, lambda busy: busy.kill(is_silent)[0])
+                           for kill in range(KILL_COUNT)]
+                table.add(f"failover after {name}", *map(statistics.mean, zip(*took_ms)), "ms", goal)
+
+
+def measure_kill(table, rounds, against):
+    compare_failover(table, rounds, (fleet.BINARY, released.resolve(against, is_optimized=True)))
 
 
 def compare_flash(table, rounds, binaries):

@@ -50,7 +50,7 @@ static bool pass_on(struct bytes input, struct buffer *out)
     struct world *world = base_alloc(1, sizeof *world);
     const struct upgrade_state state = {
         &world->dir, &world->control, &world->requester, &world->processes, &world->streams, &world->children,
-        {0}};
+        {0},         (int[]){-1, -1}};
     CLEANUP(legacy_output_deinit) struct legacy_output legacy = {0};
     const bool is_valid = upgrade_state_decode(input, &state, &legacy);
     if (is_valid)

@@ -430,6 +430,8 @@ static bool receive_message(struct core *core, struct link *link, uint8_t type, 
     if (type == MESSAGE_PATH)
         return handle_path(core, link, body);
     link->message_ms = core->self.now_ms;
+    if (type == MESSAGE_STORE)
+        link->record_ms = core->self.now_ms;
     link->is_shared |= type != MESSAGE_REPLY;
     if (is_request(type) && (link->requests.size || has_to_wait(core, link, type))) {
         links_enqueue(&link->requests, type, body);

@@ -51,6 +51,7 @@ struct link {
     uint64_t opened_ms, used_ms;
     uint64_t received_ms;    // time of the last received data, or 0 if none
     uint64_t message_ms;     // time of the last message in either direction, not counting keepalives
+    uint64_t record_ms;      // time of the last MESSAGE_STORE received, or 0
     uint64_t ping_due_ms;    // when to ping unless data arrives first, or 0
     uint64_t ping_ms;        // time of the unanswered ping, or 0
     size_t pinged_size;      // `unread_size` at the time of that ping

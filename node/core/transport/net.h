@@ -13,6 +13,7 @@
 #include "node/core/transport/keepalive.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/paths.h"
+#include "node/core/transport/port_check.h"
 #include "node/core/transport/reachability.h"
 #include "node/core/transport/socket_budget.h"
 #include "node/core/transport/table_sync.h"
@@ -29,6 +30,7 @@ struct net {
     struct socket_budget sockets;
     struct connection_limit callers;
     struct paths paths;
+    struct port_check port_check;
     struct reachability reachability;
     struct keepalive keepalive;
     struct sync sync;

@@ -138,7 +138,10 @@ static int open_sockets(struct runner *runner, bool is_upgrade)
     }
     if (runner->control < 0)
         return fail("DIR/control", strerror(-runner->control));
-    int r = grant_group_access(runner);
+    int r = runner->ports[0] < 0 ? link_pair(runner->ports) : 0;
+    if (r != 0)
+        return fail("socketpair", strerror(-r));
+    r = grant_group_access(runner);
     if (r == -EPERM && !is_upgrade)
         return fail("--group", "the agent must run as root or as a member of that group");
     if (r != 0) // Only warn about other errors, because a full disk must not stop jobs from running.
@@ -192,7 +195,7 @@ static int open_all(struct runner *runner)
 static void init(struct runner *runner, const struct runner_options *options)
 {
     runner->options = options;
-    runner->control = runner->recovery = runner->signals = -1;
+    runner->control = runner->recovery = runner->signals = runner->ports[0] = runner->ports[1] = -1;
     runner->sync_at_ms = runner->report_at_ms = UINT64_MAX;
     runner->dir = (struct agent_dir){.directory = -1, .runner = -1, .net = -1, .lock = -1};
     runner->verified =
@@ -205,7 +208,8 @@ static void init(struct runner *runner, const struct runner_options *options)
                                                      &runner->processes,
                                                      &runner->streams,
                                                      &runner->children,
-                                                     {start_on_change, runner}},
+                                                     {start_on_change, runner},
+                                                     runner->ports},
                                            .journal = &runner->journal,
                                            .build = options->build,
                                            .store_version = options->store_version,
@@ -226,6 +230,8 @@ static void init(struct runner *runner, const struct runner_options *options)
 
 static void close_all(struct runner *runner)
 {
+    file_close_fd(&runner->ports[0]);
+    file_close_fd(&runner->ports[1]);
     file_close_fd(&runner->recovery);
     stop_watchdog_step("closing its sockets and stopping its threads");
     link_deinit(&runner->child.link);
@@ -626,7 +632,7 @@ static void force_stop(struct runner *runner)
 
 static void run(struct runner *runner)
 {
-    child_init(&runner->child, &runner->dir, runner->control, runner->recovery);
+    child_init(&runner->child, &runner->dir, runner->control, runner->recovery, runner->ports);
     update_addresses(runner);
     children_reap(&runner->children); // Reap any commands that exited during a hot upgrade.
     while (!has_stopped(runner) && !(runner->is_stopping && clock_now_ms() >= runner->stop_at_ms))

@@ -56,6 +56,7 @@ struct runner {
     struct agent_dir dir;
     int control, signals;
     int recovery; // owned; see CHILD_RECOVERY_FD
+    int ports[2]; // owned; see CHILD_PORTS_READ_FD
     uint8_t boot[16];
 
     struct verified_records verified;

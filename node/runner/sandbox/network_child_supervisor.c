@@ -43,11 +43,13 @@ static void set_state(struct child *child, enum child_state state)
     child->state = state;
 }
 
-void child_init(struct child *child, const struct agent_dir *dir, int control, int recovery)
+void child_init(struct child *child, const struct agent_dir *dir, int control, int recovery,
+                const int ports[2])
 {
     *child = (struct child){.dir = dir,
                             .control = control,
                             .recovery = recovery,
+                            .ports = {ports[0], ports[1]},
                             .link.fd = -1,
                             .exit_status = -1,
                             .retry_ms = CHILD_RETRY_MS_MIN};
@@ -169,20 +171,20 @@ void child_ended(struct child *child, int status, uint64_t now_ms)
     child->retry_ms = backoff_next_ms(&RESTART, child->retry_ms);
 }
 
-enum { PLACED_COUNT = CHILD_RECOVERY_FD - CHILD_RUNNER_FD + 1 };
+enum { PLACED_COUNT = CHILD_PORTS_WRITE_FD - CHILD_RUNNER_FD + 1 };
 
 static bool place_descriptors(const int fds[PLACED_COUNT])
 {
     int high[PLACED_COUNT];
     for (int i = 0; i < PLACED_COUNT; i++) { // first move them above the target range, to avoid collisions
-        high[i] = fcntl(fds[i], F_DUPFD, CHILD_RECOVERY_FD + 1);
+        high[i] = fcntl(fds[i], F_DUPFD, CHILD_PORTS_WRITE_FD + 1);
         if (high[i] < 0)
             return false;
     }
     for (int i = 0; i < PLACED_COUNT; i++)
         if (dup2(high[i], CHILD_RUNNER_FD + i) < 0)
             return false;
-    file_close_range(CHILD_RECOVERY_FD + 1, INT_MAX);
+    file_close_range(CHILD_PORTS_WRITE_FD + 1, INT_MAX);
     return fchdir(CHILD_NET_FD) == 0;
 }
 
@@ -281,7 +283,8 @@ static char **choose_environment(struct launch *launch)
 // Executes the network process in the forked child and never returns. Must not allocate memory.
 static void become_network_process(const struct child *child, struct launch *launch, int socket, pid_t runner)
 {
-    const int fds[PLACED_COUNT] = {socket, child->control, child->dir->net, child->recovery};
+    const int fds[PLACED_COUNT] = {socket,          child->control,  child->dir->net,
+                                   child->recovery, child->ports[0], child->ports[1]};
     sigset_t none;
     signal(SIGPIPE, SIG_DFL);
     sigemptyset(&none);

@@ -8,7 +8,7 @@
 //      +------ reaped ---- ENDING <--------------+
 //
 // The child is this program (/proc/self/exe) with CHILD_ARGUMENT as its first argument, then the forwarded
-// options, and four open descriptors. It starts in DIR/net and, if the runner is root, as the owner of that
+// options, and six open descriptors. It starts in DIR/net and, if the runner is root, as the owner of that
 // directory. Restarts back off exponentially from 0.1 s to 30 s; 60 s of uptime resets the delay, as does a
 // crash that was blamed on a record. The exit status (CHILD_STATUS_*) indicates whether a restart can help. A
 // child that sends nothing for 5 s (20 s at startup, 15 s after an idle heartbeat) is killed, which loses no
@@ -28,6 +28,8 @@ enum {
     // A memory file: the Unix time in ms (u64) at which the runner repaired its files, or 0, and then the
     // records of verified_export_identity()
     CHILD_RECOVERY_FD = 6,
+    CHILD_PORTS_READ_FD = 7, // the two ends of a socket pair that outlives the child (io/held_ports.h)
+    CHILD_PORTS_WRITE_FD = 8,
 
     CHILD_RETRY_MS_MIN = 100,
     CHILD_RETRY_MS_MAX = 30000,
@@ -59,9 +61,9 @@ enum child_state {
 };
 
 struct child {
-    const struct agent_dir *dir;  // borrowed
-    int control, recovery;        // borrowed
-    const char *const *arguments; // borrowed; arguments after CHILD_ARGUMENT for the next start
+    const struct agent_dir *dir;     // borrowed
+    int control, recovery, ports[2]; // borrowed
+    const char *const *arguments;    // borrowed; arguments after CHILD_ARGUMENT for the next start
     size_t argument_count;
 
     enum child_state state;
@@ -83,7 +85,8 @@ struct child {
 };
 
 // Initializes the supervisor of the network process. The first child_tick starts the process.
-void child_init(struct child *child, const struct agent_dir *dir, int control, int recovery);
+void child_init(struct child *child, const struct agent_dir *dir, int control, int recovery,
+                const int ports[2]);
 
 // Returns true if the runner can currently send frames to the network process.
 bool child_is_connected(const struct child *child);

@@ -13,6 +13,7 @@ enum section {
     SECTION_FILTER = 6, // only in format 1
     SECTION_STREAM,
     SECTION_RELEASED, // the supervisor of an ended run's background processes
+    SECTION_PORTS,
 };
 
 // ---- sections: each function both encodes and decodes ----
@@ -60,6 +61,12 @@ static void agent_section(struct wire *wire, const struct upgrade_state *state)
     WIRE_NUMBER(wire, state->dir->network_group, 4);
     WIRE_NUMBER(wire, *state->control, 4);
     WIRE_NUMBER(wire, *state->requester, 4);
+}
+
+static void ports_section(struct wire *wire, int ports[2])
+{
+    WIRE_NUMBER(wire, ports[0], 4);
+    WIRE_NUMBER(wire, ports[1], 4);
 }
 
 static void shared_section(struct wire *wire, struct run_limits_shared *shared)
@@ -242,6 +249,7 @@ void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
     struct processes *processes = state->processes;
     buffer_add_u32(out, UPGRADE_STATE_FORMAT_MAX);
     ADD_SECTION(wire, SECTION_AGENT, agent_section(wire, state));
+    ADD_SECTION(wire, SECTION_PORTS, ports_section(wire, state->ports));
     ADD_SECTION(wire, SECTION_SHARED, shared_section(wire, &processes->shared));
     for (size_t i = 0; i < processes->shared.tree.dying_count; i++)
         ADD_SECTION(wire, SECTION_DYING, buffer_add_u64(out, processes->shared.tree.dying[i]));
@@ -336,6 +344,8 @@ static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade
     struct run_limits_shared *shared = &state->processes->shared;
     if (kind == SECTION_AGENT)
         agent_section(&wire, state);
+    else if (kind == SECTION_PORTS)
+        ports_section(&wire, state->ports);
     else if (kind == SECTION_SHARED)
         shared_section(&wire, shared);
     else if (kind == SECTION_DYING)
@@ -394,6 +404,7 @@ void upgrade_state_keep_open(const struct upgrade_state *state, bool is_kept)
                        *state->control,
                        *state->requester,
                        state->processes->shared.cleanup.pipe};
+    keep_open(state->ports, 2, is_kept);
     keep_open(own, COUNT_OF(own), is_kept);
     for (size_t i = 0; i < state->streams->count; i++) {
         const struct stream_command *command = &state->streams->items[i]->command;

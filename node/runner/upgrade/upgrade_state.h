@@ -28,6 +28,7 @@ struct upgrade_state { // all borrowed
     struct streams *streams;
     struct children *children;
     struct children_owner run_owner; // for the children of restored runs
+    int *ports; // the two sockets that hold the TCP ports open; unchanged if the old runner had none
 };
 
 // Serializes the upgrade state. No run may be frozen or still starting.

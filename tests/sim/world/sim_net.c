@@ -15,6 +15,7 @@ enum {
     GIVE_UP_MS = 10000,    // the stream closes after retransmitting for this long
     UNREACHABLE_MS = 5000, // time until a connection to a machine that is off or cut off fails
     SYN_RESEND_MS = 1000,  // first retransmission timeout of a SYN; doubles each time
+    HELD_POLL_MS = 50,
     UDP_HEADERS_SIZE = 28,
     TCP_HEADERS_SIZE = 52,
     KEEP_ALIVE_MS = TCP_KEEP_ALIVE_S * 1000,
@@ -43,7 +44,8 @@ struct sim_stream {
     struct sim_wire wires[2]; // wires[i] carries what end i sends
     uint64_t number;
     struct address source, target; // the addresses of end 0 as end 1 sees it, and the reverse
-    uint64_t opened_ms, used_ms;   // true times of the first SYN and of the last segment that arrived
+    bool is_refused;
+    uint64_t opened_ms, used_ms; // true times of the first SYN and of the last segment that arrived
 };
 
 struct sim_net *sim_net_new(size_t node_count)
@@ -246,6 +248,7 @@ static void post(struct sim_stream *stream, int end, uint64_t delay_ms, struct e
     struct sim *sim = node->sim;
     wire->last_ms = MAX_OF(wire->last_ms, sim->now_ms + delay_ms);
     event.is.stream.stream = stream->numbers[end];
+    event.is.stream.is_refused = stream->is_refused;
     event.is.stream.peer = end ? stream->source : stream->target;
     if (is_same_process(stream, end))
         sim_node_post(node, wire->last_ms - sim->now_ms, &event, data);
@@ -327,7 +330,7 @@ static void accept_stream(struct sim *sim, struct sim_stream *stream)
         sim_after(sim, KEEP_ALIVE_MS, check_keep_alive, NULL, stream->number);
 }
 
-enum syn_outcome { SYN_ACCEPTED, SYN_REFUSED, SYN_DROPPED, SYN_UNREACHABLE };
+enum syn_outcome { SYN_ACCEPTED, SYN_HELD, SYN_REFUSED, SYN_DROPPED, SYN_UNREACHABLE };
 
 static enum syn_outcome outcome_of_syn(struct sim *sim, const struct sim_stream *stream)
 {
@@ -344,8 +347,9 @@ static enum syn_outcome outcome_of_syn(struct sim *sim, const struct sim_stream 
     for (int direction = 0; direction < 2; direction++)
         if (sim_chance(sim, sim->net->segment_loss))
             return SYN_DROPPED;
-    bool is_listening = to->core && !to->firewall.kind && stream->target.port == to->identity->address.port;
-    return is_listening ? SYN_ACCEPTED : SYN_REFUSED;
+    if (to->firewall.kind || stream->target.port != to->identity->address.port)
+        return SYN_REFUSED;
+    return to->core ? SYN_ACCEPTED : to->runner.is_running ? SYN_HELD : SYN_REFUSED;
 }
 
 static void send_syn(struct sim *sim, void *context, uint64_t number)
@@ -355,6 +359,11 @@ static void send_syn(struct sim *sim, void *context, uint64_t number)
         return;
     uint64_t waited_ms = sim->now_ms - stream->opened_ms, again_ms = waited_ms + SYN_RESEND_MS;
     enum syn_outcome outcome = outcome_of_syn(sim, stream);
+    if (outcome == SYN_HELD) { // the runner keeps the port open for the next network process
+        sim_after(sim, HELD_POLL_MS, send_syn, context, number);
+        return;
+    }
+    stream->is_refused = outcome == SYN_REFUSED;
     for (int i = 0; i <= (outcome == SYN_ACCEPTED); i++) // a handshake, or a SYN with its repetitions
         stream->nodes[i]->wire_bytes += (outcome == SYN_DROPPED ? 1U : 4U) * (uint64_t)TCP_HEADERS_SIZE;
     if (outcome == SYN_ACCEPTED)
@@ -366,7 +375,8 @@ static void send_syn(struct sim *sim, void *context, uint64_t number)
     else if (waited_ms + again_ms < TCP_CONNECT_MS)
         sim_after(sim, again_ms, send_syn, context, number);
     else
-        sim_after(sim, TCP_CONNECT_MS - waited_ms, fail_to_connect, context, number);
+        sim_after(sim, TCP_CONNECT_MS - MIN_OF(waited_ms, (uint64_t)TCP_CONNECT_MS), fail_to_connect, context,
+                  number);
 }
 
 void sim_net_open(struct sim_node *from, uint64_t number, const struct address *to)

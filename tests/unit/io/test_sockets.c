@@ -157,6 +157,7 @@ static void refused_connection_is_reported(void **state)
     assert_int_equal(feed.count, 0); // the failure is not reported synchronously
     support_feed_run(&feed, EVENT_STREAM_CLOSED, 1);
     assert_int_equal(number_of(EVENT_STREAM_CLOSED, 0), 7);
+    assert_true(feed.events[0].is.stream.is_refused);
 }
 
 static void early_connection_is_accepted_after_start(void **state)

@@ -67,7 +67,8 @@ static int fake_network_process(int argc, char **argv)
     link_init(&link, CHILD_RUNNER_FD);
     flag |= fstat(CHILD_NET_FD, &net) == 0 && stat(".", &here) == 0 && net.st_ino == here.st_ino ? 1 : 0;
     flag |= getsockopt(CHILD_CONTROL_FD, SOL_SOCKET, SO_ACCEPTCONN, &listens, &size) == 0 && listens ? 2 : 0;
-    flag |= fcntl(CHILD_RECOVERY_FD + 1, F_GETFD) < 0 && fcntl(CHILD_RECOVERY_FD + 2, F_GETFD) < 0 ? 4 : 0;
+    flag |=
+        fcntl(CHILD_PORTS_WRITE_FD + 1, F_GETFD) < 0 && fcntl(CHILD_PORTS_WRITE_FD + 2, F_GETFD) < 0 ? 4 : 0;
     snprintf(frame.build, sizeof frame.build, "%d-%d-%d-%s", flag, (int)geteuid(), (int)getegid(),
              argc > 2 ? argv[2] : "");
     if (argc > 2 && strcmp(argv[2], "variables") == 0)
@@ -82,7 +83,8 @@ static int fake_network_process(int argc, char **argv)
 
 static void start(struct world *world, const char *const *arguments, uint64_t now_ms)
 {
-    child_init(&world->child, &world->dir, world->control, world->control);
+    child_init(&world->child, &world->dir, world->control, world->control,
+               (int[]){world->control, world->control});
     world->child.arguments = arguments;
     world->child.argument_count = 1;
     assert_true(child_tick(&world->child, now_ms));

@@ -37,6 +37,7 @@ struct world {
     struct processes processes;
     struct streams streams;
     struct children children;
+    int ports[2];
     struct upgrade_state upgrade;
 };
 
@@ -45,7 +46,7 @@ static struct world *new_world(void)
     struct world *world = base_alloc(1, sizeof *world);
     world->upgrade = (struct upgrade_state){
         &world->dir, &world->control, &world->requester, &world->processes, &world->streams, &world->children,
-        {0}};
+        {0},         world->ports};
     return world;
 }
 

@@ -1,0 +1,34 @@
+#include "node/core/transport/port_check.h"
+
+#include "gossip/failure_detector.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/net.h"
+
+static void check(void *context, struct timeout *timer)
+{
+    struct net *net = context;
+    const struct node_id *node = &net->port_check.node;
+    struct address address;
+    (void)timer;
+    if (!links_find_node(net, node) && links_address(net, node, &address) &&
+        closed_port_is_telling(net->fleet->gossip, gossip_find(net->fleet->gossip, node), &address))
+        (void)links_test(net, node, &address);
+}
+
+void port_check_on_closed(struct net *net, uint64_t id, bool is_refused)
+{
+    const struct link *link = links_find(net, id);
+    if (!link || fleet_is_out(net->fleet))
+        return;
+    if (is_refused)
+        closed_port_on_refused(net->fleet->gossip, &link->node, &link->dialed);
+    const bool was_active = link->record_ms && net->self->now_ms - link->record_ms < PORT_CHECK_ACTIVE_MS;
+    if (!was_active || link->place.pool != LINK_PEER ||
+        gossip_members(net->fleet->gossip)->count > DETECTOR_LARGE_COUNT)
+        return;
+    net->port_check.node = link->node;
+    timer_start(&net->timers, &net->port_check.timer, net->self->now_ms + PORT_CHECK_DELAY_MS, check, net);
+}
