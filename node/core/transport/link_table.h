@@ -71,9 +71,9 @@ struct link *link_table_next(const struct links *links, enum link_index index, c
 // Visits the links that an index has under a node id. The body may close any link.
 #define LINKS_FOR_NODE(each, links, index, id)                                                               \
     for (struct link *each = link_table_after(links, index, (struct link_key){.node = (id)}); each;          \
-         each = link_table_next(links, index, each))
+         (each) = link_table_next(links, index, each))
 // Visits a pool, oldest first. The body must not close or write to its links.
 #define LINKS_FOR_POOL(each, links, pool)                                                                    \
-    for (struct link *each = (links)->pools[pool].oldest; each; each = each->place.newer)
+    for (struct link *each = (links)->pools[pool].oldest; each; (each) = (each)->place.newer)
 
 #endif

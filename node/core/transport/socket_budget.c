@@ -38,7 +38,8 @@ enum link_pool socket_open_pool(const struct net *net, const struct node_id *nod
 
 static bool can_redial(const struct net *net, const struct link *link)
 {
-    return !link->is_kept && !fleet_is_outbound_only(net->fleet, &link->node);
+    return !link->is_kept && !fleet_is_home_link(net->fleet, &link->node) &&
+           !fleet_is_outbound_only(net->fleet, &link->node);
 }
 
 // Returns the link of the pool that is needed least, or NULL. `spared` is never chosen.
