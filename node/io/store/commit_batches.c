@@ -128,10 +128,10 @@ static int limit_wal(struct commit *commit)
     return database_checkpoint(commit->database, wal_bytes > budget->wal_bytes + budget->transaction_bytes);
 }
 
-// Returns the size limit of the database. It is below the budget if other files leave too little space, so
-// that the node does not fill the disk itself; but it is not lowered below the size that the database has. A
-// third of the space stays free, because deleting history first writes the changed pages to the WAL.
-static uint64_t size_limit_bytes(struct commit *commit)
+// Returns how large the database may become. That is below the budget if other files leave too little space,
+// so that the node does not fill the disk itself; but it is not lowered below the size that the database has.
+// A third of the space stays free, because deleting history first writes the changed pages to the WAL.
+static uint64_t usable_bytes(struct commit *commit)
 {
     int64_t pages = 0;
     if (database_number(commit->database, "PRAGMA page_count", NULL, &pages))
@@ -140,8 +140,15 @@ static uint64_t size_limit_bytes(struct commit *commit)
     const uint64_t space = size + disk_budget_free_bytes(commit->directory);
     const uint64_t usable = (space - MIN_OF(space, commit->budget.store_reserve_bytes)) / 3 * 2;
     const uint64_t least = MAX_OF(size, (uint64_t)DISK_BUDGET_DATABASE_MIN_BYTES);
-    const uint64_t limit = MAX_OF(usable, least);
-    return MIN_OF(limit, commit->budget.database_bytes);
+    return MAX_OF(usable, least);
+}
+
+// Returns the size limit of the history, and gives the rest of the usable space to the shared records.
+static uint64_t size_limit_bytes(struct commit *commit)
+{
+    const uint64_t usable = usable_bytes(commit), limit = MIN_OF(usable, commit->budget.database_bytes);
+    commit->sweep.spare_bytes = usable - limit;
+    return limit;
 }
 
 // Sends EVENT_STORE_SPACE if a value has changed.

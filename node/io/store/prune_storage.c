@@ -449,15 +449,31 @@ static int drop_largest(struct database *database, const struct prune_progress *
     return outcome;
 }
 
-// If the database is above 7/8 of its size limit, deletes data until it is down to 3/4, one
+// Estimates the space of the records that are not history, and that no pruning frees. Their pages may be half
+// empty. What exceeds the spare space is left out, so that the history gives way before the disk is full.
+static int measure_shared(struct database *database, const struct prune_progress *progress,
+                          uint64_t *ret_bytes)
+{
+    int64_t bytes = 0;
+    const int outcome =
+        database_number(database, "SELECT SUM(2 * length(envelope) + 128) FROM record", NULL, &bytes);
+    *ret_bytes = MIN_OF((uint64_t)bytes, progress->spare_bytes);
+    return outcome;
+}
+
+// If the history is above 7/8 of its size limit, deletes data until it is down to 3/4, one
 // slice per call. This function runs again before another 1/8 has been written (COMMIT_SWEEP_PART), so the
-// file stays within the limit.
+// history stays within the limit.
 static int enforce_size_limit(struct database *database, struct prune_progress *progress,
                               uint64_t size_max_bytes, uint64_t *dropped)
 {
     static const char many_tasks[] = "SELECT 4 * SUM(" IS_ONE_OFF ") > COUNT(*) FROM item";
     uint64_t used = 0, unused = 0;
     int outcome = used_bytes(database, &used, &unused);
+    uint64_t shared = 0;
+    if (!outcome && used > size_max_bytes / 4 * 3)
+        outcome = measure_shared(database, progress, &shared);
+    used -= MIN_OF(used, shared);
     if (!outcome && !progress->is_unfinished && used > size_max_bytes / 8 * 7) {
         int64_t has_many_tasks = 0;
         outcome = database_number(database, many_tasks, NULL, &has_many_tasks);
@@ -470,6 +486,7 @@ static int enforce_size_limit(struct database *database, struct prune_progress *
         outcome = drop_largest(database, progress, used, &count);
         if (!outcome)
             outcome = used_bytes(database, &used, &unused);
+        used -= MIN_OF(used, shared);
         *dropped += count;
         progress->is_unfinished = !outcome && count && used > size_max_bytes / 4 * 3;
         if (must_commit(database, progress))

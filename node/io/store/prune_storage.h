@@ -42,12 +42,15 @@ struct prune_progress {
     // Set by the caller: a call ends once it has changed this much, or 0. Deleting needs that space in the
     // WAL.
     uint64_t change_max_bytes;
+    // Set by the caller: disk space beyond the size limit, for the definitions, events and other shared
+    // records
+    uint64_t spare_bytes;
     bool is_urgent;      // the database is at its limit, so call again before any other write
     bool is_unfinished;  // more must be deleted, so call again after the waiting writes
     bool has_many_tasks; // one-off work has over a quarter of the items, so finished batches go first
 };
 
-// Deletes superseded cursor records and old event-log entries. If the database is
+// Deletes superseded cursor records and old event-log entries. If the history is
 // near `size_max_bytes`, also deletes the oldest output of the jobs with the most output and the oldest due
 // times of the jobs with the longest history, and adds their number to `*dropped`.
 int prune_sweep(struct database *database, struct prune_progress *progress, uint64_t size_max_bytes,
