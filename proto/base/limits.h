@@ -20,6 +20,10 @@ enum {
     LIMIT_AUTHORITY_SIZE_MAX = 8 * 1024,
     LIMIT_NODE_RECORD_SIZE_MAX = 46 * 1024,   // holds LIMIT_KEPT_COUNT_MAX id prefixes and all labels
     LIMIT_SECRET_RECORD_SIZE_MAX = 48 * 1024, // holds the largest value, selection and list of recipients
+    LIMIT_EVENT_SIZE_MAX = 5 * 1024,
+    LIMIT_PAUSE_SIZE_MAX = 4 * 1024,
+    LIMIT_DELETE_SIZE_MAX = 512,
+    LIMIT_RUN_REQUEST_SIZE_MAX = 40 * 1024, // holds all targets, overrides and the context of a retry
     LIMIT_AUTHORITY_COUNT_MAX = 4096,
     // A full authority log still accepts revocations, up to this many entries in all
     LIMIT_AUTHORITY_REVOKE_COUNT_MAX = 4 * LIMIT_AUTHORITY_COUNT_MAX,
@@ -59,7 +63,7 @@ enum {
     LIMIT_CAUSE_RECORD_SIZE_MAX = 28 * 1024, // an event or run request within a result
     LIMIT_VALUES_SIZE_MAX = 4096,            // what one run writes to $KATYDID_OUTPUT
     LIMIT_INPUT_COUNT_MAX = 32,
-    LIMIT_EVENT_COUNT_MAX = 8192,             // unexpired events
+    LIMIT_EVENT_COUNT_MAX = 8192,             // unexpired events of one class of signers
     LIMIT_WATCHED_FILE_COUNT_MAX = 100000,    // matching files in a watched directory
     LIMIT_CHANGED_PATH_COUNT_MAX = 1000,      // file paths in KATYDID_FILE
     LIMIT_CHANGED_PATHS_SIZE_MAX = 64 * 1024, // total size of the file paths in KATYDID_FILE

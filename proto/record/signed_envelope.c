@@ -20,6 +20,14 @@ size_t envelope_body_max(uint8_t kind)
         return LIMIT_NODE_RECORD_SIZE_MAX;
     case ENVELOPE_DEFINITION:
         return LIMIT_DEFINITION_SIZE_MAX;
+    case ENVELOPE_PAUSE:
+        return LIMIT_PAUSE_SIZE_MAX;
+    case ENVELOPE_DELETE:
+        return LIMIT_DELETE_SIZE_MAX;
+    case ENVELOPE_RUN_REQUEST:
+        return LIMIT_RUN_REQUEST_SIZE_MAX;
+    case ENVELOPE_EVENT:
+        return LIMIT_EVENT_SIZE_MAX;
     case ENVELOPE_SECRET:
         return LIMIT_SECRET_RECORD_SIZE_MAX;
     case ENVELOPE_ALIVE: // Membership records are kept small enough to fit in a gossip packet.
