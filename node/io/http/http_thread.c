@@ -162,7 +162,7 @@ static void thread_free(uv_handle_t *handle)
         close(socket);
     close(thread->pipe[0]);
     close(thread->pipe[1]);
-    free(thread->operators.items);
+    operator_keys_clear(&thread->operators);
     free(thread);
 }
 

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
+#include "crdt/table_record.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
 
@@ -13,6 +15,7 @@
 struct operator_key {
     struct public_key key;
     int64_t granted_ms, not_after_ms;
+    char *namespaces; // owned; comma-separated, or NULL for all
 };
 
 struct credential { // consists of bytes only, so it has no padding
@@ -22,22 +25,40 @@ struct credential { // consists of bytes only, so it has no padding
     struct signature signature;
 };
 
+void operator_keys_clear(struct operator_keys *keys)
+{
+    while (keys->count)
+        free(keys->items[--keys->count].namespaces);
+    free(keys->items);
+    keys->items = NULL;
+}
+
+static char *list_namespaces(const struct scope *scope)
+{
+    struct buffer list = {0};
+    if (scope_has_namespace(scope, "*"))
+        return NULL;
+    for (size_t i = 0; i < scope->namespace_count; i++)
+        buffer_add_format(&list, "%s,", scope->namespaces[i]);
+    buffer_add_u8(&list, 0);
+    return (char *)list.data;
+}
+
 void operator_keys_update(struct operator_keys *keys, const struct authority_log *log)
 {
     if (keys->entry_count == log->entry_count)
         return;
     keys->entry_count = log->entry_count;
     pthread_mutex_lock(&keys->mutex);
-    free(keys->items);
+    operator_keys_clear(keys);
     keys->fleet = log->fleet;
     keys->items = base_alloc(log->operator_count + 1, sizeof *keys->items);
-    keys->count = 0;
     for (size_t i = 0; i < log->operator_count; i++) {
         const struct authority_log_operator *each = &log->operators[i];
         const struct authority_log_grant *grant = &each->grants[each->grant_count - 1];
         if (!each->is_revoked)
-            keys->items[keys->count++] =
-                (struct operator_key){each->key, grant->granted_ms, grant->not_after_ms};
+            keys->items[keys->count++] = (struct operator_key){
+                each->key, grant->granted_ms, grant->not_after_ms, list_namespaces(&grant->scope)};
     }
     pthread_mutex_unlock(&keys->mutex);
 }
@@ -116,10 +137,78 @@ bool operator_admit(struct operator_keys *keys, struct http_client *client,
     return true;
 }
 
+// Returns a copy of the key's `namespaces`. A key that was revoked while its request arrived has none.
+static char *copy_namespaces(struct operator_keys *keys, const struct public_key *key)
+{
+    pthread_mutex_lock(&keys->mutex);
+    const struct operator_key *found = FIND_BY(keys->items, keys->count, key, key);
+    const char *namespaces = found ? found->namespaces : "";
+    char *copy = namespaces ? base_copy_text(namespaces) : NULL;
+    pthread_mutex_unlock(&keys->mutex);
+    return copy;
+}
+
+static bool has_job(const char *namespaces, const char *job)
+{
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    return name_split_job(job, namespace_name, name) && name_is_listed(namespace_name, namespaces);
+}
+
+static bool has_record(const char *namespaces, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct table_record_fields fields;
+    if (envelope_parse(record, &envelope))
+        return false;
+    return envelope.kind <= ENVELOPE_NODE || (!table_record_read(&envelope, &arena, &fields) &&
+                                              name_is_listed(fields.namespace_name, namespaces));
+}
+
+// Removes from a reply what may concern other namespaces. Returns false if nothing is left.
+static bool restrict_reply(const char *namespaces, struct control_reply *reply)
+{
+    enum { NOT_FOUND = 4 };
+    if (reply->exit_status == NOT_FOUND) // the agent suggests similar names
+        reply->text = "not found";
+    switch (reply->kind) {
+    case CONTROL_REPLY_STATUS:
+        reply->is.status.problem_count = reply->is.status.finding_count = 0;
+        return true;
+    case CONTROL_REPLY_RECORD:
+        return has_record(namespaces, reply->is.record);
+    case CONTROL_REPLY_JOB:
+        return has_job(namespaces, reply->is.job.job);
+    case CONTROL_REPLY_RUN:
+        return has_job(namespaces, reply->is.run.job);
+    case CONTROL_REPLY_QUEUE_ENTRY:
+        reply->is.queue_entry.behind = "";
+        return has_job(namespaces, reply->is.queue_entry.job);
+    case CONTROL_REPLY_EVENT_LOG: // about the job of the request
+    case CONTROL_REPLY_END:
+    case CONTROL_REPLY_MEMBER:
+    case CONTROL_REPLY_PUT:
+    case CONTROL_REPLY_QUEUE:
+        return true;
+    default:
+        return false;
+    }
+}
+
+// Returns true unless the request names another namespace's job, or searches all jobs or their history.
+static bool is_within(const char *namespaces, const struct control_request *request)
+{
+    if (request->run[0] || (request->search && request->search[0]) || (request->after && request->after[0]))
+        return false;
+    return request->job[0] ? has_job(namespaces, request->job) : request->kind != CONTROL_RUNS;
+}
+
 static void add_frame(struct format_body *body, const struct control_reply *reply)
 {
     CLEANUP(buffer_deinit) struct buffer message = {0};
     struct control_reply copy = *reply;
+    if (body->only && !restrict_reply(body->only, &copy))
+        return;
     copy.last = reply->kind == CONTROL_REPLY_END; // the gateway always ends with such a reply
     control_reply_encode(&copy, &message);
     buffer_add_u32(&body->text, (uint32_t)message.size);
@@ -137,7 +226,7 @@ static bool is_allowed(const struct control_request *request)
     return false;
 }
 
-bool operator_read(struct http_client *client, const struct http_request *request,
+bool operator_read(struct operator_keys *keys, struct http_client *client, const struct http_request *request,
                    struct route_call *ret_call)
 {
     static const struct format FRAMES = {
@@ -157,7 +246,16 @@ bool operator_read(struct http_client *client, const struct http_request *reques
                     "same version");
         return false;
     }
-    *ret_call = (struct route_call){.route = &ROUTE};
+    char *namespaces = copy_namespaces(keys, &credential.key);
+    if (namespaces && !is_within(namespaces, &decoded)) {
+        free(namespaces);
+        http_refuse(client, 403,
+                    "the key may read only its own namespaces, not %.127s; run the command on a node, or see "
+                    "`katydid key grant`",
+                    decoded.job[0] ? decoded.job : "all jobs");
+        return false;
+    }
+    *ret_call = (struct route_call){.route = &ROUTE, .only = namespaces};
     buffer_add(&ret_call->request, request->body.data, request->body.size);
     return true;
 }

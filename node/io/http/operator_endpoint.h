@@ -7,7 +7,7 @@
 // The Ed25519 signature covers the fleet id and the other three values, so it is checked before the body is
 // read. The body is one control request, and the response is its replies, framed as on the control socket.
 // Only the requests that `apply` needs are allowed. A recorded request can be replayed for a minute, which
-// changes nothing, because records are idempotent.
+// changes nothing, because records are idempotent. A key gets no reply about a namespace outside its scope.
 #ifndef NODE_IO_HTTP_OPERATOR_ENDPOINT_H
 #define NODE_IO_HTTP_OPERATOR_ENDPOINT_H
 
@@ -27,6 +27,7 @@ struct operator_keys { // the keys that are not revoked; shared between the main
     size_t entry_count; // of the authority log that was copied; main thread only
 };
 
+void operator_keys_clear(struct operator_keys *keys); // frees the items, without locking
 // Copies the keys from the log if it has changed.
 void operator_keys_update(struct operator_keys *keys, const struct authority_log *log);
 
@@ -36,7 +37,7 @@ void operator_sign(const struct envelope_signer *signer, struct bytes body, stru
 // These check the headers and the body of a request. On failure they respond and return false.
 bool operator_admit(struct operator_keys *keys, struct http_client *client,
                     const struct http_request *request) WARN_UNUSED;
-bool operator_read(struct http_client *client, const struct http_request *request,
+bool operator_read(struct operator_keys *keys, struct http_client *client, const struct http_request *request,
                    struct route_call *ret_call) WARN_UNUSED;
 
 #endif

@@ -15,7 +15,7 @@
 
 struct format_body {
     struct buffer text; // output that has not been sent yet
-    const char *only;   // fields selected by the client, or NULL for all
+    const char *only;   // see struct route_call
     size_t reply_count; // number of replies before the one being added
     void *state;        // private state of the format; initially NULL
 };

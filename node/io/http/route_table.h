@@ -45,7 +45,7 @@ struct route {
 struct route_call {
     const struct route *route;
     struct buffer request; // owned; the encoded control request
-    char *only;            // owned; value of `fields`, or NULL for all fields
+    char *only;            // owned; the fields or, for an operator, the namespaces to send; NULL for all
 };
 
 const struct route *route_at(size_t index); // returns NULL past the last route

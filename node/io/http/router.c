@@ -57,7 +57,7 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     const char *method = route ? route_method(route) : "GET";
     struct route_call call;
     if (is_operator_path(router, request)) {
-        if (operator_read(client, request, &call))
+        if (operator_read(router->operators, client, request, &call))
             gateway_call(&router->gateway, client, &call);
         return;
     }

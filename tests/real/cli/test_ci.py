@@ -87,16 +87,32 @@ class Remote(Outside):
         self.assertEqual(len(self.node.ask("jobs", status=None)), 3)
 
     def send_signed(self, kind, age_s=0, sent_kind=None, **replaced):
-        """Signs a request as docs/protocol.md describes. Returns the HTTP status."""
+        return self.fetch_signed(control.field(1, kind), age_s, sent_kind and control.field(1, sent_kind), **replaced).status
+
+    def fetch_signed(self, body, age_s=0, sent=None, **replaced):
+        """Signs a request as docs/protocol.md describes."""
         def tagged(tag, data):
             return hashlib.blake2b(tag + b"\0" + data, digest_size=32).digest()
         key = dict(line.split() for line in pathlib.Path(self.key).read_text().splitlines()) | replaced
         public, seed, fleet_id = (bytes.fromhex(key[name]) for name in ("public", "seed", "fleet"))
         head = public + int((time.time() - age_s) * 1000).to_bytes(8, "little")
-        head += tagged(b"katydid-request-body-1", control.field(1, kind))
+        head += tagged(b"katydid-request-body-1", body)
         signature = nacl.signing.SigningKey(seed).sign(tagged(b"katydid-request-1", fleet_id + head)).signature
         headers = {"Authorization": f"Katydid {(head + signature).hex()}", "Host": "jobs.example.org"}
-        return self.api.fetch("/v1/operator", control.field(1, sent_kind or kind), headers).status
+        return self.api.fetch("/v1/operator", sent or body, headers)
+
+    def test_a_key_reads_only_its_namespaces(self):
+        self.node.add("lab/hidden", "--", "false")
+        self.node.run("run", "lab/hidden", "--wait", status=None)
+        self.node.run("secret", "set", "lab/hidden", stdin="value")
+        self.apply(HEAD + "  next: {after: lab/hid*, run: [date]}")
+
+        def count_leaks():
+            return sum(b"hidden" in (answer := self.fetch_signed(control.field(1, kind) + control.field(2, job))).body and answer.status == 200
+                       for kind in range(1, 28) for job in (b"", b"lab/hidden", b"main/hiden"))
+        self.assertEqual(count_leaks(), 0)
+        self.key = self.node.operator("tester", "--namespace", "lab", "--action", "pause")
+        self.assertGreater(count_leaks(), 3)
 
     def test_refusals(self):
         members, logs = 2, 8
