@@ -201,6 +201,11 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
     if (fault.packed[0])
         return print_failure("%s is not adopted: %s", name_short_job(view->job),
                              reason_text(fault.packed).text);
+    if (definition.webhook.gateways)
+        print_notice("%s loses its webhook, because the key's holder knows the URL; `katydid hook add` makes "
+                     "a new one",
+                     name_short_job(view->job));
+    definition.webhook = (struct definition_webhook){0};
     sign_definition(signer, &definition,
                     add_adoption(revoking, revoking->jobs, json_array_size(revoking->jobs)));
     return COMMAND_DONE;
