@@ -29,6 +29,7 @@ struct directory_record {
     uint32_t size;          // size of `envelope` in bytes
     uint8_t kind;           // enum envelope_kind
     bool is_live;           // valid under the current authority log and not superseded
+    bool is_charged;        // counts towards the share of a key
     bool is_expelling;      // this record expels the node `subject`
     uint8_t envelope[];     // the signed bytes as received
 };

@@ -215,5 +215,5 @@ const char *directory_outcome_text(int outcome)
         [DIRECTORY_WRONG_NODE] = "the record of the node's keys refers to another node's admission",
         [DIRECTORY_FULL] = "the directory of nodes is full; `katydid expel` nodes that are no longer used",
     };
-    return TEXT_AT(texts, outcome, "refused");
+    return outcome == DIRECTORY_SHARE_USED_UP ? SHARE_DIRECTORY.refusal : TEXT_AT(texts, outcome, "refused");
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
 #include "proto/base/sorted_array.h"
@@ -28,7 +29,7 @@ void event_set_deinit(struct event_set *set)
     for (size_t i = 0; i < set->retired_count; i++)
         free(set->retired[i]);
     free(set->retired);
-    free(set->signers);
+    share_deinit(&set->shares);
     free(set->listed);
     record_queue_deinit(&set->dropped);
     *set = (struct event_set){0};
@@ -47,26 +48,20 @@ static int compare(const void *element, const void *key)
     return reconcile_item_compare(&other, key);
 }
 
-static bool find_signer(const struct event_set *set, const struct node_id *id, size_t *ret_at)
+static struct share_amount amount_of(const struct event_set_item *item)
 {
-    return sorted_find(SORTED(set->signers, set->signer_count, sorted_by_node), id, ret_at);
+    return (struct share_amount){1, item->envelope_size};
 }
 
-static void count_signer(struct event_set *set, const struct node_id *id)
+bool event_set_is_used_up(const struct event_set *set, const struct share_owner *owner)
 {
-    size_t at;
-    if (!find_signer(set, id, &at))
-        SORTED_INSERT(set->signers, set->signer_count, set->signer_capacity, at)->id = *id;
-    set->signers[at].count++;
-}
-
-static void uncount_signer(struct event_set *set, const struct node_id *id)
-{
-    size_t at;
-    bool found = find_signer(set, id, &at);
-    assert(found);
-    if (!--set->signers[at].count)
-        SORTED_REMOVE(set->signers, set->signer_count, at);
+    enum { WORKER_PART = 5, STORE_PART = 4 };
+    struct share_amount budget = SHARE_EVENTS.budget;
+    if (owner->class == SHARE_WORKER)
+        budget.bytes /= WORKER_PART;
+    if (set->store_bytes)
+        budget.bytes = MIN_OF(budget.bytes, set->store_bytes / STORE_PART);
+    return share_is_used_up(&set->shares, &owner->id, budget);
 }
 
 const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id)
@@ -124,8 +119,7 @@ static struct event_set_item *unlist(struct event_set *set, size_t at)
     struct event_set_item *item = set->items[at];
     SORTED_REMOVE(set->items, set->count, at);
     unlink_copy(item);
-    uncount_signer(set, &item->signer);
-    set->size_bytes -= item->is_from_worker ? 0 : (size_t)item->envelope_size;
+    share_release(&set->shares, &item->owner.id, amount_of(item));
     fingerprint_remove(&set->live, &item->id.hash);
     set->generation++;
     return item;
@@ -153,40 +147,82 @@ static bool is_wanted(const struct event_set *set, const struct hash *id)
     return false;
 }
 
-// Returns the index of the item to evict to make space for another event from `signer`, or SIZE_MAX if there
-// is still space.
-static size_t find_victim(const struct event_set *set, const struct node_id *signer)
+// Returns the owner that must give up its newest event if `owner` adds one, or NULL if there is space.
+static const struct node_id *find_loser(const struct event_set *set, const struct share_owner *owner)
 {
-    size_t at;
-    if (find_signer(set, signer, &at) && set->signers[at].count >= EVENT_SET_SIGNER_COUNT_MAX)
-        for (size_t i = set->count; i-- > 0;)
-            if (node_id_equal(&set->items[i]->signer, signer))
-                return i;
-    if (set->count < LIMIT_EVENT_COUNT_MAX)
-        return SIZE_MAX;
+    const struct node_id *loser = &owner->id;
+    uint64_t count = share_used(&set->shares, loser).count + 1;
+    if (count > EVENT_SET_SIGNER_COUNT_MAX)
+        return loser;
+    if (set->shares.entry_counts[owner->class] < LIMIT_EVENT_COUNT_MAX)
+        return NULL;
+    for (size_t i = 0; i < set->shares.count; i++) {
+        const struct share_account *each = &set->shares.items[i];
+        const int order = each->used.count != count ? ORDER_OF(each->used.count, count)
+                                                    : id_compare(&each->owner.id, loser, sizeof *loser);
+        if (each->owner.class == owner->class && order > 0) {
+            loser = &each->owner.id;
+            count = each->used.count;
+        }
+    }
+    return loser;
+}
+
+size_t event_set_find_newest(const struct event_set *set, const struct node_id *owner)
+{
     for (size_t i = set->count; i-- > 0;)
-        if (set->items[i]->is_from_worker)
+        if (node_id_equal(&set->items[i]->owner.id, owner))
             return i;
-    return set->count - 1;
+    return SIZE_MAX;
 }
 
 static void insert_item(struct event_set *set, struct event_set_item *item)
 {
-    size_t victim = find_victim(set, &item->signer);
-    if (victim != SIZE_MAX)
-        discard(set, unlist(set, victim));
+    const struct node_id *loser = find_loser(set, &item->owner);
+    if (loser)
+        discard(set, unlist(set, event_set_find_newest(set, loser)));
     link_copy(set, item);
     const struct reconcile_item key = key_of(item);
     size_t at;
     (void)sorted_find(SORTED(set->items, set->count, compare), &key, &at);
     *SORTED_INSERT(set->items, set->count, set->capacity, at) = item;
-    count_signer(set, &item->signer);
-    set->size_bytes += item->is_from_worker ? 0 : (size_t)item->envelope_size;
+    share_charge(&set->shares, &item->owner, amount_of(item));
     fingerprint_add(&set->live, &item->id.hash);
     set->generation++;
 }
 
 // --- authorization -------------------------------------------------------------
+
+static struct share_owner owner_of_webhook(const struct event_set_trust *trust,
+                                           const struct event_set_item *item)
+{
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    const struct table_job *job = name_split_job(item->name, namespace_name, name)
+                                      ? table_find_job(trust->table, namespace_name, name)
+                                      : NULL;
+    const struct node_id key = job && job->active ? table_record_signer(job->active) : (struct node_id){{0}};
+    struct share_owner owner = share_owner_of_key(trust->log, &key);
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-webhook-share");
+    hasher_add(&hasher, &item->signer, sizeof item->signer);
+    hasher_add(&hasher, &key, sizeof key);
+    if (owner.class == SHARE_UNRESTRICTED)
+        owner.class = SHARE_PEER; // the holder of a URL gets no part of the reserve
+    if (owner.class != SHARE_RESTRICTED)
+        hasher_add_text(&hasher, item->name);
+    const struct hash id = hasher_finish(&hasher);
+    memcpy(&owner.id, &id, sizeof owner.id);
+    return owner;
+}
+
+static struct share_owner owner_of(const struct event_set_trust *trust, const struct event_set_item *item)
+{
+    if (!item->is_from_node)
+        return share_owner_of_key(trust->log, &item->signer);
+    if (directory_find(trust->directory, &item->signer)->is_worker)
+        return (struct share_owner){item->signer, SHARE_WORKER};
+    return item->is_webhook ? owner_of_webhook(trust, item) : (struct share_owner){item->signer, SHARE_PEER};
+}
 
 static int authorize_operator(const struct event_set_trust *trust, struct event_set_item *item)
 {
@@ -266,6 +302,7 @@ static int identify(const struct event_set *set, struct arrival *arrival)
         return EVENT_SET_SIGNER_UNKNOWN;
     arrival->item.is_from_node = node != NULL;
     arrival->item.is_from_worker = node && node->is_worker;
+    arrival->item.owner = owner_of(trust, &arrival->item);
     arrival->key = node ? &node->key : &operator_->key;
     arrival->item.id = envelope_id(&arrival->envelope, &trust->log->fleet, arrival->key);
     const struct event_set_item *stored = event_set_find(set, &arrival->item.id.hash);
@@ -274,15 +311,16 @@ static int identify(const struct event_set *set, struct arrival *arrival)
     return is_same ? EVENT_SET_KNOWN : 0;
 }
 
-static int check_capacity(const struct event_set *set, const struct event_set_item *item)
+static int check_capacity(const struct event_set *set, const struct event_set_item *item, bool is_local)
 {
-    size_t victim = find_victim(set, &item->signer);
-    if (victim == SIZE_MAX)
+    const struct node_id *loser = find_loser(set, &item->owner);
+    if (is_local)
+        return loser || event_set_is_used_up(set, &item->owner) ? EVENT_SET_FULL : 0;
+    if (loser != &item->owner.id)
         return 0;
-    if (item->is_from_worker != set->items[victim]->is_from_worker)
-        return item->is_from_worker ? EVENT_SET_FULL : 0;
-    const struct reconcile_item key = key_of(item), other = key_of(set->items[victim]);
-    return reconcile_item_compare(&key, &other) < 0 ? 0 : EVENT_SET_FULL;
+    const size_t newest = event_set_find_newest(set, loser);
+    const struct reconcile_item key = key_of(item);
+    return newest != SIZE_MAX && compare(&set->items[newest], &key) > 0 ? 0 : EVENT_SET_FULL;
 }
 
 static int verify(const struct event_set *set, const struct arrival *arrival)
@@ -332,7 +370,7 @@ static int add_event(struct event_set *set, struct arrival *arrival, struct byte
     if (!outcome)
         outcome = identify(set, arrival);
     if (!outcome && !is_expired)
-        outcome = check_capacity(set, &arrival->item);
+        outcome = check_capacity(set, &arrival->item, wall_ms != NULL);
     if (!outcome)
         outcome = authorize(arrival->trust, &arrival->item);
     if (!outcome)
@@ -379,6 +417,11 @@ void event_set_recheck(struct event_set *set, const struct event_set_trust *trus
     for (size_t i = set->count; i-- > 0;)
         if (authorize(trust, set->items[i]) != 0)
             discard(set, unlist(set, i));
+    share_deinit(&set->shares);
+    for (size_t i = 0; i < set->count; i++) {
+        set->items[i]->owner = owner_of(trust, set->items[i]);
+        share_charge(&set->shares, &set->items[i]->owner, amount_of(set->items[i]));
+    }
 }
 
 void event_set_prune(struct event_set *set, int64_t wall_ms)
@@ -446,8 +489,7 @@ const char *event_set_outcome_text(int outcome)
         [EVENT_SET_FORGED] = "invalid signature",
         [EVENT_SET_MALFORMED] = "the event is malformed or has a lifetime of more than a day",
         [EVENT_SET_EXPIRED] = "the event has expired",
-        [EVENT_SET_FULL] = "too many unexpired events; wait, or use a shorter expiry",
         [EVENT_SET_AHEAD] = "the event's timestamp is ahead of this node's clock",
     };
-    return TEXT_AT(TEXTS, outcome, "");
+    return outcome == EVENT_SET_FULL ? SHARE_EVENTS.refusal : TEXT_AT(TEXTS, outcome, "");
 }

@@ -5,10 +5,10 @@
 // be in the directory. Each job chooses which signers it accepts. Merging is set union, so arrival order does
 // not matter.
 //
-// The set is bounded. In (stamp, record id) order it keeps the first EVENT_SET_SIGNER_COUNT_MAX events per
-// signer and the first LIMIT_EVENT_COUNT_MAX overall. In an event storm, older events stay, newer ones are
-// rejected before the signature check, and all nodes converge on the same set. In the overall order, workers'
-// events come after all others, so they never displace one.
+// An event is charged to its signer's share (crdt/fair_share.h). A webhook's event is charged to its job at
+// that gateway, or to the job's key if that is restricted. Merging keeps each owner's first
+// EVENT_SET_SIGNER_COUNT_MAX events in (stamp, record id) order. If a class has LIMIT_EVENT_COUNT_MAX, its
+// largest owner gives way. Excess events are rejected before the signature check, and all nodes converge.
 //
 // The payload stays in the envelope; only the runner reads it. The set copies the records; pointers to items
 // are valid until the set changes.
@@ -29,6 +29,7 @@ struct event_set_item {
     struct tree_node by_id; // must be the first member
     struct record_id id;
     struct node_id signer;
+    struct share_owner owner;
     uint64_t stamp;
     int64_t expires_ms;
     struct event_set_item
@@ -45,10 +46,7 @@ struct event_set_item {
     bool is_retired : 1;   // expired, and kept only for a run that has begun
 };
 
-struct event_set_signer {
-    struct node_id id; // must be the first member
-    size_t count;
-};
+struct table;
 
 struct event_set {
     struct tree by_id;
@@ -58,9 +56,8 @@ struct event_set {
     size_t retired_count, retired_capacity;
     struct hash wanted[EVENT_SET_WANTED_COUNT]; // ring of ids that are accepted after their expiry
     size_t wanted_count;
-    struct event_set_signer *signers; // owned; event count per signer, sorted by id
-    size_t signer_count, signer_capacity;
-    size_t size_bytes; // of the envelopes, except those of workers, which must not keep others out
+    struct share_accounts shares;
+    uint64_t store_bytes; // size limit of this node's database, or 0 if unknown; set by the caller
     struct fingerprint live;
     uint64_t generation; // incremented on every change
     int64_t pruned_ms;   // wall time of the last pruning; events that had expired by then are rejected
@@ -85,15 +82,16 @@ enum {
 void event_set_init(struct event_set *set);
 void event_set_deinit(struct event_set *set); // safe on a zeroed struct
 
-// The data needed to check who may sign an event. Both pointers are borrowed.
+// The data needed to check who may sign an event. The pointers are borrowed.
 struct event_set_trust {
     const struct authority_log *log;
     const struct directory *directory;
+    const struct table *table; // read only for the events of webhooks
 };
 
 // These functions add an event from a peer (add), from a local client (submit, which also checks the stamp
-// against the clock) or from disk (restore, which skips the signature check). *ret_id is set on 0 and
-// EVENT_SET_KNOWN.
+// against the clock, and the share) or from disk (restore, which skips the signature check). *ret_id is set
+// on 0 and EVENT_SET_KNOWN.
 int event_set_add(struct event_set *set, const struct event_set_trust *trust, struct bytes envelope,
                   struct record_id *ret_id) WARN_UNUSED;
 int event_set_submit(struct event_set *set, const struct event_set_trust *trust, struct bytes envelope,
@@ -102,7 +100,7 @@ int event_set_restore(struct event_set *set, const struct event_set_trust *trust
                       struct bytes envelope) WARN_UNUSED;
 
 // Checks again whether the signer of each event is authorized. Call after a key was revoked, an operator's
-// permissions were reduced or a node left the directory.
+// permissions were reduced, a node left the directory, or a job with a webhook changed.
 void event_set_recheck(struct event_set *set, const struct event_set_trust *trust);
 // Drops expired events. The time is rounded down to the minute so that nodes with slightly different clocks
 // agree.
@@ -122,6 +120,11 @@ bool event_set_has_delivery(const struct event_set_item *item, const struct hash
 // Pops the id of a discarded record, which the caller should delete from disk. Returns false if there is
 // none.
 bool event_set_pop_dropped(struct event_set *set, struct record_id *ret_id) WARN_UNUSED;
+
+// Returns the index of the owner's newest event, or SIZE_MAX if it has none.
+size_t event_set_find_newest(const struct event_set *set, const struct node_id *owner);
+// Returns true if this node refuses further events of the owner from its clients.
+bool event_set_is_used_up(const struct event_set *set, const struct share_owner *owner);
 
 struct hash event_set_fingerprint(const struct event_set *set);
 // Returns the set's events, sorted for comparison with a peer. The result is valid until the set changes.

@@ -104,6 +104,7 @@ void table_init(struct table *table)
     *table = (struct table){.decoded = base_alloc(1, sizeof *table->decoded),
                             .job_count_max = LIMIT_JOB_COUNT_MAX,
                             .job_record_count_max = TABLE_JOB_RECORD_COUNT_MAX};
+    table_shares_init(&table->shares);
     tree_init(&table->records, compare_record);
     tree_init(&table->jobs, table_job_compare);
     tree_init(&table->requests, compare_request);
@@ -121,6 +122,7 @@ static void request_free(struct table_run_request *request)
 
 void table_deinit(struct table *table)
 {
+    table_shares_clear(&table->shares);
     while (table->requests.count)
         request_free(tree_pop_any(&table->requests));
     while (table->jobs.count)
@@ -186,6 +188,7 @@ bool table_pop_dropped(struct table *table, struct reconcile_item *ret_record)
 static void record_forget(struct table *table, struct table_record *record)
 {
     tree_remove(&table->records, &record->id);
+    table_shares_release(&table->shares, record);
     table_record_set_live(record, false, &table->live);
     *APPEND(table->dropped, table->dropped_count, table->dropped_capacity) =
         (struct reconcile_item){record->stamp, record->id.hash};
@@ -229,6 +232,8 @@ static void update_job(struct table *table, struct table_job *job)
     if (table_job_update(job, &table->live))
         mark_job(table, job);
     table->existing_count += job->incarnation % 2 == 1;
+    for (struct table_record *record = job->records; record; record = record->next)
+        table_shares_update(&table->shares, record);
     struct table_record *surplus;
     while ((surplus = table_job_find_surplus(job)))
         drop_from_job(table, job, surplus);
@@ -238,6 +243,7 @@ static void update_job(struct table *table, struct table_job *job)
 static void update_request(struct table *table, struct table_record *record)
 {
     table_record_set_live(record, table_record_counts(record), &table->live);
+    table_shares_update(&table->shares, record);
     table->generation++;
     record_queue_add(&table->changed_run_requests, &record->id);
 }
@@ -258,7 +264,7 @@ static void add_request(struct table *table, struct table_record *record)
 static struct table_job *find_or_add_job(struct table *table, const struct table_job_key *key)
 {
     struct table_job *job = tree_find(&table->jobs, key);
-    if (job || table->jobs.count >= TABLE_NAME_COUNT_MAX)
+    if (job || table->jobs.count >= TABLE_NAME_COUNT_MAX + table->shares.charged.count)
         return job;
     job = table_job_new(key);
     tree_add(&table->jobs, &job->by_name, key);
@@ -276,13 +282,61 @@ static void append_listed(struct table *table, const struct table_record *record
     fingerprint_add(&table->listed_sum, &record->id.hash);
 }
 
-static int add_to_job(struct table *table, struct table_record *record, const struct table_job_key *key)
+static void drop(struct table *table, struct table_record *record)
 {
-    struct table_job *job = find_or_add_job(table, key);
-    if (!job || job->record_count >= table->job_record_count_max) {
-        table_record_free(record);
-        return TABLE_FULL;
+    if (record->job) {
+        struct table_job *job = record->job;
+        if (record->is_live)
+            mark_job(table, job);
+        drop_from_job(table, job, record);
+        update_job(table, job);
+        return;
     }
+    struct table_run_request *request = tree_remove(&table->requests, &record->id);
+    const struct request_key key = key_of(request);
+    tree_remove(&table->requests_by_job, &key);
+    tree_remove(&table->requests_by_expiry, &key);
+    record_forget(table, record);
+    table->generation++;
+    request_free(request);
+}
+
+// What one key has of a job's records. The limits of a job apply to each key, so none can lock others out.
+struct own_records {
+    size_t count;
+    bool has_open_pause;
+    struct table_record *dispensable; // the lowest superseded record, or else the highest
+};
+
+static struct own_records find_own(const struct table_job *job, const struct node_id *key)
+{
+    struct own_records own = {0};
+    for (struct table_record *record = job->records; record; record = record->next) {
+        const struct node_id signer = table_record_signer(record);
+        if (!node_id_equal(&signer, key))
+            continue;
+        own.count++;
+        own.has_open_pause |= record->is_live && record->kind == TABLE_RECORD_PAUSE;
+        if (!own.dispensable || !record->is_live)
+            own.dispensable = record;
+    }
+    return own;
+}
+
+// Drops what the key has beyond its limits, in the table and in `job`, which may be NULL.
+static void drop_excess(struct table *table, const struct node_id *key, const struct table_job *job)
+{
+    if (job && job->record_count > table->job_record_count_max) {
+        const struct own_records own = find_own(job, key);
+        if (own.count > table->job_record_count_max)
+            drop(table, own.dispensable);
+    }
+    for (struct table_record *excess; (excess = table_shares_find_excess(&table->shares, key));)
+        drop(table, excess);
+}
+
+static int add_to_job(struct table *table, struct table_record *record, struct table_job *job)
+{
     tree_add(&table->records, &record->by_id, &record->id);
     table_job_add(job, record);
     struct record_id id = record->id; // copied because update_job() may free the record
@@ -364,18 +418,28 @@ static int arrival_authorize(const struct table *table, struct arrival *arrival)
 
 static int arrival_store(struct table *table, struct arrival *arrival)
 {
+    const struct table_record_fields *fields = &arrival->fields;
     const size_t tombstone_count = table->jobs.count - table->existing_count;
-    if (table->records.count >= RECORDS_PER_JOB * table->job_count_max + tombstone_count)
+    if (table->records.count - table->shares.charged.count >=
+        RECORDS_PER_JOB * table->job_count_max + tombstone_count)
         return TABLE_FULL;
-    struct table_record *record = table_record_new(&arrival->id, &arrival->fields, arrival->envelope.raw);
+    const bool is_request = fields->kind == TABLE_RECORD_RUN_REQUEST;
+    const struct table_job_key key = {fields->namespace_name, fields->name, fields->is_secret};
+    struct table_job *job = is_request ? NULL : find_or_add_job(table, &key);
+    if (!is_request && !job)
+        return TABLE_FULL;
+    struct table_record *record = table_record_new(&arrival->id, fields, arrival->envelope.raw);
     record->permission = (uint8_t)arrival->permission;
-    if (record->kind == TABLE_RECORD_RUN_REQUEST) {
+    table_shares_charge(&table->shares, arrival->log, record);
+    int outcome = 0;
+    if (is_request)
         add_request(table, record);
-        return 0;
-    }
-    struct table_job_key key = {arrival->fields.namespace_name, arrival->fields.name,
-                                arrival->fields.is_secret};
-    return add_to_job(table, record, &key);
+    else
+        outcome = add_to_job(table, record, job);
+    if (arrival->is_trusted) // the disk returns deletions after the definitions that they have released
+        return outcome;
+    drop_excess(table, &arrival->envelope.signer, job);
+    return outcome || table_find_record(table, &arrival->id) ? outcome : TABLE_SHARE_USED_UP;
 }
 
 // Runs the extra checks for a record from a local client. Records from peers must not get these checks, or
@@ -385,8 +449,12 @@ static int check_submission(const struct table *table, const struct arrival *arr
     const struct table_record_fields *fields = &arrival->fields;
     if (fields->stamp > stamp_of_wall_ms(wall_ms + LIMIT_STAMP_AHEAD_MS))
         return TABLE_AHEAD;
+    if (!table_shares_admit(&table->shares, &arrival->envelope.signer, fields))
+        return TABLE_SHARE_USED_UP;
     if (fields->kind == TABLE_RECORD_RUN_REQUEST)
-        return table->requests.count < REQUESTS_PER_JOB * table->job_count_max ? 0 : TABLE_TOO_MANY_REQUESTS;
+        return table->requests.count < REQUESTS_PER_JOB * table->job_count_max + table->shares.charged.count
+                   ? 0
+                   : TABLE_TOO_MANY_REQUESTS;
     const struct table_job_key key = {fields->namespace_name, fields->name, fields->is_secret};
     const struct table_job *job = tree_find(&table->jobs, &key);
     uint64_t incarnation = job ? job->incarnation : 0,
@@ -400,7 +468,8 @@ static int check_submission(const struct table *table, const struct arrival *arr
         bool is_edit = incarnation % 2 == 1 && fields->incarnation == incarnation &&
                        (fields->version > version || is_further_page);
         bool is_new = incarnation % 2 == 0 && fields->incarnation == incarnation + 1;
-        if (is_new && table->existing_count >= table->job_count_max)
+        if (is_new &&
+            table->existing_count >= table->job_count_max + share_count_outside_reserve(&table->shares.live))
             return TABLE_TOO_MANY_JOBS;
         return is_edit || is_new ? 0 : TABLE_STALE;
     }
@@ -408,10 +477,13 @@ static int check_submission(const struct table *table, const struct arrival *arr
         return TABLE_NO_JOB;
     if (fields->incarnation != (fields->kind == TABLE_RECORD_DELETE ? incarnation + 1 : incarnation))
         return TABLE_STALE;
-    if (fields->kind == TABLE_RECORD_PAUSE && job->open_pause_count >= LIMIT_OPEN_PAUSE_COUNT_MAX)
+    if (fields->kind != TABLE_RECORD_PAUSE)
+        return 0;
+    const struct own_records own = find_own(job, &arrival->envelope.signer);
+    if (own.has_open_pause && job->open_pause_count >= LIMIT_OPEN_PAUSE_COUNT_MAX)
         return TABLE_TOO_MANY_PAUSES;
     // The last eighth is kept free, so that the job can still be resumed, edited and deleted.
-    if (fields->kind == TABLE_RECORD_PAUSE && job->record_count >= table->job_record_count_max / 8 * 7)
+    if (own.count >= table->job_record_count_max / 8 * 7)
         return TABLE_PAUSED_TOO_OFTEN;
     return 0;
 }
@@ -479,8 +551,10 @@ static enum permission record_authorize(const struct authority_log *log, const s
 
 void table_recheck(struct table *table, const struct authority_log *log)
 {
+    table_shares_clear(&table->shares);
     for (struct table_record *record = tree_find_first(&table->records); record;
          record = tree_find_after(&table->records, &record->id)) {
+        table_shares_charge(&table->shares, log, record);
         enum permission permission = record_authorize(log, record);
         if (permission == record->permission)
             continue;
@@ -492,25 +566,6 @@ void table_recheck(struct table *table, const struct authority_log *log)
     }
     for (struct table_job *job = table->changed_first; job; job = job->next_changed)
         update_job(table, job);
-}
-
-static void drop(struct table *table, struct table_record *record)
-{
-    if (record->job) {
-        struct table_job *job = record->job;
-        if (record->is_live)
-            mark_job(table, job);
-        drop_from_job(table, job, record);
-        update_job(table, job);
-        return;
-    }
-    struct table_run_request *request = tree_remove(&table->requests, &record->id);
-    const struct request_key key = key_of(request);
-    tree_remove(&table->requests_by_job, &key);
-    tree_remove(&table->requests_by_expiry, &key);
-    record_forget(table, record);
-    table->generation++;
-    request_free(request);
 }
 
 void table_set_withdrawn(struct table *table, struct table_job *job, bool is_withdrawn)

@@ -17,6 +17,7 @@
 #include "crdt/record_queue.h"
 #include "crdt/set_reconcile.h"
 #include "crdt/table_job_merge.h"
+#include "crdt/table_shares.h"
 
 struct table_run_request {
     struct tree_node by_id; // must be the first member
@@ -42,6 +43,7 @@ struct table {
     size_t existing_count;          // entries of `jobs` that are not deleted
     size_t job_count_max;           // LIMIT_JOB_COUNT_MAX, except in tests
     size_t job_record_count_max;    // TABLE_JOB_RECORD_COUNT_MAX, except in tests
+    struct table_shares shares;
     struct fingerprint live;
     uint64_t generation;        // incremented when the records in effect, or their permissions, change
     uint64_t secret_generation; // like `generation`, for secrets only
@@ -76,6 +78,7 @@ enum {
     TABLE_WRONG_KIND, // the record is not of a kind that the job table stores
     TABLE_EXPIRED,    // the record has expired and is pruned on all nodes
     TABLE_FULL,
+    TABLE_SHARE_USED_UP,
     // The remaining outcomes come only from table_submit:
     TABLE_AHEAD,           // the stamp is more than LIMIT_STAMP_AHEAD_MS ahead of the local clock
     TABLE_NO_JOB,          // the job to pause or delete does not exist

@@ -10,7 +10,11 @@
 
 enum {
     RECORDS_PER_NODE = 8,
+    RESERVED_NODE_COUNT = 1024, // of LIMIT_MEMBER_COUNT_MAX, for keys without restrictions
+    CEILING_BYTES = 128 * 1024 * 1024,
 };
+
+enum origin { FROM_PEER, FROM_CLIENT, FROM_DISK };
 
 void directory_init(struct directory *directory)
 {
@@ -29,6 +33,7 @@ void directory_deinit(struct directory *directory)
     while (directory->nodes.count)
         free(tree_pop_any(&directory->nodes));
     record_queue_deinit(&directory->dropped);
+    share_deinit(&directory->shares);
     free(directory->listed);
     *directory = (struct directory){0};
 }
@@ -211,12 +216,49 @@ static bool is_final_revocation(const struct directory_record *record)
     return record->kind == ENVELOPE_INVITE && record->body.invite.is_final;
 }
 
+// Returns the key that pays for a valid record. Only invites and admissions can be a restricted key's.
+static struct share_owner owner_of(const struct directory *directory, const struct authority_log *log,
+                                   const struct directory_record *record)
+{
+    if (record->kind == ENVELOPE_ADMISSION)
+        record = tree_find(&directory->records, &record->body.admission.invite);
+    return record->kind == ENVELOPE_INVITE ? share_owner_of_key(log, &record->signer)
+                                           : (struct share_owner){.class = SHARE_UNRESTRICTED};
+}
+
+static struct share_amount amount_of(const struct directory_record *record)
+{
+    return (struct share_amount){record->kind == ENVELOPE_ADMISSION, record->size};
+}
+
+static void charge(struct directory *directory, const struct authority_log *log,
+                   struct directory_record *record)
+{
+    const struct share_owner owner = owner_of(directory, log, record);
+    record->is_charged = owner.class != SHARE_UNRESTRICTED;
+    directory->charged_count += record->is_charged;
+    if (record->is_charged)
+        share_charge(&directory->shares, &owner, amount_of(record));
+}
+
+// Releases the admission of an expelled node, if it has only one. A key could otherwise add any number.
+static void release(struct directory *directory, const struct directory_node *node)
+{
+    struct directory_record *record = node->records;
+    if (!record->is_charged || (record->next && record->next->invite))
+        return;
+    record->is_charged = false;
+    directory->charged_count--;
+    share_release(&directory->shares, &record->invite->signer, amount_of(record));
+}
+
 static void apply(struct directory *directory, const struct authority_log *log,
                   struct directory_record *record)
 {
     tree_add(&directory->records, &record->by_id, &record->id);
     fingerprint_add(&directory->live, &record->id.hash);
     record->is_live = true;
+    charge(directory, log, record);
     directory->generation++;
     if (is_final_revocation(record)) {
         record->next = directory->final_revocations;
@@ -236,6 +278,8 @@ static void apply(struct directory *directory, const struct authority_log *log,
     directory->expelled_count -= node->is_expelled;
     directory_node_update(node, log);
     directory->expelled_count += node->is_expelled;
+    if (node->is_expelled)
+        release(directory, node);
 }
 
 static void deactivate(struct directory *directory, struct directory_record *record)
@@ -286,7 +330,8 @@ void directory_recheck(struct directory *directory, const struct authority_log *
     while (directory->records.count)
         deactivate(directory, tree_pop_any(&directory->records));
     directory->final_revocations = NULL;
-    directory->expelled_count = 0;
+    directory->expelled_count = directory->charged_count = 0;
+    share_deinit(&directory->shares);
     directory->live = (struct fingerprint){0};
     directory->generation++;
     revive(directory, log);
@@ -359,12 +404,32 @@ static bool has_proof(const struct directory *directory, const struct directory_
 static bool is_full(const struct directory *directory, const struct directory_record *record)
 {
     bool is_new_node = record->kind != ENVELOPE_INVITE && !directory_find(directory, &record->subject);
-    if ((record->kind == ENVELOPE_NODE && !is_new_node) || record->is_expelling ||
-        is_final_revocation(record))
+    if ((record->kind == ENVELOPE_NODE && !is_new_node) || record->kind == ENVELOPE_KEYS ||
+        record->is_expelling || is_final_revocation(record))
         return false; // a full directory must not block an expulsion or a revocation
-    const size_t node_count_max = LIMIT_MEMBER_COUNT_MAX + directory->expelled_count;
-    return directory->records.count + directory->inactive.count >= RECORDS_PER_NODE * node_count_max ||
+    const size_t node_count_max =
+        LIMIT_MEMBER_COUNT_MAX + directory->expelled_count + share_count_outside_reserve(&directory->shares);
+    return directory->records.count - directory->charged_count >= RECORDS_PER_NODE * node_count_max ||
            (is_new_node && directory->nodes.count >= node_count_max);
+}
+
+static int check_space(const struct directory *directory, const struct authority_log *log,
+                       const struct directory_record *record, enum origin origin)
+{
+    const struct share_owner owner = owner_of(directory, log, record);
+    if (owner.class != SHARE_RESTRICTED)
+        return is_full(directory, record) ? DIRECTORY_FULL : 0;
+    if (share_reaches(share_used(&directory->shares, &owner.id),
+                      (struct share_amount){LIMIT_MEMBER_COUNT_MAX, CEILING_BYTES}))
+        return DIRECTORY_SHARE_USED_UP;
+    const bool revokes_token = record->kind == ENVELOPE_INVITE && !record->body.invite.uses;
+    if (origin == FROM_PEER || revokes_token)
+        return 0;
+    if (share_is_used_up(&directory->shares, &owner.id, SHARE_DIRECTORY.budget))
+        return DIRECTORY_SHARE_USED_UP;
+    return directory->nodes.count - directory->expelled_count + RESERVED_NODE_COUNT >= LIMIT_MEMBER_COUNT_MAX
+               ? DIRECTORY_FULL
+               : 0;
 }
 
 // Returns true if `record`, which was just applied, may have made valid admissions invalid. A final
@@ -381,8 +446,9 @@ static bool voids_admissions(const struct directory *directory, const struct dir
 }
 
 static int add(struct directory *directory, const struct authority_log *log, struct bytes input,
-               bool is_trusted)
+               enum origin origin)
 {
+    const bool is_trusted = origin == FROM_DISK;
     struct envelope envelope;
     struct record_id id;
     if (envelope_parse(input, &envelope) != 0)
@@ -393,9 +459,10 @@ static int add(struct directory *directory, const struct authority_log *log, str
     struct directory_record *record = directory_record_new(&id, &envelope);
     if (!record)
         return DIRECTORY_MALFORMED;
+    outcome = check_record(directory, log, record);
     // The disk returns expulsions last, so a limit would drop the nodes for which they made space.
-    outcome =
-        !is_trusted && is_full(directory, record) ? DIRECTORY_FULL : check_record(directory, log, record);
+    if (!outcome && !is_trusted)
+        outcome = check_space(directory, log, record, origin);
     if (!outcome && !is_trusted && record->kind == ENVELOPE_ADMISSION && !has_proof(directory, record))
         outcome = DIRECTORY_FORGED;
     if (outcome) {
@@ -412,10 +479,15 @@ static int add(struct directory *directory, const struct authority_log *log, str
 
 int directory_add(struct directory *directory, const struct authority_log *log, struct bytes envelope)
 {
-    return add(directory, log, envelope, false);
+    return add(directory, log, envelope, FROM_PEER);
+}
+
+int directory_submit(struct directory *directory, const struct authority_log *log, struct bytes envelope)
+{
+    return add(directory, log, envelope, FROM_CLIENT);
 }
 
 int directory_restore(struct directory *directory, const struct authority_log *log, struct bytes envelope)
 {
-    return add(directory, log, envelope, true);
+    return add(directory, log, envelope, FROM_DISK);
 }

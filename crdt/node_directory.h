@@ -21,6 +21,9 @@
 // of a revoked node or operator key stay valid only if the revocation lists them; the same applies to
 // admissions based on a revoked operator's invite, or on an invite that a narrowed key may no longer sign.
 //
+// A restricted key is charged for its invites and their nodes (crdt/fair_share.h). Merging refuses them at a
+// ceiling and evicts none, because a key could otherwise unseat its nodes by signing more.
+//
 // A record whose prerequisite (invite or admission) is missing is rejected with a specific outcome.
 // directory_live() nearly always lists prerequisites first; callers that add a batch should retry rejected
 // records. The directory copies the records; pointers to nodes and records are valid until its next change.
@@ -28,6 +31,7 @@
 #define CRDT_NODE_DIRECTORY_H
 
 #include "crdt/directory_node.h"
+#include "crdt/fair_share.h"
 #include "crdt/record_queue.h"
 #include "crdt/set_fingerprint.h"
 #include "crdt/set_reconcile.h"
@@ -38,6 +42,8 @@ struct directory {
     struct tree inactive;                       // records that are invalid now but may become valid again
     struct directory_record *final_revocations; // list of the valid invites that have `is_final`
     size_t expelled_count;                      // expelled nodes, which do not count towards the limit
+    struct share_accounts shares;               // an entry is an admission of a node that is not expelled
+    size_t charged_count;                       // records in `shares`
     struct fingerprint live;
     uint64_t generation; // incremented on every change
     struct record_queue dropped;
@@ -68,6 +74,7 @@ enum {
     // The record that declares a node's keys refers to the admission of a different node
     DIRECTORY_WRONG_NODE,
     DIRECTORY_FULL,
+    DIRECTORY_SHARE_USED_UP,
 };
 
 void directory_init(struct directory *directory);
@@ -76,6 +83,9 @@ void directory_deinit(struct directory *directory); // safe on a zeroed struct
 // Verifies a record and adds it. On 0 the caller should store the record and forward it to peers.
 int directory_add(struct directory *directory, const struct authority_log *log,
                   struct bytes envelope) WARN_UNUSED;
+// Like directory_add(), for a record from a local client or a join, which must fit into its key's share.
+int directory_submit(struct directory *directory, const struct authority_log *log,
+                     struct bytes envelope) WARN_UNUSED;
 // Adds a record loaded from this node's disk. The signature was checked before storing and is not checked
 // again.
 int directory_restore(struct directory *directory, const struct authority_log *log,

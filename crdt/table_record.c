@@ -128,6 +128,7 @@ static int read_request(struct bytes body, struct arena *arena, struct table_rec
     fields->incarnation = request.incarnation;
     fields->stamp = request.stamp;
     fields->authority_number = request.authority_number;
+    fields->is_cancel = request.action == RUN_REQUEST_CANCEL;
     fields->until_ms = request.not_after_ms;
     fields->expires_ms = request.not_after_ms + DAY_MS;
     return 0;

@@ -46,7 +46,8 @@ struct table_record {
     uint8_t kind;            // enum table_record_kind
     uint8_t permission;      // enum permission, as of the last check against the authority log
     bool is_live;            // the record is in effect, so it is fingerprinted and synchronized with peers
-    uint8_t envelope[];      // the signed bytes as received
+    bool is_charged, is_charged_as_live; // private to crdt/table_shares.c
+    uint8_t envelope[];                  // the signed bytes as received
 };
 
 // The fields decoded from a record body. Pointers are valid as long as the body and the arena.
@@ -56,6 +57,7 @@ struct table_record_fields {
     char name[NAME_SIZE]; // job name, or event name for a request that emits an event
     bool is_secret;       // the record sets or deletes a secret
     struct secret_page page;
+    bool is_cancel;       // the record is a request to cancel
     char user[NAME_SIZE]; // Unix user that runs the job or the overriding command; "" in other records
     struct labels where;  // label selector of a definition
     uint32_t priority;    // priority of a definition

@@ -195,5 +195,5 @@ const char *table_outcome_text(int outcome)
         [TABLE_TOO_MANY_REQUESTS] =
             "the fleet has too many run requests; each is dropped a day after it expires",
     };
-    return TEXT_AT(TEXTS, outcome, "malformed record");
+    return outcome == TABLE_SHARE_USED_UP ? SHARE_JOBS.refusal : TEXT_AT(TEXTS, outcome, "malformed record");
 }

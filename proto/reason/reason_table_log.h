@@ -201,6 +201,7 @@
     ROW(FINDING_WORKER_REFUSED, OTHER, \
         "worker {node} sent what a worker may not send ({kind}), and it was refused; if the device may be " \
         "compromised, run `katydid expel {node}`") \
+    ROW(SHARE_USED_UP, OTHER, "{kind} {owner} has used up its share of {table}|; {remedy}") \
     ROW(FINDING_WORKER_THROTTLED, OTHER, \
         "worker {node} sends history faster than a worker may, so it arrives late; reduce the output of its " \
         "jobs, or run `katydid expel {node}` if the device may be compromised") \

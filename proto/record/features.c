@@ -5,6 +5,7 @@
 enum { ONE_USER_TAG = 4 };
 
 static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
+                                        FEATURES_FAIR_SHARES,
                                         FEATURES_BACKLOG,
                                         FEATURES_HELD_PORT,
                                         FEATURES_OUTPUT_WINDOW,

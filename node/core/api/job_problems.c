@@ -46,7 +46,8 @@ static bool has_next_step(const char *problem)
                                              REASON_WEBHOOK_GATEWAY_MISSING,
                                              REASON_WEBHOOK_REFUSED,
                                              REASON_NO_PEER_ONLINE,
-                                             REASON_SECRET_NOT_SEALED};
+                                             REASON_SECRET_NOT_SEALED,
+                                             REASON_SHARE_USED_UP};
     for (size_t i = 0; i < COUNT_OF(CODES); i++)
         if (reason_find(problem, CODES[i]))
             return true;

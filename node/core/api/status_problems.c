@@ -318,6 +318,48 @@ static void find_refused_workers(const struct api *api, struct problem_list *fou
     }
 }
 
+static void report_key(const struct api *api, const struct share_table *table, const struct node_id *key,
+                       struct problem_list *found)
+{
+    const char *name = authority_log_find_operator(&api->self->authority, key)->name;
+    problem_add(found, problem_about(CONTROL_OF_OPERATOR, name), share_explain(table, "key", name));
+}
+
+static void find_full_keys(const struct api *api, const struct share_table *table,
+                           const struct share_accounts *accounts, struct problem_list *found)
+{
+    for (size_t i = 0; i < accounts->count; i++)
+        if (share_is_used_up(accounts, &accounts->items[i].owner.id, table->budget))
+            report_key(api, table, &accounts->items[i].owner.id, found);
+}
+
+static void report_sender(const struct api *api, const struct event_set_item *event,
+                          struct problem_list *found)
+{
+    if (!event->is_from_node)
+        report_key(api, &SHARE_EVENTS, &event->signer, found);
+    else if (node_id_equal(&event->owner.id, &event->signer))
+        problem_add(found, problem_about_node(api, &event->signer),
+                    share_explain(&SHARE_EVENTS, "node", fleet_node_name(api->fleet, &event->signer)));
+    else
+        problem_add(found, problem_about(CONTROL_OF_JOB, event->name),
+                    share_explain(&SHARE_EVENTS, "webhook", name_short_job(event->name)));
+}
+
+// Reports the owners that have used up their share of a replicated table. A share of one node's resources
+// shows as a problem of the job that was refused.
+static void find_full_shares(const struct api *api, struct problem_list *found)
+{
+    const struct event_set *events = &api->self->events;
+    find_full_keys(api, &SHARE_JOBS, &api->self->table.shares.live, found);
+    find_full_keys(api, &SHARE_DIRECTORY, &api->self->directory.shares, found);
+    for (size_t i = 0; i < events->shares.count; i++) {
+        const struct share_owner *owner = &events->shares.items[i].owner;
+        if (event_set_is_used_up(events, owner))
+            report_sender(api, events->items[event_set_find_newest(events, &owner->id)], found);
+    }
+}
+
 // Returns the finding for a node that did not answer, which names the first jobs that only it can report on.
 static struct reason describe_unanswered(const struct api *api, const struct node_id *id)
 {
@@ -445,6 +487,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     find_silent(api, &found);
     find_ignored(api, &found);
     find_refused_workers(api, &found);
+    find_full_shares(api, &found);
     find_key_problems(api, &found);
     compare_zone_data(api, &found);
     compare_names(api, &found);

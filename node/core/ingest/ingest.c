@@ -149,7 +149,8 @@ static int add_to_directory(struct ingest *ingest, const struct envelope *envelo
 {
     int outcome = origin == INGEST_DISK
                       ? directory_restore(&ingest->self->directory, &ingest->self->authority, envelope->raw)
-                      : directory_add(&ingest->self->directory, &ingest->self->authority, envelope->raw);
+                      : (origin == INGEST_PEER ? directory_add : directory_submit)(
+                            &ingest->self->directory, &ingest->self->authority, envelope->raw);
     result->text = outcome ? directory_outcome_text(outcome) : "";
     switch (outcome) {
     case 0:

@@ -14,6 +14,7 @@
 #include "node/core/backlog/backlog_admission.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/ingest/ingest.h"
+#include "node/core/ingest/zone_shares.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
@@ -69,14 +70,17 @@ static void deny(struct job *job, const char *cause)
     jobs_set_problem(job, reason_make(REASON_JOB_DENIED, cause).packed);
 }
 
+static timer_callback release_zones;
+
 // Compiles all triggers of the job. While the job's time zone is still loading, that is reported in
 // job->problem. If this node does not have the zone, nothing is compiled and another node will own the job.
 // Once the current event has used up its work budget, the job waits as if its zone were loading.
 static void compile_all(struct ingest *ingest, struct job *job)
 {
     const struct definition *definition = jobs_definition(ingest->jobs, job);
-    const char *problem;
-    const struct zone *zone = zones_find(ingest->self, definition->zone, &problem);
+    const char *problem = "";
+    const bool has_share = zone_shares_acquire(ingest->jobs, job);
+    const struct zone *zone = has_share ? zones_find(ingest->self, definition->zone, &problem) : NULL;
     struct zones_item *item =
         job->spec.zone_tag ? zones_find_item(&ingest->self->zones, definition->zone) : NULL;
     if (item && !item->tag) {
@@ -96,6 +100,15 @@ static void compile_all(struct ingest *ingest, struct job *job)
     QUARANTINE_TEST_POINT(&ingest->self->quarantine, "compile");
     if (!zone && !due_needs_zone(definition))
         zone = zone_utc();
+    if (!zone && !has_share) {
+        ingest->self->effort.calendar_steps += ingest->self->zones.count;
+        OWN(job, spec).awaits_compile = false;
+        jobs_set_problem(job,
+                         share_explain_key(&SHARE_ZONES, &ingest->self->authority, &job->spec.signer).packed);
+        timer_start_lazy(&ingest->self->timers, &ingest->self->zones.release_timer,
+                         ingest->self->now_ms + ZONE_SHARES_RELEASE_MS, release_zones, ingest);
+        return;
+    }
     uint64_t *steps = &ingest->self->effort.calendar_steps;
     OWN(job, spec).has_cron = due_needs_zone(definition);
     OWN(job, spec).awaits_compile = job->spec.has_cron && *steps >= SELF_CALENDAR_STEPS;
@@ -619,6 +632,24 @@ static void announce_zones(struct ingest *ingest)
             jobs_wake(ingest->jobs, ingest->jobs->items[i]);
     fleet_renew(ingest->fleet);
     fleet_dirty(ingest->fleet);
+}
+
+// Frees the unused zones, and lets the jobs that were refused one try again, a few in each step.
+static void release_zones(void *context, struct timeout *timer)
+{
+    struct ingest *ingest = context;
+    struct jobs *jobs = ingest->jobs;
+    (void)timer;
+    ingest_apply_changes(ingest);
+    zone_shares_release(jobs);
+    announce_zones(ingest);
+    JOBS_FOR_EACH (i, jobs) {
+        struct job *job = jobs->items[i];
+        if (!job->row || !job->problem || reason_code(job->problem) != REASON_SHARE_USED_UP)
+            continue;
+        OWN(job, spec).awaits_compile = true;
+        *APPEND(jobs->deferred, jobs->deferred_count, jobs->deferred_capacity) = job->index;
+    }
 }
 
 void jobs_on_zone(struct ingest *ingest, const struct frame *frame)

@@ -6,6 +6,7 @@
 #ifndef NODE_CORE_STATE_TIME_ZONES_H
 #define NODE_CORE_STATE_TIME_ZONES_H
 
+#include "crdt/fair_share.h"
 #include "node/core/state/timer_queue.h"
 #include "proto/base/name_validation.h"
 #include "proto/record/member_records.h"
@@ -30,6 +31,7 @@ struct zones_item {
     char problem[160]; // why the zone is missing, or "" if it is loaded or still loading
     uint32_t tag;      // member_zone_tag of the name if a job has needed the zone, otherwise 0
     struct zones_agreement agreement;
+    struct share_owner owner; // the key whose job named the zone first, or zero
 };
 
 struct zones {
@@ -37,9 +39,10 @@ struct zones {
     size_t count, capacity;
     char version[MEMBER_ZONE_DATA_SIZE]; // version of this machine's tzdata, or "" if unknown
     struct member_zones announced;       // zone availability as announced to peers
-    uint64_t change_count;  // number of times that the rules that count have changed for any zone
-    struct timeout timer;   // the next comparison
-    bool is_settled;        // at the last comparison, every known peer had replied or timed out
+    uint64_t change_count;        // number of times that the rules that count have changed for any zone
+    struct timeout release_timer; // runs while a job is refused its zone (ingest/zone_shares.h)
+    struct timeout timer;         // the next comparison
+    bool is_settled;              // at the last comparison, every known peer had replied or timed out
     bool has_new_join;      // a join was compiled, which may change the rules that its upstream jobs follow
     size_t differing_count; // zones in use on which the nodes disagree, or which some lack
     uint64_t differing_ms;  // monotonic time since which differing_count has been nonzero

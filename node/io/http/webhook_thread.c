@@ -12,7 +12,7 @@
 
 enum {
     NICE = 10,
-    LISTENER_COUNT_MAX = 8,
+    LISTENER_COUNT_MAX = WEBHOOK_PORT_COUNT_MAX,
     CLIENT_COUNT_MAX = 256, // connections, divided among the open ports
     CALL_COUNT_MAX = 256,
     RETRY_MS = 2000, // interval between attempts to open a port

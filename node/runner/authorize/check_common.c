@@ -29,6 +29,11 @@ bool check_is_stale(const struct frame_start *start, uint64_t boottime_ns)
     return sent_ns > boottime_ns || boottime_ns - sent_ns > CHECK_FRESH_MS * UINT64_C(1000000);
 }
 
+struct share_owner check_share_owner(const struct check *check)
+{
+    return share_owner_of_key(&check->context->verified->authority, &check->entry->signer);
+}
+
 bool check_is_manual(const struct check *check)
 {
     return check->start->trigger == FRAME_TRIGGER_MANUAL;

@@ -21,6 +21,7 @@
 #ifndef NODE_RUNNER_AUTHORIZE_START_CHECK_H
 #define NODE_RUNNER_AUTHORIZE_START_CHECK_H
 
+#include "crdt/fair_share.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/runner/authorize/local_policy.h"
 #include "node/runner/authorize/start_rate_limit.h"
@@ -144,6 +145,7 @@ int check_need(struct check *check, const struct hash *record); // returns CHECK
 // whose one argument is the permission error.
 int check_permission(struct check *check, enum reason_code code, const struct node_id *signer,
                      const struct permission_request *request);
+struct share_owner check_share_owner(const struct check *check); // the key that signed the definition
 bool check_is_manual(const struct check *check);
 bool check_is_backfill(const struct check *check);    // true if a run request asks for a past due time
 uint32_t check_task_count(const struct check *check); // number of tasks per due time, at least 1

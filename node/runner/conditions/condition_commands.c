@@ -11,6 +11,7 @@
 
 struct condition_command {
     struct run_id id;
+    struct share_owner owner;
     struct children_entry *child; // borrowed; NULL once the command has ended
     bool has_timed_out;           // the command exceeded its time limit
     uint64_t until_ms;            // monotonic time to kill the command or discard its result
@@ -66,8 +67,7 @@ int condition_commands_poll(struct condition_commands *commands, const struct ru
     condition_commands_tick(commands, now_ms);
     struct condition_command *item = find(commands, id);
     if (!item)
-        return commands->count < CONDITION_COMMANDS_COUNT_MAX ? CONDITION_COMMANDS_UNKNOWN
-                                                              : CONDITION_COMMANDS_PENDING;
+        return CONDITION_COMMANDS_UNKNOWN;
     // A command that has timed out counts as failed without waiting for it to exit, because it may be stuck
     // in the kernel despite SIGKILL.
     if (!has_finished(item) && !item->has_timed_out)
@@ -113,11 +113,21 @@ static void on_change(void *context, const struct children_entry *child)
     finish(item);
 }
 
+bool condition_commands_is_used_up(const struct condition_commands *commands, const struct node_id *key)
+{
+    CLEANUP(share_deinit) struct share_accounts shares = {0};
+    for (size_t i = 0; i < commands->count; i++)
+        share_charge(&shares, &commands->items[i].owner, SHARE_ONE);
+    return share_is_used_up(&shares, key, SHARE_CONDITIONS.budget);
+}
+
 void condition_commands_start(struct condition_commands *commands, struct children *children,
-                              const struct run_id *id, const struct spawn_request *request)
+                              const struct run_id *id, const struct spawn_request *request,
+                              struct share_owner owner)
 {
     struct condition_command *item = APPEND(commands->items, commands->count, commands->capacity);
-    *item = (struct condition_command){.id = *id, .until_ms = clock_now_ms() + CONDITION_COMMANDS_LIMIT_MS};
+    *item = (struct condition_command){
+        .id = *id, .owner = owner, .until_ms = clock_now_ms() + CONDITION_COMMANDS_LIMIT_MS};
     struct spawn_pipes pipes;
     if (spawn_open_null(&pipes))
         item->child = children_submit(

@@ -11,6 +11,7 @@
 
 #include <sys/types.h>
 
+#include "crdt/fair_share.h"
 #include "node/runner/exec/children.h"
 
 enum {
@@ -22,7 +23,6 @@ enum {
     CONDITION_COMMANDS_LIMIT_MS = 10000,
     CONDITION_COMMANDS_KEEP_MS = 5000, // how long a result is kept if it is never polled
     CONDITION_COMMANDS_RETRY_MS = 900, // how long a failure is cached after it is first reported
-    CONDITION_COMMANDS_COUNT_MAX = 64,
 };
 
 struct condition_commands {
@@ -39,8 +39,11 @@ struct run_id condition_commands_id(const struct run_id *run, const struct hash 
 // with a reason, CONDITION_COMMANDS_PENDING or CONDITION_COMMANDS_UNKNOWN.
 int condition_commands_poll(struct condition_commands *commands, const struct run_id *id, uint64_t now_ms,
                             struct reason *ret_reason) WARN_UNUSED;
+// Returns true if the key may start no further command now (crdt/fair_share.h).
+bool condition_commands_is_used_up(const struct condition_commands *commands, const struct node_id *key);
 void condition_commands_start(struct condition_commands *commands, struct children *children,
-                              const struct run_id *id, const struct spawn_request *request);
+                              const struct run_id *id, const struct spawn_request *request,
+                              struct share_owner owner);
 
 void condition_commands_tick(struct condition_commands *commands, uint64_t now_ms);
 

@@ -49,6 +49,20 @@ static void spawn_command(struct runner *runner, struct streams_item *item, cons
     stream_command_start(&item->command, &runner->children, &run.run, &request);
 }
 
+// Denies a further command if the key has used up its share.
+static int check_share(const struct runner *runner, const struct node_id *key, struct check *check)
+{
+    CLEANUP(share_deinit) struct share_accounts shares = {0};
+    for (size_t i = 0; i < runner->streams.count; i++)
+        if (stream_command_is_active(&runner->streams.items[i]->command))
+            share_charge(&shares, &runner->streams.items[i]->owner, SHARE_ONE);
+    if (!share_is_used_up(&shares, key, SHARE_STREAMS.budget))
+        return 0;
+    struct reason reason = reason_make(REASON_STREAM_TOO_MANY, streams_count_running(&runner->streams));
+    reason_append(&reason, share_explain_key(&SHARE_STREAMS, &runner->verified.authority, key).packed);
+    return check_deny_for(check, reason.packed);
+}
+
 // Keeps the command of an authorized job running. Returns 0, CHECK_DENIED or CHECK_NEED.
 static int enable(struct runner *runner, struct streams_item *item, struct check *check,
                   const struct definition_trigger *trigger)
@@ -59,14 +73,15 @@ static int enable(struct runner *runner, struct streams_item *item, struct check
         item->too_long_until_ms = 0;
     }
     item->settings = settings;
+    item->owner = check_share_owner(check);
     item->verified_ms = check->context->now_ms;
     if (check->user_error && !check->is_user_pending)
         return check_deny(check, check->user_error, check->user.name);
     streams_enable(item, definition_rate(&check->definition, trigger));
     if (check->user_error || !stream_command_is_due(&item->command, check->context->now_ms))
         return 0;
-    if (streams_count_running(&runner->streams) >= STREAMS_COUNT_MAX)
-        return check_deny(check, REASON_STREAM_TOO_MANY, STREAMS_COUNT_MAX);
+    if (check_share(runner, &item->owner.id, check))
+        return CHECK_DENIED;
     const int outcome = check_secrets(check);
     if (outcome == 0)
         spawn_command(runner, item, check, trigger->command);

@@ -29,7 +29,7 @@ static void start_command(struct runner *runner, const struct check *check, cons
                                           .secrets = check->secrets,
                                           .limits.may_gain =
                                               check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
-    condition_commands_start(&runner->conditions, &runner->children, id, &request);
+    condition_commands_start(&runner->conditions, &runner->children, id, &request, check_share_owner(check));
     environment_deinit(&environment);
 }
 
@@ -37,7 +37,8 @@ static uint8_t check_command(struct runner *runner, struct check *check)
 {
     const struct run_id id = condition_commands_id(&check->run, &check->start->definition);
     int outcome = condition_commands_poll(&runner->conditions, &id, check->context->now_ms, &check->reason);
-    if (outcome == CONDITION_COMMANDS_UNKNOWN)
+    if (outcome == CONDITION_COMMANDS_UNKNOWN &&
+        !condition_commands_is_used_up(&runner->conditions, &check->entry->signer))
         start_command(runner, check, &id);
     if (outcome == CONDITION_COMMANDS_FAILED)
         return FRAME_RULE_NOT_NOW;

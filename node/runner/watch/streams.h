@@ -11,6 +11,7 @@
 #ifndef NODE_RUNNER_WATCH_STREAMS_H
 #define NODE_RUNNER_WATCH_STREAMS_H
 
+#include "crdt/fair_share.h"
 #include "node/runner/disk/agent_dir.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/trust/verified_records.h"
@@ -18,7 +19,6 @@
 #include "proto/base/rate_limiter.h"
 
 enum {
-    STREAMS_COUNT_MAX = 64,       // commands on one node
     STREAMS_OPEN_COUNT_MAX = 128, // lines of one stream whose runs are in progress or await a retry
 };
 
@@ -40,7 +40,8 @@ struct streams_line {
 struct streams_item { // the stream of one job
     char job[NAME_JOB_SIZE];
     uint64_t incarnation;
-    struct hash definition; // the job's current definition
+    struct hash definition;   // the job's current definition
+    struct share_owner owner; // the key of that definition
     uint16_t trigger;
     struct hash settings; // hash of what the command runs with
     uint64_t verified_ms; // when the job was last authorized

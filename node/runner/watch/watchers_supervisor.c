@@ -286,12 +286,23 @@ static void set_problem(struct watchers_item *item, const char *reason)
     reason_copy(item->problem, sizeof item->problem, reason);
 }
 
-static size_t count_running(const struct watchers *watchers)
+// Returns false, and says why in the item's status, if its key has used up its share of watchers.
+static bool check_share(const struct watchers *watchers, struct watchers_item *item)
 {
+    CLEANUP(share_deinit) struct share_accounts shares = {0};
     size_t count = 0;
     for (size_t i = 0; i < watchers->count; i++)
-        count += watchers->items[i]->watcher != NULL;
-    return count;
+        if (watchers->items[i]->watcher) {
+            share_charge(&shares, &watchers->items[i]->owner, SHARE_ONE);
+            count++;
+        }
+    if (!share_is_used_up(&shares, &item->owner.id, SHARE_WATCHERS.budget))
+        return true;
+    struct reason reason = reason_make(REASON_WATCH_TOO_MANY, item->state.path, count);
+    reason_append(&reason,
+                  share_explain_key(&SHARE_WATCHERS, &watchers->verified->authority, &item->owner.id).packed);
+    set_problem(item, reason.packed);
+    return false;
 }
 
 static struct hash hash_arguments(const struct definition_trigger *trigger, const struct account *user)
@@ -384,12 +395,8 @@ void watchers_enable(struct watchers *watchers, struct watchers_item *item,
     item->wanted = trigger->changes;
     item->throttle_ms = trigger->throttle_ms;
     item->is_enabled = true;
-    if (item->watcher || now_ms < item->retry_ms)
+    if (item->watcher || now_ms < item->retry_ms || !check_share(watchers, item))
         return;
-    if (count_running(watchers) == WATCHERS_COUNT_MAX) {
-        set_problem(item, reason_make(REASON_WATCH_TOO_MANY, trigger->path, WATCHERS_COUNT_MAX).packed);
-        return;
-    }
     item->write_error = item->state.log.failed && item->state.log.fd >= 0 ? -EIO : 0;
     if (item->state.log.fd < 0)
         item->write_error = watch_state_create(&item->state, watchers->directory);

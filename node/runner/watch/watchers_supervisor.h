@@ -14,6 +14,7 @@
 
 #include <sys/types.h>
 
+#include "crdt/fair_share.h"
 #include "node/runner/disk/background_sync.h"
 #include "node/runner/exec/children.h"
 #include "node/runner/exec/user_account_lookup.h"
@@ -24,7 +25,6 @@
 #include "proto/reason/reason.h"
 
 enum {
-    WATCHERS_COUNT_MAX = 64,        // watcher processes
     WATCHERS_BATCH_COUNT_MAX = 128, // batches of one trigger whose runs are in progress or await a retry
     WATCHERS_KEPT_COUNT_MAX = 32,   // batches of one trigger that are kept for `katydid retry`
     WATCHERS_RETRY_MS_MIN = 1000,
@@ -45,6 +45,7 @@ struct watchers_item { // one file trigger of one job
     struct hash dropped_by;
     uint64_t last_scan_until_ms; // nonzero while the path of a dropped trigger awaits its last scan
     bool is_unchecked; // the last scan failed or timed out, so more files may have changed than are pending
+    struct share_owner owner; // the key of the job; set by the caller of watchers_enable()
     uint16_t trigger;
     uint32_t wanted; // bits of enum definition_file_change
     uint64_t throttle_ms;

@@ -62,7 +62,7 @@ static struct buffer sign(const struct envelope_signer *signer, uint32_t number,
 static int add(struct world *world, struct event_set *set, struct buffer envelope)
 {
     struct record_id id;
-    const struct event_set_trust trust = {&world->trust.log, &world->directory};
+    const struct event_set_trust trust = {&world->trust.log, &world->directory, NULL};
     int outcome = event_set_add(set, &trust, buffer_view(&envelope), &id);
     buffer_deinit(&envelope);
     return outcome;
@@ -113,7 +113,7 @@ static void full_set_rejects_events_cheaply(void **state)
 {
     struct world *world = *state;
     struct buffer late = sign(&world->alice, 1000000, 60000);
-    const struct event_set_trust trust = {&world->trust.log, &world->directory};
+    const struct event_set_trust trust = {&world->trust.log, &world->directory, NULL};
     struct record_id id;
     for (uint32_t i = 0; i < EVENT_SET_SIGNER_COUNT_MAX; i++)
         assert_int_equal(add(world, &world->set, sign(&world->alice, i, 60000)), 0);
@@ -125,6 +125,71 @@ static void full_set_rejects_events_cheaply(void **state)
     buffer_deinit(&late);
 }
 
+static void full_class_takes_only_from_its_largest_owners(void **state)
+{
+    struct world *world = *state;
+    enum { KEY_COUNT = 5, COUNT = KEY_COUNT * 1700 };
+    const struct event_set_trust trust = {&world->trust.log, &world->directory, NULL};
+    struct scope scope = support_scope_all();
+    struct buffer events[KEY_COUNT + 1] = {0};
+    struct event_set other;
+    scope.slots = 1;
+    event_set_init(&other);
+    for (uint8_t i = 0; i <= KEY_COUNT; i++) {
+        const struct envelope_signer guest = support_signer(&world->trust.fleet, (uint8_t)(10 + i));
+        const struct event_record event = {.namespace_name = "main",
+                                           .name = "go",
+                                           .random = "marker",
+                                           .stamp = stamp_of_wall_ms(START_MS + i),
+                                           .expires_ms = START_MS + 60000,
+                                           .authority_number = 3U + i};
+        CLEANUP(buffer_deinit) struct buffer body = {0};
+        support_trust_entry(&world->trust, support_operator((uint8_t)(10 + i), &scope), NULL);
+        event_record_encode(&event, &body);
+        envelope_sign(&guest, ENVELOPE_EVENT, buffer_view(&body), &events[i]);
+    }
+    // Restoring skips the signature, so one signed event for each key is enough.
+    for (uint32_t i = 0; i <= 2 * COUNT + 1; i++) {
+        const uint32_t number = i % 2 ? COUNT - i / 2 : i / 2;
+        struct buffer *event = &events[number / (COUNT / KEY_COUNT)];
+        memcpy((char *)memmem(event->data, event->size, "marker", 6) + 6, &number, sizeof number);
+        (void)!event_set_restore(i % 2 ? &other : &world->set, &trust, buffer_view(event));
+    }
+    const struct hash one = event_set_fingerprint(&world->set), two = event_set_fingerprint(&other);
+    assert_true(hash_equal(&one, &two));
+    assert_int_equal(add(world, &other, events[KEY_COUNT]), EVENT_SET_KNOWN);
+    assert_int_equal(add(world, &other, sign(&world->alice, 99, 60000)), 0);
+    assert_int_equal(other.count, LIMIT_EVENT_COUNT_MAX + 1);
+    for (size_t i = 0; i < KEY_COUNT; i++)
+        buffer_deinit(&events[i]);
+    event_set_deinit(&other);
+}
+
+static void largest_honest_event_fits_and_a_padded_one_does_not(void **state)
+{
+    struct world *world = *state;
+    static const uint8_t data[LIMIT_EVENT_DATA_SIZE_MAX];
+    struct event_record event = {.random = {1},
+                                 .stamp = stamp_of_wall_ms(START_MS),
+                                 .expires_ms = START_MS + 1,
+                                 .authority_number = 2,
+                                 .data = {data, sizeof data},
+                                 .is_webhook = true,
+                                 .delivery = {{1}}};
+    CLEANUP(buffer_deinit) struct buffer body = {0}, padded = {0};
+    struct buffer record = {0};
+    struct envelope envelope;
+    memset(event.namespace_name, 'n', LIMIT_NAME_SIZE_MAX);
+    memset(event.name, 'n', LIMIT_NAME_SIZE_MAX);
+    event_record_encode(&event, &body);
+    envelope_sign(&world->alice, ENVELOPE_EVENT, buffer_view(&body), &record);
+    assert_int_equal(add(world, &world->set, record), 0);
+    buffer_add(&body, data, sizeof data);
+    envelope_write(&(struct envelope){.kind = ENVELOPE_EVENT, .version = 1, .body = buffer_view(&body)},
+                   &padded);
+    assert_int_equal(envelope_parse(buffer_view(&padded), &envelope), ENVELOPE_TOO_LARGE);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -133,6 +198,8 @@ int main(void)
         TEST(unknown_forged_and_long_lived_events_are_rejected),
         TEST(the_order_of_arrival_does_not_matter_even_when_it_is_full),
         TEST(full_set_rejects_events_cheaply),
+        TEST(full_class_takes_only_from_its_largest_owners),
+        TEST(largest_honest_event_fits_and_a_padded_one_does_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -76,12 +76,98 @@ static void job_that_is_paused_very_often_can_be_resumed_and_deleted(void **stat
     assert_int_equal(submit(support_delete(&fx, &fx.alice, "backup", 2, 100)), 0);
 }
 
+static struct envelope_signer add_guest(uint8_t number)
+{
+    struct scope scope = support_scope_all();
+    scope.slots = 1;
+    support_trust_entry(&fx.trust, support_operator(number, &scope), NULL);
+    return support_signer(&fx.trust.fleet, number);
+}
+
+static size_t fill(const struct envelope_signer *signer, char prefix)
+{
+    char name[] = {prefix, 'a', 0};
+    int outcome;
+    while (!(outcome = submit(support_define(&fx, signer, name, 1, 1))))
+        name[1]++;
+    assert_int_equal(outcome, TABLE_SHARE_USED_UP);
+    return (size_t)(name[1] - 'a');
+}
+
+static void restricted_key_fills_only_its_share(void **state)
+{
+    (void)state;
+    const struct envelope_signer guest = add_guest(10), other = add_guest(11);
+    struct support_record sample = support_define(&fx, &guest, "aa", 1, 1);
+    fx.table.shares.budget.bytes = 8 * sample.envelope.size;
+    fx.table.job_count_max = 4;
+    support_record_deinit(&sample);
+    assert_int_equal(fill(&guest, 'a'), 8);
+    assert_int_equal(submit(support_run_request(&fx, &guest, "aa", 1)), TABLE_SHARE_USED_UP);
+    assert_int_equal(submit(support_pause(&fx, &guest, "aa", 1, 1)), 0);
+    assert_int_equal(submit(support_delete(&fx, &fx.alice, "aa", 2, 5)), 0);
+    assert_int_equal(fill(&guest, 'b'), 1);
+    assert_int_equal(fill(&other, 'c'), 4);
+    assert_int_equal(submit(support_define(&fx, &fx.alice, "own", 1, 1)), 0);
+    support_trust_entry(&fx.trust, support_revoke(10, support_stamp(9)), NULL);
+    table_recheck(&fx.table, &fx.trust.log);
+    assert_int_equal(fill(&other, 'd'), 4);
+}
+
+static void excess_merges_alike_in_any_order(void **state)
+{
+    (void)state;
+    enum { COUNT = 23 };
+    const struct envelope_signer guest = add_guest(10);
+    struct support_record records[COUNT] = {support_define(&fx, &fx.alice, "own", 1, 1)};
+    struct hash first;
+    for (int i = 1; i < COUNT; i++) {
+        const char *name = &"abcdefghijklmnopqrstuvwxyz"[i];
+        records[i] =
+            i % 2 ? support_define(&fx, &guest, name, 1, 1) : support_run_request(&fx, &guest, "own", i - 8);
+    }
+    for (int step = 1; step < COUNT; step++) {
+        table_deinit(&fx.table);
+        table_init(&fx.table);
+        fx.table.shares.ceiling.bytes = 1500;
+        for (int i = 1; i <= COUNT; i++)
+            (void)support_table_add(&fx, &records[i * step % COUNT]);
+        const struct hash digest = table_digest(&fx.table);
+        if (step == 1)
+            first = digest;
+        assert_true(hash_equal(&digest, &first));
+        assert_in_range(fx.table.records.count, 4, COUNT / 2 + 1);
+        assert_non_null(support_table_job(&fx, "own")->active);
+    }
+    for (int i = 0; i < COUNT; i++)
+        support_record_deinit(&records[i]);
+}
+
+static void pauses_of_one_key_lock_no_other_out(void **state)
+{
+    (void)state;
+    const struct envelope_signer guest = add_guest(10);
+    assert_int_equal(submit(support_define(&fx, &fx.alice, "backup", 1, 1)), 0);
+    fx.table.job_record_count_max = 32;
+    fx.table.shares.budget.count = 8;
+    for (int i = 0; i < 40; i++)
+        assert_int_equal(support_table_take(&fx, support_pause(&fx, &guest, "backup", 1, i)),
+                         i < 32 ? 0 : TABLE_SHARE_USED_UP);
+    assert_int_equal(submit(support_pause(&fx, &fx.alice, "backup", 1, 50)), 0);
+    assert_int_equal(submit(support_delete(&fx, &fx.alice, "backup", 2, 100)), 0);
+    assert_int_equal(submit(support_define(&fx, &guest, "next", 1, 1)), 0);
+    assert_int_equal(share_count_outside_reserve(&fx.table.shares.superseded), 8);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(deleting_a_job_makes_space_for_another),
         TEST(run_requests_leave_space_for_edits),
         TEST(job_that_is_paused_very_often_can_be_resumed_and_deleted),
+        TEST(restricted_key_fills_only_its_share),
+        TEST(excess_merges_alike_in_any_order),
+        TEST(pauses_of_one_key_lock_no_other_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

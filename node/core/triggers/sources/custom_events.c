@@ -17,7 +17,8 @@
 
 static struct event_set_trust trust_of(const struct trigger_sources *sources)
 {
-    return (struct event_set_trust){&sources->self->authority, &sources->self->directory};
+    return (struct event_set_trust){&sources->self->authority, &sources->self->directory,
+                                    &sources->self->table};
 }
 
 static void drop_from_disk(struct trigger_sources *sources)
@@ -40,12 +41,29 @@ static void warn_full(struct trigger_sources *sources)
                   sources->self->events.count);
 }
 
-// Returns true if this node accepts further events from clients and webhooks. Those of peers are always
-// stored.
-static bool has_space(const struct trigger_sources *sources)
+// Returns true if a node of version 1.0 would drop the event. Those count all webhooks of a gateway as one
+// signer, and all classes together.
+static bool is_too_many_for_old_nodes(const struct trigger_sources *sources, struct bytes record)
 {
-    const uint64_t size_max_bytes = sources->self->store_space.size_max_bytes;
-    return !size_max_bytes || sources->self->events.size_bytes < size_max_bytes / 2;
+    const struct event_set *set = &sources->self->events;
+    struct envelope envelope;
+    size_t own_count = 0, count = 0;
+    if (set->count < EVENT_SET_SIGNER_COUNT_MAX || envelope_parse(record, &envelope))
+        return false;
+    for (size_t i = 0; i < set->count; i++) {
+        own_count += node_id_equal(&set->items[i]->signer, &envelope.signer);
+        count += !set->items[i]->is_from_worker;
+    }
+    if (own_count < EVENT_SET_SIGNER_COUNT_MAX && count < LIMIT_EVENT_COUNT_MAX)
+        return false;
+    for (const struct directory_node *node = NULL;
+         (node = directory_next(&sources->self->directory, node));) {
+        const struct features *features = fleet_features(sources->fleet, &node->id);
+        if (features && !features_has(features, FEATURES_FAIR_SHARES) &&
+            fleet_is_counted(sources->fleet, &node->id))
+            return true;
+    }
+    return false;
 }
 
 int custom_events_add(struct trigger_sources *sources, struct bytes envelope, enum ingest_origin origin,
@@ -54,11 +72,11 @@ int custom_events_add(struct trigger_sources *sources, struct bytes envelope, en
     struct custom_events *events = &sources->custom_events;
     struct event_set *set = &sources->self->events;
     const struct event_set_trust trust = trust_of(sources);
-    if (origin == INGEST_CLIENT && !has_space(sources)) {
-        result->text = "unexpired events take half of this node's database; wait, use a shorter expiry, or "
-                       "raise `agent --store-size`";
+    if (origin == INGEST_CLIENT && is_too_many_for_old_nodes(sources, envelope)) {
+        result->text = "too many unexpired events for the nodes of version 1.0; wait, or upgrade them";
         return INGEST_REFUSED;
     }
+    set->store_bytes = sources->self->store_space.size_max_bytes;
     int outcome = origin == INGEST_DISK ? event_set_restore(set, &trust, envelope)
                   : origin == INGEST_CLIENT
                       ? event_set_submit(set, &trust, envelope, sources->self->wall_ms, &result->id)

@@ -9,6 +9,7 @@
 #include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,7 +43,7 @@ const struct webhook_response webhook_responses[] = {
          "the job's hourly limit is reached; try again later, or raise it with `katydid set JOB --rate N`"},
     [WEBHOOK_TOO_MANY_EVENTS] =
         {429, "too_many_events",
-         "the gateway holds too many events; try again later, or use another gateway"},
+         "the webhook has used up its share of events; try again later, or use another gateway"},
     [WEBHOOK_BUSY] = {429, "busy", "too many requests are in progress; try again later"},
     [WEBHOOK_DISK_FULL] = {507, "disk_full",
                            "the gateway's disk is full; free some space, or use another gateway"},
@@ -234,6 +235,7 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
         *webhook = *before;
         memset(before->refusals, 0, sizeof before->refusals);
     }
+    webhook->owner = share_owner_of_key(&sources->self->authority, &job->spec.signer);
     struct webhook_endpoint *endpoint = &webhook->endpoint;
     *endpoint = (struct webhook_endpoint){.definition = job->spec.definition_id,
                                           .token = settings->token,
@@ -248,6 +250,54 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
         set_state(sources, webhook, reason_make(REASON_WEBHOOK_GATEWAY_DENIED, node->name, job->name));
 }
 
+struct ports {                              // the ports that this node opens
+    uint32_t items[WEBHOOK_PORT_COUNT_MAX]; // see port_of()
+    size_t count;
+    struct share_accounts shares;
+};
+
+static uint32_t port_of(const struct webhook *webhook)
+{
+    return webhook && webhook->endpoint.port ? 2U * webhook->endpoint.port + webhook->endpoint.is_loopback
+                                             : 0;
+}
+
+// Charges the webhook's port to its key, unless another webhook has that port. Returns false if it is
+// refused.
+static bool acquire_port(struct ports *ports, const struct webhook *webhook, bool is_open)
+{
+    for (size_t i = 0; i < ports->count; i++)
+        if (ports->items[i] == port_of(webhook))
+            return true;
+    if (ports->shares.entry_counts[webhook->owner.class] == WEBHOOK_PORT_COUNT_MAX / 2 ||
+        (!is_open && share_is_used_up(&ports->shares, &webhook->owner.id, SHARE_PORTS.budget)))
+        return false;
+    assert(ports->count < COUNT_OF(ports->items));
+    ports->items[ports->count++] = port_of(webhook);
+    share_charge(&ports->shares, &webhook->owner, SHARE_ONE);
+    return true;
+}
+
+// Grants or refuses the ports of `list` that are already open for the same job, or else the others.
+static void assign_ports(struct trigger_sources *sources, struct webhooks *list, struct ports *ports,
+                         bool is_open)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        struct webhook *webhook = &list->items[i];
+        struct webhook_endpoint *endpoint = &webhook->endpoint;
+        if (!endpoint->port ||
+            is_open != (port_of(webhook) == port_of(find(&sources->webhooks, endpoint->job))) ||
+            acquire_port(ports, webhook, is_open))
+            continue;
+        struct reason state = reason_make(REASON_WEBHOOK_NO_LISTENER, own_name(sources),
+                                          (uint32_t)endpoint->port, "too many ports", endpoint->job);
+        reason_append(&state,
+                      share_explain_key(&SHARE_PORTS, &sources->self->authority, &webhook->owner.id).packed);
+        set_state(sources, webhook, state);
+        endpoint->port = 0;
+    }
+}
+
 static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
 {
     struct webhooks *old = &sources->webhooks;
@@ -260,6 +310,12 @@ static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
         list.is_used = true;
         add_webhook(sources, job, &list);
     }
+    struct ports ports = {0};
+    assign_ports(sources, &list, &ports, true);
+    assign_ports(sources, &list, &ports, false);
+    share_deinit(&ports.shares);
+    if (old->is_stale)
+        custom_events_recheck(sources); // releases the events of deleted jobs
     for (size_t i = 0; i < old->count; i++)
         (void)log_refusals(sources, &old->items[i], true);
     webhooks_deinit(old);

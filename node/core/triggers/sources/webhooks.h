@@ -10,6 +10,7 @@
 #ifndef NODE_CORE_TRIGGERS_SOURCES_WEBHOOKS_H
 #define NODE_CORE_TRIGGERS_SOURCES_WEBHOOKS_H
 
+#include "crdt/fair_share.h"
 #include "node/core/state/timer_queue.h"
 #include "proto/reason/reason.h"
 #include "proto/record/change_records.h"
@@ -37,6 +38,7 @@ enum webhook_outcome {
     WEBHOOK_OUTCOME_COUNT,
 };
 
+enum { WEBHOOK_PORT_COUNT_MAX = 4 * SHARE_PORT_COUNT }; // the pools of restricted and unrestricted keys
 enum { WEBHOOK_EXIT_BASE = 16 }; // the reply to a refused delivery has this exit status plus the outcome
 
 struct webhook_response {
@@ -70,6 +72,7 @@ struct webhook_report {
 
 struct webhook {
     struct webhook_endpoint endpoint; // must be the first member
+    struct share_owner owner;         // the key of the job
     uint64_t version;                 // of the job
     struct reason state; // REASON_WEBHOOK_LISTENING or the obstacle; empty until the listener reports
     int64_t state_ms;    // wall time of the last change of `state`

@@ -4,6 +4,7 @@
 #include "node/calendar/time_zone_tzif.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/job_compile.h"
+#include "node/core/ingest/zone_shares.h"
 #include "node/core/state/time_zones.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_core.h"
@@ -111,6 +112,29 @@ static void tzdata_version_is_parsed(void **state)
     assert_string_equal(core->self.zones.version, "");
 }
 
+static void refused_job_gets_its_zone_when_unused_names_are_released(void **state)
+{
+    (void)state;
+    static const struct definition_trigger daily = {.kind = DEFINITION_CRON, .expression = "0 3 * * *"};
+    struct definition definition = support_definition("backup");
+    definition.triggers = &daily;
+    definition.zone = "Europe/Berlin";
+    struct job *job = support_core_job(core, &definition);
+    const struct node_id key = table_record_signer(job->row->active);
+    struct zones *zones = &core->self.zones;
+    while (zones->count < SHARE_ZONES.budget.count)
+        *APPEND(zones->items, zones->count, zones->capacity) =
+            (struct zones_item){.name = "Mars/Olympus", .owner = {key, SHARE_UNRESTRICTED}};
+    jobs_update(&core->ingest, job->row);
+    assert_int_equal(reason_code(job->problem), REASON_SHARE_USED_UP);
+    support_core_advance(core, ZONE_SHARES_RELEASE_MS);
+    support_core_run_timers(core);
+    jobs_compile_deferred(&core->ingest);
+    answer_with_file("Europe/Berlin");
+    assert_null(job->problem);
+    assert_int_equal(zones->count, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -119,6 +143,7 @@ int main(void)
         SUPPORT_CORE_TEST(invalid_zone_file_is_a_problem),
         SUPPORT_CORE_TEST(jobs_use_the_zone_as_soon_as_it_is_loaded),
         SUPPORT_CORE_TEST(tzdata_version_is_parsed),
+        SUPPORT_CORE_TEST(refused_job_gets_its_zone_when_unused_names_are_released),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

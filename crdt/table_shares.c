@@ -1,0 +1,119 @@
+#include "crdt/table_shares.h"
+
+#include <stdlib.h>
+
+enum { CEILING_FACTOR = 4 };
+
+struct charge {
+    struct tree_node by_owner; // must be the first member
+    struct share_owner owner;
+    bool is_live;
+    struct table_record *record; // NULL in a search key, which then precedes the owner's records
+};
+
+static int compare(const struct tree_node *node, const void *key)
+{
+    const struct charge *a = (const void *)node, *b = key;
+    int order = id_compare(&a->owner.id, &b->owner.id, sizeof a->owner.id);
+    order = order ? order : a->is_live - b->is_live;
+    if (order || !b->record)
+        return order ? order : 1;
+    order = ORDER_OF(a->record->stamp, b->record->stamp);
+    order = order ? order : id_compare(&a->record->id, &b->record->id, sizeof a->record->id);
+    return a->is_live ? -order : order;
+}
+
+void table_shares_init(struct table_shares *shares)
+{
+    const struct share_amount budget = SHARE_JOBS.budget;
+    *shares = (struct table_shares){
+        .budget = budget, .ceiling = {CEILING_FACTOR * budget.count, CEILING_FACTOR * budget.bytes}};
+    tree_init(&shares->charged, compare);
+}
+
+void table_shares_clear(struct table_shares *shares)
+{
+    while (shares->charged.count) {
+        struct charge *charge = tree_pop_any(&shares->charged);
+        charge->record->is_charged = false;
+        free(charge);
+    }
+    share_deinit(&shares->live);
+    share_deinit(&shares->superseded);
+}
+
+static void insert(struct table_shares *shares, struct charge *charge)
+{
+    struct table_record *record = charge->record;
+    record->is_charged = true;
+    record->is_charged_as_live = charge->is_live = record->is_live;
+    tree_add(&shares->charged, &charge->by_owner, charge);
+    share_charge(charge->is_live ? &shares->live : &shares->superseded, &charge->owner,
+                 (struct share_amount){1, record->size});
+}
+
+static struct charge *extract(struct table_shares *shares, struct table_record *record)
+{
+    const struct charge key = {
+        .owner.id = table_record_signer(record), .is_live = record->is_charged_as_live, .record = record};
+    record->is_charged = false;
+    share_release(key.is_live ? &shares->live : &shares->superseded, &key.owner.id,
+                  (struct share_amount){1, record->size});
+    return tree_remove(&shares->charged, &key);
+}
+
+void table_shares_charge(struct table_shares *shares, const struct authority_log *log,
+                         struct table_record *record)
+{
+    const struct node_id key = table_record_signer(record);
+    const struct charge charge = {.owner = share_owner_of_key(log, &key), .record = record};
+    if (charge.owner.class != SHARE_UNRESTRICTED)
+        insert(shares, base_copy(&charge, sizeof charge));
+}
+
+void table_shares_update(struct table_shares *shares, struct table_record *record)
+{
+    if (record->is_charged && record->is_charged_as_live != record->is_live)
+        insert(shares, extract(shares, record));
+}
+
+void table_shares_release(struct table_shares *shares, struct table_record *record)
+{
+    if (record->is_charged)
+        free(extract(shares, record));
+}
+
+// A record is in excess if the others reach the limit without it. Otherwise dropping a large record would
+// make space for a small one, and the result would depend on their order of arrival.
+static struct table_record *find_excess(const struct table_shares *shares, const struct node_id *key,
+                                        bool is_live)
+{
+    const struct share_amount used = share_used(is_live ? &shares->live : &shares->superseded, key);
+    if (!used.count)
+        return NULL;
+    const struct charge *first =
+        tree_find_after(&shares->charged, &(struct charge){.owner.id = *key, .is_live = is_live});
+    const struct share_amount rest = {used.count - 1, used.bytes - first->record->size};
+    return first->owner.class == SHARE_RESTRICTED &&
+                   share_reaches(rest, is_live ? shares->ceiling : shares->budget)
+               ? first->record
+               : NULL;
+}
+
+struct table_record *table_shares_find_excess(const struct table_shares *shares, const struct node_id *key)
+{
+    struct table_record *live = find_excess(shares, key, true);
+    return live ? live : find_excess(shares, key, false);
+}
+
+bool table_shares_admit(const struct table_shares *shares, const struct node_id *key,
+                        const struct table_record_fields *fields)
+{
+    const uint64_t factor =
+        fields->kind == TABLE_RECORD_PAUSE || fields->kind == TABLE_RECORD_RESUME || fields->is_cancel ? 2
+                                                                                                       : 1;
+    return fields->kind == TABLE_RECORD_DELETE ||
+           !share_is_used_up(
+               &shares->live, key,
+               (struct share_amount){factor * shares->budget.count, factor * shares->budget.bytes});
+}

@@ -1,0 +1,34 @@
+// table_shares.h - what each restricted key holds of the job table (crdt/fair_share.h).
+//
+// A key's share counts its live records, so deleting or replacing one releases it. Merging keeps the first of
+// them in (stamp, record id) order, up to `ceiling`. Of its superseded records, a node keeps the newest, up
+// to `budget`. Keys without restrictions are not charged: they have the table's overall limits to themselves.
+#ifndef CRDT_TABLE_SHARES_H
+#define CRDT_TABLE_SHARES_H
+
+#include "crdt/fair_share.h"
+#include "crdt/table_record.h"
+
+struct table_shares {
+    struct share_accounts live, superseded;
+    struct tree charged;                 // each owner's records, in the order in which it would lose them
+    struct share_amount budget, ceiling; // constant, except in tests
+};
+
+void table_shares_init(struct table_shares *shares);
+// Releases all records, which must not have been freed yet. Safe on a zeroed struct.
+void table_shares_clear(struct table_shares *shares);
+// Charges a record to its signer, and borrows it until it is released.
+void table_shares_charge(struct table_shares *shares, const struct authority_log *log,
+                         struct table_record *record);
+void table_shares_update(struct table_shares *shares,
+                         struct table_record *record); // call after `is_live` changed
+void table_shares_release(struct table_shares *shares, struct table_record *record);
+// Returns the next record that the table must drop because the key has too many, or NULL.
+struct table_record *table_shares_find_excess(const struct table_shares *shares, const struct node_id *key);
+// Returns true if a client may add this record. A key that has used up its share can still delete, and has as
+// much again for pausing, resuming and cancelling.
+bool table_shares_admit(const struct table_shares *shares, const struct node_id *key,
+                        const struct table_record_fields *fields);
+
+#endif

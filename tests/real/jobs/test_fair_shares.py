@@ -1,0 +1,68 @@
+# test_fair_shares.py - whoever fills a shared table is refused and named, and the others go on.
+import os
+
+import fleet
+import fleet_case
+from webhook import post
+
+
+class Shares(fleet_case.FleetCase):
+    def start(self, *options):
+        self.node = self.fleet.node("one")
+        self.node.init()
+        self.node.start(*options)
+        self.guest = ("--operator", self.node.operator("guest", "--namespace", "lab", *fleet.USER))
+
+    def status(self):
+        return " ".join(self.node.run("status", status=None).stdout.split())
+
+    def expect(self, owner, table):
+        fleet.wait_until(lambda: f"{owner} has used up its share of {table}" in self.status(), 60, f"`status` names {owner}")
+
+    def apply(self, jobs):
+        text = "katydid: 1\njobs:\n" + "".join(f"  lab/j{i}: {{{job}, run: ['true']}}\n" for i, job in enumerate(jobs))
+        self.node.run("apply", "-", *self.guest, *fleet.USER, stdin=text)
+
+    def test_events_erase_no_history(self):
+        self.start("--store-size", "256K")
+        self.node.add("audit", "--", "true")
+        self.node.run("run", "audit", "--wait")
+        self.apply([f"note: x, env: {{A: x{os.urandom(10000).hex()}}}" for _ in range(20)])
+        flooded, = self.node.run("hook", "add", "lab/j0", *self.guest).stdout.split()
+        calm, = self.node.run("hook", "add", "audit").stdout.split()
+        answers = [post(flooded, "x" * 4096) for _ in range(18)]
+        self.assertEqual([answers[0], answers[-1]], [(202, "accepted"), (429, "too_many_events")])
+        self.expect("webhook lab/j0", "unexpired events")
+        self.assertEqual(len(self.node.ended("audit", "ok")), 1)
+        self.assertEqual(post(calm, "x"), (202, "accepted"))
+        self.node.run("rm", "lab/j0")
+        self.assertNotIn("its share", self.status())
+
+    def test_ports(self):
+        self.start()
+        self.apply(["note: x"] * 9)
+        urls = [self.node.run("hook", "add", f"lab/j{i}", "--port", str(6000 + i), *self.guest, status=None).stdout.strip()
+                for i in reversed(range(9))]
+        self.expect("key guest", "webhook ports")
+        self.node.add("own", "--", "true")
+        for url in urls[0], self.node.run("hook", "add", "own").stdout.strip():
+            self.assertEqual(post(url)[0], 202)
+        self.node.run("rm", "lab/j1")
+        fleet.wait_until(lambda: post(urls[-1])[0] == 202, 30, "the refused port opens")
+        self.assertIn("loses its webhook", self.node.run("key", "revoke", "guest", "--adopt").stderr)
+        fleet.wait_until(lambda: not post(urls[0])[0], 30, "the port closes")
+
+    def test_streams_and_watchers(self):
+        self.start()
+        os.mkdir(folder := self.fleet.path("inbox"))
+        self.apply(["node: one, stream: exec sleep 999", f"node: one, file: {folder}/never"] * 65)
+        self.expect("key guest", "streams")
+        self.expect("key guest", "file watchers")
+        self.node.add("lines", "--node", "one", "--stream", f"echo x; while touch {folder}/$(date +%s); do sleep 1; done", "--", "true")
+        self.node.add("files", "--node", "one", "--file", folder, "--", "true")
+        for job in "lines", "files":
+            fleet.wait_until(lambda job=job: self.node.ended(job, "ok"), 60, f"{job} runs")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
