@@ -73,19 +73,24 @@ static void add_end(struct history_page *page, struct history_page_end end)
     *SORTED_INSERT(page->ends, page->end_count, page->end_capacity, at) = end;
 }
 
-// Counts a task towards the end of its run. A run without a due time ends with its latest record.
-static void add_task(struct history_page *page, struct ledger_occurrence of, int64_t at_ms)
+// Counts a task towards the end of its run. A node files a run without a due time under the first record that
+// it has, and sends that one first. The latest of those times counts.
+static void add_task(struct history_page *page, struct ledger_occurrence of, int64_t at_ms,
+                     const struct node_id *source)
 {
     const uint64_t task = hash_series(&of) + (of.due_ms ? (uint64_t)at_ms : 0);
     of.target = (struct node_id){{1}}; // apart from the records of the run itself
     struct history_page_end end = {at_ms, hash_series(&of), !hash_index_get(&page->tasks, task)};
     hash_index_put(&page->tasks, task, 1);
-    page->has_undated_tasks |= !of.due_ms && at_ms == page->until_ms;
+    const uint64_t copy = mix(end.series, source, sizeof *source);
+    const bool is_first = !hash_index_get(&page->tasks, copy);
+    hash_index_put(&page->tasks, copy, 1);
+    page->has_undated_tasks |= is_first && !of.due_ms && at_ms == page->until_ms;
     for (size_t i = 0; i < page->end_count; i++) {
         const struct history_page_end known = page->ends[i];
         if (known.series != end.series || (of.due_ms && known.at_ms != at_ms))
             continue;
-        end.at_ms = MAX_OF(at_ms, known.at_ms);
+        end.at_ms = is_first ? MAX_OF(at_ms, known.at_ms) : known.at_ms;
         end.task_count += known.task_count;
         SORTED_REMOVE(page->ends, page->end_count, i);
         break;
@@ -127,7 +132,7 @@ void history_page_row(struct history_page *page, const struct event_row *row, co
     int64_t last_ms = of->due_ms ? row_last_due_ms(row) : row_written_ms(row);
     bool is_inside = of->due_ms <= page->until_ms && last_ms >= MAX_OF(page->since_ms, least_cutoff_ms(page));
     if (is_inside && run_target_of(&of->target) == RUN_ONE_NODE)
-        add_task(page, *of, MIN_OF(last_ms, page->until_ms));
+        add_task(page, *of, MIN_OF(last_ms, page->until_ms), source);
     else if (is_inside)
         add_end(page, (struct history_page_end){MIN_OF(last_ms, page->until_ms), hash_series(of), 0});
     if (is_inside || !of->due_ms)

@@ -38,7 +38,7 @@ struct history_page {
     uint32_t limit;
     struct history_page_end *ends; // owned; the newest `limit` end times, newest first
     size_t end_count, end_capacity;
-    struct hash_index tasks; // those that are counted in `ends`
+    struct hash_index tasks; // those that are counted in `ends`, and each pair of run and source
     bool has_undated_tasks;  // a run without a due time has tasks that outlast the window
     struct history_page_bucket buckets[HISTORY_PAGE_BUCKETS];
     size_t sorted_count; // number of buckets sorted so far; maintained by the caller

@@ -206,16 +206,21 @@ static void an_owner_may_sign_a_record_for_each_node(void **state)
 static void a_page_holds_a_whole_run_of_any_size(void **state)
 {
     (void)state;
-    struct history_page *page = history_page_new(1, SUPPORT_WALL_MS, 20);
-    for (unsigned i = 0; i < 300; i++) {
-        const struct event_row row = {.kind = EVENT_ROW_RESULT,
-                                      .is.result =
-                                          task_result(SUPPORT_WALL_MS - i % 3 * MINUTE_MS, i, LEDGER_OK)};
-        history_page_row(page, &row, &row.signer);
+    for (int is_manual = 0; is_manual < 2; is_manual++) {
+        struct history_page *page = history_page_new(1, SUPPORT_WALL_MS, 20);
+        for (unsigned i = 0; i < 300; i++) {
+            const int64_t began_ms = SUPPORT_WALL_MS - i % 3 * MINUTE_MS;
+            struct event_row row = {.kind = EVENT_ROW_RESULT,
+                                    .is.result = task_result(is_manual ? 0 : began_ms, i, LEDGER_OK)};
+            row.is.result.occurrence.cause.b[0] = (uint8_t)(is_manual ? 1 + i % 3 : 0);
+            row.is.result.started_ms = row.is.result.ended_ms =
+                began_ms + i / 3 * MINUTE_MS; // the runs overlap
+            history_page_row(page, &row, &row.signer);
+        }
+        assert_false(history_page_is_crowded(page));
+        assert_int_equal(history_page_cutoff_ms(page), SUPPORT_WALL_MS - MINUTE_MS);
+        history_page_free(page);
     }
-    assert_false(history_page_is_crowded(page));
-    assert_int_equal(history_page_cutoff_ms(page), SUPPORT_WALL_MS - MINUTE_MS);
-    history_page_free(page);
 }
 
 int main(void)
