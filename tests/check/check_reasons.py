@@ -7,7 +7,8 @@ import tree
 
 STRING = r'"(?:[^"\\]|\\.)*"'
 CODE = r"\bREASON_(\w+)"
-RETIRED = {"JOURNAL_FULL", "LOG_UPSTREAM_RANGE_TOO_LONG", "SUMMARY_DROPPED"}  # only in the records of earlier versions
+# Only in the records of earlier versions
+RETIRED = {"FANOUT_TOO_MANY_NODES", "JOURNAL_FULL", "LOG_UPSTREAM_RANGE_TOO_LONG", "SUMMARY_DROPPED"}
 
 
 def read(pattern):

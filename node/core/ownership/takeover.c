@@ -317,16 +317,6 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
         complete(takeovers, job);
 }
 
-void takeover_on_mark_read(struct takeovers *takeovers)
-{
-    assert(takeovers->jobs->low_water_reads > 0);
-    if (--takeovers->jobs->low_water_reads)
-        return;
-    JOBS_FOR_EACH (i, takeovers->jobs)
-        if (takeovers->jobs->items[i]->ownership.role == OWNER_STATE_TAKING)
-            takeover_check(takeovers, takeovers->jobs->items[i]);
-}
-
 void takeover_drop(struct takeovers *takeovers, struct job *job)
 {
     coalesce_write_job(takeovers->runs, job->name);

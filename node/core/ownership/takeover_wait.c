@@ -62,6 +62,16 @@ void takeover_wait_on_reply(struct takeovers *takeovers, const struct node_id *f
     state->takeover_silent_until_ms = 0;
 }
 
+void takeover_on_mark_read(struct takeovers *takeovers)
+{
+    assert(takeovers->jobs->low_water_reads > 0);
+    if (--takeovers->jobs->low_water_reads)
+        return;
+    JOBS_FOR_EACH (i, takeovers->jobs)
+        if (takeovers->jobs->items[i]->ownership.role == OWNER_STATE_TAKING)
+            takeover_check(takeovers, takeovers->jobs->items[i]);
+}
+
 // --- peers that return or stall ---
 
 // Returns true if this node, as the job's owner, is waiting for the result of an attempt on node `id`.

@@ -397,8 +397,7 @@ static void a_reply_for_many_tasks_is_sent_whole_as_the_link_drains(void **state
                                          .envelope = bytes_of(filling, sizeof filling)});
     core->self.directory.nodes.count -= 10000;
     struct link *link = links_add(&core->net, 2, false);
-    link->node = other;
-    link->is_open = true;
+    links_set_open(&core->net, link, &other);
     link->unread_size = LINKS_FLOOD_BYTES;
     settle();
     assert_true(answer->sent_count == 35 && !answer->arrival_ms);
