@@ -5,7 +5,7 @@
 #include "gossip/members.h"
 #include "node/core/core_state.h"
 
-enum { SEED_COUNT = 4, STEP_MS = 10, WATCH_MS = 15000, TIMEOUT_MS = 2900 }; // a probe and a suspicion
+enum { SEED_COUNT = 4, STEP_MS = 10, WATCH_MS = 15000, TIMEOUT_MS = 2000 }; // the shortest ordinary suspicion
 
 // Starts a fleet with a job, and returns the job's owner.
 static struct sim_node *begin(uint64_t seed, size_t peer_count, size_t worker_count)
@@ -67,7 +67,7 @@ static void rejecting_firewall_is_no_death(void **state)
             sim_node_kill_network(owner);
         assert_int_equal(watch_ms(owner, SECONDS(2 * seed)), SECONDS(2 * seed));
         sim_node_stop(owner);
-        assert_int_equal(watch_ms(owner, 2500), 2500);
+        assert_int_equal(watch_ms(owner, TIMEOUT_MS), TIMEOUT_MS);
         sim_node_continue(owner);
         assert_int_equal(watch_ms(owner, SECONDS(4)), SECONDS(4));
         scenario_end(owner->sim);
