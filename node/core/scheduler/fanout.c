@@ -13,6 +13,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/failover_recovery.h"
+#include "node/core/scheduler/roll_call.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
@@ -175,19 +176,45 @@ static void list_remaining(struct fanout *fanout)
 static void claim_tasks(struct fanout *fanout, size_t count)
 {
     struct schedule *schedule = fanout->schedule;
-    for (size_t i = 0; i < MIN_OF(count, fanout->rest_count); i++) {
+    for (size_t i = 0; i < count; i++) {
         struct jobs_pending pending = {.key = fanout->key,
                                        .attempt = fanout->rest[i].attempt,
                                        .cause = FRAME_QUEUED,
                                        .start_ms = MAX_OF(schedule->self->wall_ms, fanout->key.due_ms)};
         pending.key.target = fanout->rest[i].target;
-        if (fanout->rest[i].is_offline)
-            return;
         if (remote_dispatch_place(schedule, fanout->job, &pending))
             continue;
         pending.is_placed = true;
         schedule_attempt(schedule, fanout->job, &pending);
     }
+}
+
+static void advance_rollouts(void *context, struct timeout *timer)
+{
+    struct schedule *schedule = context;
+    (void)timer;
+    JOBS_FOR_EACH (i, schedule->jobs)
+        if (schedule->jobs->items[i]->spec.fanout_kind == SPREAD_ROLLING)
+            fanout_advance(schedule, schedule->jobs->items[i]);
+}
+
+// Claims a rollout's next `count` tasks, except those of nodes that are offline or miss the roll call.
+static void claim_batch(struct fanout *fanout, size_t count)
+{
+    struct schedule *schedule = fanout->schedule;
+    struct roll_call call = {0};
+    size_t called = 0, present = 0;
+    while (called < MIN_OF(count, fanout->rest_count) && !fanout->rest[called].is_offline)
+        roll_call_add(&call, schedule->net, &fanout->rest[called++].target);
+    const uint64_t next_ms = roll_call_next_ms(&call, schedule->self->now_ms);
+    if (next_ms) {
+        timer_start(&schedule->self->timers, &schedule->roll_call_timer, next_ms, advance_rollouts, schedule);
+        return;
+    }
+    for (size_t i = 0; i < called; i++)
+        if (roll_call_consume(schedule->net, &fanout->rest[i].target))
+            fanout->rest[present++] = fanout->rest[i];
+    claim_tasks(fanout, present);
 }
 
 // --- ending a fan-out run ---
@@ -439,7 +466,7 @@ static void advance_rollout(struct fanout *fanout)
     if (rollout_awaits_nodes(row_of(fanout)) && is_in_blackout(fanout->job, wall_ms))
         return;
     if (!fanout->rest[0].is_offline)
-        claim_tasks(fanout, rollout_batch_count(rollout, &fanout->parts, fanout->count));
+        claim_batch(fanout, rollout_batch_count(rollout, &fanout->parts, fanout->count));
     else if (!ended || !ended->awaits_nodes || rollout->claimed_ms > ended->ended_ms)
         await_nodes(fanout);
 }

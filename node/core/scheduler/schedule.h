@@ -57,6 +57,7 @@ struct schedule {
     struct orphans orphans;
     struct dispatch dispatch;
     struct remote_dispatch remote;
+    struct timeout roll_call_timer; // for the next pass of all rollouts (roll_call.h)
     struct task_backlog tasks;
     struct backlogs backlogs;
     const struct backlog_source *const *backlog_sources; // see backlog/backlog_admission.h

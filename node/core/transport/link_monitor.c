@@ -120,7 +120,17 @@ void link_monitor_on_pong(struct net *net, struct link *link)
     if (link->ping_ms && links_is_relayed(link))
         link->unread_size -= MIN_OF(link->unread_size, link->pinged_size);
     link->ping_ms = 0;
+    paths_on_answer(net, &link->node);
     request_confirmation(net, link);
+}
+
+void link_monitor_check(struct net *net, const struct node_id *node)
+{
+    struct link *link = links_find_working(net, node, false);
+    if (link)
+        ping(net, link);
+    else
+        paths_search(net, node, false);
 }
 
 // Returns when a link with an unanswered ping counts as stalled. The ping may be waiting behind a backlog.

@@ -35,6 +35,7 @@ void link_monitor_on_received(struct net *net, struct link *link); // call when 
 void link_monitor_on_open(struct net *net, const struct link *opened); // checks the other links to its node
 void link_monitor_on_ping(struct net *net, struct link *link);
 void link_monitor_on_pong(struct net *net, struct link *link);
+void link_monitor_check(struct net *net, const struct node_id *node); // pings its link, or searches for one
 void link_monitor_watch(struct net *net, struct link *link); // call when the link is added, and when it opens
 // Checks by the monotonic time `at_ms` whether the link needs a ping, has stalled or must be closed.
 void link_monitor_wake(struct net *net, struct link *link, uint64_t at_ms);

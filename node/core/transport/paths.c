@@ -343,6 +343,13 @@ void paths_redial(struct net *net, struct path *path)
     dial(net, path);
 }
 
+void paths_on_answer(struct net *net, const struct node_id *node)
+{
+    struct path *path = paths_find(net, node);
+    if (path && !path->call.answer_ms)
+        path->call.answer_ms = net->self->now_ms;
+}
+
 void paths_on_open(struct net *net, struct link *link)
 {
     struct path *path = paths_get(net, &link->node);
@@ -358,6 +365,7 @@ void paths_on_open(struct net *net, struct link *link)
     if (!links_is_relayed(link))
         path->failed_ms = 0;
     link_monitor_on_open(net, link);
+    paths_on_answer(net, &link->node);
     paths_flush(net, &link->node);
 }
 

@@ -53,6 +53,11 @@ struct paths_message {
     struct buffer body; // owned
 };
 
+struct paths_call { // see scheduler/roll_call.h
+    uint64_t began_ms, until_ms;
+    uint64_t answer_ms; // first pong or new link since `began_ms`, or 0
+};
+
 struct path { // what this node knows about reaching one other node; times are monotonic, and 0 means never
     struct node_id node;         // must be the first member
     struct paths_message *queue; // owned; oldest first
@@ -71,6 +76,7 @@ struct path { // what this node knows about reaching one other node; times are m
     uint64_t failed_ms;    // when a dial last failed; reset when a direct link opens
     uint64_t requested_ms; // when the node last asked us to dial back
     uint64_t dialed_back_ms;
+    struct paths_call call;
     uint64_t redial_ms, redial_delay_ms; // next dial while a relay is in use, and the backoff
     uint64_t tested_ms;                  // when we last dialled the node as a test (reachability.h)
     uint64_t heard_ms;                   // when a datagram last came from the node
@@ -109,6 +115,7 @@ void paths_reset(struct net *net, const struct node_id *node);
 
 void paths_on_open(struct net *net, struct link *link);               // the link has completed its handshake
 void paths_on_closed(struct net *net, const struct link *link);       // the link was removed
+void paths_on_answer(struct net *net, const struct node_id *node);    // call for each pong
 void paths_on_dial_back(struct net *net, const struct node_id *from); // `from` asks this node to dial it
 
 // Dials a node that is reached through a relay, if the backoff allows it.

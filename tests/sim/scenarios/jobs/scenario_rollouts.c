@@ -169,6 +169,32 @@ static void node_that_returns_gets_the_version_that_the_others_ran(void **state)
     }
 }
 
+// The last node is still taken for online when its batch is due, and its link looks intact.
+static void node_that_falls_asleep_just_before_its_batch_runs_its_task_later(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        struct sim *sim =
+            begin(4, (struct sim_job){.parts = {.kind = SPREAD_ROLLING, .batch_count = i % 2 ? 4 : 1}});
+        struct sim_node *owner = scenario_owner(sim, "work"),
+                        *sleeper = sim->nodes[owner->index == 3 ? 2 : 3];
+        scenario_until(sim, "2026-09-22 10:00:59");
+        sim_run(sim, 900);
+        (i < 2 ? sim_node_sleep : sim_node_power_cut)(sleeper);
+        sim_run(sim, SECONDS(1));
+        if (i >= 2)
+            sim_node_kill_network(owner);
+        sim_run(sim, MINUTES(1));
+        assert_run(sim, LEDGER_MISSED, REASON_ROLLOUT_AWAITS_NODES);
+        (i < 2 ? sim_node_wake : sim_node_switch_on)(sleeper);
+        sim_run(sim, MINUTES(2));
+        for (size_t k = 0; k < 4; k++)
+            assert_int_equal(starts_on(sim, k), 1);
+        assert_run(sim, LEDGER_OK, REASON_TASKS_OK);
+        scenario_end(sim);
+    }
+}
+
 // The event outlives the day for which finished runs normally stay in memory.
 static void event_reaches_a_node_after_days_and_the_others_once(void **state)
 {
@@ -308,6 +334,7 @@ int main(void)
         cmocka_unit_test(death_of_a_finished_node_stops_the_rollout_until_it_is_resumed),
         cmocka_unit_test(reboot_within_the_wait_does_not_stop_the_rollout),
         cmocka_unit_test(node_that_returns_gets_the_version_that_the_others_ran),
+        cmocka_unit_test(node_that_falls_asleep_just_before_its_batch_runs_its_task_later),
         cmocka_unit_test(event_reaches_a_node_after_days_and_the_others_once),
         cmocka_unit_test(long_lived_events_fire_once_although_newer_runs_fill_the_memory),
         cmocka_unit_test(wait_for_a_node_ends_with_the_event_a_cancellation_or_a_later_rollout),
