@@ -19,7 +19,7 @@ struct directory_node {
     uint8_t salt[16];
     uint32_t weight;
     bool is_worker;   // runs only what is meant for it, and has no say on anything else; otherwise a peer
-    bool has_views;   // as in its keys record
+    bool has_views;   // see NODE_KEYS_VIEWS_SERIAL
     bool is_attached; // a worker that holds only its view, and takes no part in gossip
     struct public_key runner_key; // X25519; secrets are sealed to it. Zero if `has_runner_conflict`.
     // Serial number of the operator-signed node record in effect, or 0 if the node has only the record of its

@@ -103,7 +103,7 @@ bool directory_record_is_listed(struct bytes kept, const struct record_id *id)
 static uint64_t serial_of(const struct directory_record *record)
 {
     if (record->kind == ENVELOPE_KEYS)
-        return (uint64_t)record->body.keys.has_views << 63 | record->body.keys.serial;
+        return record->body.keys.serial;
     return record->kind == ENVELOPE_NODE ? record->body.node.serial : 0;
 }
 

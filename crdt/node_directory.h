@@ -13,7 +13,7 @@
 //
 // Among the records that are valid under the current authority log, these win:
 // - the node record with the highest serial; else an admission, ranked as in directory_node.c
-// - of two keys records, one with `has_views`, then the higher serial, then the higher record id
+// - of two keys records, the higher serial, then the higher record id
 //
 // Equal sets of records therefore give equal directories. A node record can expel a node permanently. Its
 // name becomes free, and the admissions it signed become invalid unless that record lists them (the node

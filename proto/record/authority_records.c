@@ -180,9 +180,10 @@ static const struct codec_record ADMISSION = {
 CODEC_FUNCTIONS(admission, struct admission, ADMISSION);
 
 static const struct codec_field KEYS_FIELDS[] = {
-    CODEC_ID(1, struct node_keys, datagram_key), CODEC_COUNTER(2, struct node_keys, serial),
-    CODEC_ID(3, struct node_keys, admission),    CODEC_NAME(4, struct node_keys, version),
-    CODEC_ANY(5, struct node_keys, has_views),
+    CODEC_ID(1, struct node_keys, datagram_key),
+    CODEC_COUNTER(2, struct node_keys, serial),
+    CODEC_ID(3, struct node_keys, admission),
+    CODEC_NAME(4, struct node_keys, version),
 };
 static const struct codec_record KEYS = {AUTHORITY_RECORD(KEYS_FIELDS, struct node_keys, keys)};
 

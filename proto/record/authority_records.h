@@ -121,13 +121,15 @@ struct admission { // envelope kind 0x11, signed by the inviting node
     char requested_name[NAME_SIZE]; // the name that `proof` covers if the invite dictates `name`, else ""
 };
 
+// Since 1.1, a keys record with at least this serial announces views: as a peer the node serves them, and as
+// a worker it gets only its own. A lower serial never replaces it, so a thief cannot pass a worker off as one
+// of 1.0. This is no field because 1.0 rejects a trust record with an unknown one.
+#define NODE_KEYS_VIEWS_SERIAL (UINT64_C(1) << 62)
+
 struct node_keys {                  // envelope kind 0x12, signed by the node
     struct public_key datagram_key; // X25519
     uint64_t serial;
     struct hash admission; // id of the admission or node record that admitted the node
-    // Since 1.1. As a peer the node serves views, and as a worker it gets only its view. Such a record
-    // outranks all without the flag, so that a thief cannot pass a worker off as one of 1.0.
-    bool has_views;
     char version[NAME_SIZE];
 };
 

@@ -24,9 +24,8 @@ struct record_id node_setup_sign_keys(const struct agent_keys *keys, const struc
                                       bool has_views, struct buffer *out)
 {
     struct node_keys record = {.datagram_key = agent_keys_datagram_key(keys),
-                               .serial = 1,
-                               .admission = admission->hash,
-                               .has_views = has_views};
+                               .serial = has_views ? NODE_KEYS_VIEWS_SERIAL : 1,
+                               .admission = admission->hash};
     struct envelope_signer signer = agent_keys_signer(keys);
     CLEANUP(buffer_deinit) struct buffer body = {0};
     snprintf(record.version, sizeof record.version, "%s", KATYDID_VERSION);

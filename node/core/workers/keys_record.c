@@ -20,15 +20,13 @@ void keys_record_update(struct ingest *ingest)
     const struct directory_node *node = directory_find(&self->directory, &self->id);
     if (!node || node->has_views)
         return;
-    struct node_keys keys = {.serial = 1, .admission = node->records->id.hash};
-    if (node->keys) {
-        keys = node->keys->body.keys;
-        keys.serial += keys.serial < INT64_MAX;
-    }
-    keys.has_views =
+    const bool has_views =
         features_has(&self->features, FEATURES_VIEWS) && (!node->is_worker || may_attach(ingest->fleet));
-    if (node->keys && (!keys.has_views || !self->is_loaded))
+    if (node->keys && (!has_views || !self->is_loaded))
         return;
+    struct node_keys keys = {.serial = has_views ? NODE_KEYS_VIEWS_SERIAL : 1,
+                             .admission =
+                                 node->keys ? node->keys->body.keys.admission : node->records->id.hash};
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     struct ingest_result result;
     const int error = crypto_scalarmult_base(keys.datagram_key.b, self->datagram_secret);

@@ -1,4 +1,4 @@
-// keys_record.h - signs this node's keys record again: after damage, and to announce `has_views`.
+// keys_record.h - signs this node's keys record again: after damage, and to announce views.
 //
 // A peer announces that as soon as it is upgraded. A worker waits until all peers have, because a peer of 1.0
 // would not see it afterwards. There is no way back (proto/record/authority_records.h).

@@ -99,10 +99,9 @@ static void sign_node(struct sim_fleet *fleet, size_t index)
     node_record_encode(&record, &body);
     struct record_id admission = sign(fleet, &fleet->operator_, ENVELOPE_NODE, &body);
     struct node_keys keys = {.datagram_key = dh_public_of(&identity->datagram_secret),
-                             .serial = 1,
+                             .serial = NODE_KEYS_VIEWS_SERIAL,
                              .admission = admission.hash,
-                             .version = "0.1.0",
-                             .has_views = true};
+                             .version = "0.1.0"};
     node_keys_encode(&keys, &body);
     sign(fleet, &identity->signer, ENVELOPE_KEYS, &body);
 }

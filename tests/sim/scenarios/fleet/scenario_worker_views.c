@@ -128,8 +128,7 @@ static void pose_as_old_version(struct sim_node *spy, struct sim_node *peer)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     struct node_keys keys = directory_find(&spy->core->self.directory, &spy->identity->id)->keys->body.keys;
-    keys.has_views = false;
-    keys.serial = INT64_MAX;
+    keys.serial = NODE_KEYS_VIEWS_SERIAL - 1;
     buffer_add_u8(&body, ENVELOPE_KEYS);
     node_keys_encode(&keys, &body);
     sim_hostile_send(spy, &peer->identity->id, SIM_HOSTILE_RECORDS, buffer_view(&body));
