@@ -127,7 +127,7 @@ static struct buffer steal_key(const struct sim *sim, size_t thief, size_t victi
 {
     const struct sim_identity *identities = sim->fleet->identities;
     const struct node_keys keys = {.datagram_key = dh_public_of(&identities[victim].datagram_secret),
-                                   .serial = 2,
+                                   .serial = NODE_KEYS_VIEWS_SERIAL + 1,
                                    .admission = sim_fleet_record_of(sim->fleet, thief, 0)->id.hash,
                                    .version = "0.1.0"};
     struct buffer body = {0}, envelope = {0}, message = {0};
