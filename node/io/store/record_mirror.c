@@ -185,9 +185,13 @@ int mirror_add(struct mirror *mirror, struct database *database, const struct ef
         sqlite3_stmt *rows =
             database_prepare(database, "SELECT envelope FROM record WHERE id = ?1 AND stamp IN (0, ?2)",
                              SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp)));
-        while (database_next(database, rows, &outcome))
-            if (is_mirrored(database_column_bytes(rows, 0)))
-                append(&mirror->log, write);
+        while (database_next(database, rows, &outcome)) {
+            const struct bytes record = database_column_bytes(rows, 0);
+            if (!is_mirrored(record))
+                continue;
+            append(&mirror->log, write);
+            mirror->rewrite_bytes -= MIN_OF(mirror->rewrite_bytes, 2 * (uint64_t)record.size);
+        }
     } else if ((write->kind == EFFECT_WRITE_RECORD && is_mirrored(write->envelope)) ||
                (write->kind == EFFECT_WRITE_META && find_key(write->key))) {
         append(&mirror->log, write);

@@ -6,8 +6,8 @@
 // so the copy costs a run nothing. Events, run requests and transient jobs are left out for that reason.
 //
 // The file is a log of writes (redo_entry.h). It is written anew from the database when the two differ, and
-// when it has doubled. A failure to write it sets `is_stale` and fails no write; the functions return only
-// errors of database_run.
+// when it has doubled or half of it is deleted. A failure to write it sets `is_stale` and fails no write; the
+// functions return only errors of database_run.
 #ifndef NODE_IO_STORE_RECORD_MIRROR_H
 #define NODE_IO_STORE_RECORD_MIRROR_H
 
