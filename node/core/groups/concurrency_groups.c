@@ -289,6 +289,9 @@ static void send_to_member(struct groups *groups, const struct permit_table *tab
 {
     CLEANUP(permit_list_deinit) struct permit_list list = permit_table_reply(table, row);
     row->must_send = false;
+    // An attached worker must not learn the holder's name, and the message needs some name.
+    for (size_t i = fleet_is_attached(groups->net->fleet, &row->node) ? list.count : 0; i-- > 0;)
+        memcpy(list.items[i].job, row->entries[i].item.job, sizeof list.items[i].job);
     if (is_self(groups, &row->node)) {
         on_owner_list(groups, &row->node, &list);
     } else {

@@ -177,7 +177,7 @@ static void apply_item(struct permits *permits, struct permit *permit, const str
     uint64_t now_ms = permits->jobs->self->now_ms;
     if (!item->is_held) {
         permit->held_count = item->held_count;
-        if (item->held_count) {
+        if (item->held_count && !fleet_is_attached(permits->jobs->fleet, &permits->jobs->self->id)) {
             free(permit->holder);
             permit->holder = base_copy_text(item->job);
         }
