@@ -34,8 +34,12 @@ void api_no_such_job(struct api *api, uint64_t client, const char *name)
     for (size_t i = 0; i < api->jobs->count; i++)
         if (api->jobs->items[i]->row && !transient_is_job(api->jobs->items[i]->name))
             typo_offer(&typo, name_short_job(api->jobs->items[i]->name));
-    answer_last(api->answers, client, 4, "there is no job %s; %s", typo.typed,
-                typo_hint(&typo, "`katydid jobs` lists all jobs").text);
+    if (fleet_is_attached(api->fleet, &api->self->id))
+        answer_last(api->answers, client, 4, "this worker has no job %s; ask a peer from `katydid members`",
+                    typo.typed);
+    else
+        answer_last(api->answers, client, 4, "there is no job %s; %s", typo.typed,
+                    typo_hint(&typo, "`katydid jobs` lists all jobs").text);
 }
 
 static void refuse_node(struct api *api, uint64_t client, const char *name)

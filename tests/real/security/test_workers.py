@@ -34,9 +34,8 @@ class Workers(fleet_case.FleetCase):
 
         peer.add("private", "--every", "30d", "--", "echo", "for peers only")
         peer.run("run", "private", "--wait")
-        fleet.wait_until(lambda: "private" in kiosk.run("jobs").stdout, 60, "the worker knows the job")
-        self.assertEqual(kiosk.runs("private"), [])
-        self.assertIn("use a peer", kiosk.run("runs", "private").stderr)
+        self.assertNotIn("private", kiosk.run("jobs").stdout)
+        self.assertIn("a peer", kiosk.run("runs", "private", status=fleet.NOT_FOUND).stderr)
         own = kiosk.run("logs", "screen")
         self.assertIn("load average", own.stdout)
         self.assertIn("run this on a peer", kiosk.run("invite", status=fleet.FAILED).stderr)
@@ -86,8 +85,8 @@ class Workers(fleet_case.FleetCase):
         peer.add("build", "--every", "30d", "--", "echo", "built")
         peer.add("deploy", "--depends-on", "build", "--node", "w1", "--", "true")
         peer.run(*documented("add disk"))
-        for node in (w1, w2):
-            fleet.wait_until(lambda: len(node.ask("jobs")) == 4, 60, "the worker knows the jobs")
+        for node, count in ((w1, 2), (w2, 1)):
+            fleet.wait_until(lambda: len(node.ask("jobs")) == count, 60, "the worker knows its jobs")
         for job in ("private", "build", "disk"):
             peer.run("run", job, "--wait")
 
