@@ -16,6 +16,7 @@
 #include "node/core/handlers/expulsion.h"
 #include "node/core/handlers/link_loss.h"
 #include "node/core/ingest/ledger_apply.h"
+#include "node/core/ingest/withdrawals.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/ownership/owner_update.h"
@@ -28,7 +29,6 @@
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/workers/keys_record.h"
 #include "node/core/workers/roster_sync.h"
-#include "node/core/workers/withdrawals.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -17,6 +17,7 @@
 #include "node/core/handlers/link_loss.h"
 #include "node/core/handlers/stall_detection.h"
 #include "node/core/ingest/ledger_receive.h"
+#include "node/core/ingest/withdrawals.h"
 #include "node/core/join/join_server.h"
 #include "node/core/ownership/remote_executor.h"
 #include "node/core/query/peer_query.h"
@@ -33,7 +34,6 @@
 #include "node/core/transport/relayed_links.h"
 #include "node/core/transport/table_sync.h"
 #include "node/core/workers/roster_sync.h"
-#include "node/core/workers/withdrawals.h"
 #include "proto/peer/link_hello.h"
 
 #include <string.h>
@@ -460,7 +460,7 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
         if (!link->is_joining)
             return confirm_incoming(core, link, event);
         links_set_open(&core->net, link, &link->node);
-        socket_on_open(&core->net, link);
+        links_enforce_budget(&core->net, link);
         return true;
     case STREAM_EVENT_FRAME:
         links_touch(&core->net, link);

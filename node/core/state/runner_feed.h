@@ -24,7 +24,7 @@ void runner_feed_node(struct self *self, const struct node_id *id);
 void runner_feed_record(struct self *self, const struct hash *id);
 void runner_feed_bytes(struct self *self, struct bytes envelope); // sends one complete signed record
 
-// Reports that a definition has left or entered the view of this attached worker (workers/withdrawals.h).
+// Reports that a definition has left or entered the view of this attached worker (ingest/withdrawals.h).
 void runner_feed_withdrawal(struct self *self, const struct hash *id, bool is_withdrawn);
 
 #endif

@@ -192,7 +192,7 @@ void connection_limit_authenticated(struct net *net, const struct link *link)
     }
     if (count > CONNECTION_LIMIT_PER_NODE)
         links_close(net, oldest);
-    socket_on_open(net, link);
+    links_enforce_budget(net, link);
 }
 
 // The agreement is needed once per node, so forged requests cannot keep the rate used up.

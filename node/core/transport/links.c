@@ -335,3 +335,19 @@ bool links_is_open(const struct net *net, const struct node_id *node)
 {
     return links_find_open(net, node, false) != NULL;
 }
+
+bool links_reserve_socket(struct net *net, const struct node_id *node)
+{
+    struct link *victim = NULL;
+    const bool has_socket = socket_reserve(net, node, &victim);
+    if (victim)
+        links_close(net, victim);
+    return has_socket;
+}
+
+void links_enforce_budget(struct net *net, const struct link *link)
+{
+    struct link *victim = links_is_relayed(link) ? NULL : socket_find_excess(net, link);
+    if (victim)
+        links_close(net, victim);
+}

@@ -150,4 +150,9 @@ void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body);
 // Shared only by links.c and relayed_links.c.
 uint64_t links_next_id(struct net *net);
 
+// Returns whether this node may dial `node` now. May close one other link for it (socket_budget.h).
+bool links_reserve_socket(struct net *net, const struct node_id *node);
+// Closes another link if the inbound `link`, which has just opened, exceeds the budget.
+void links_enforce_budget(struct net *net, const struct link *link);
+
 #endif

@@ -127,7 +127,7 @@ static void dial(struct net *net, struct path *path)
     if (net->self->now_ms < path->busy_until_ms) {
         if (is_merely_busy(net, path))
             postpone(net, path, path->busy_until_ms);
-    } else if (!socket_reserve(net, &path->node)) {
+    } else if (!links_reserve_socket(net, &path->node)) {
         if (path->round == ROUND_DIAL) // later rounds go on with the other ways
             postpone(net, path, random_time_ms(net, SOCKET_BUDGET_IDLE_MS));
     } else if (links_dial(net, &path->node)) {

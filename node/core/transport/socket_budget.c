@@ -72,37 +72,34 @@ static enum link_pool find_full_pool(const struct net *net, enum link_pool pool,
     return peers + workers + extra > socket_link_count_max(net) ? LINK_WORKER : LINK_NO_POOL;
 }
 
-static void displace(struct net *net, struct link *link)
+static struct link *displace(struct net *net, struct link *link)
 {
-    if (!link)
-        return;
-    if (link->place.pool == LINK_WORKER || !can_redial(net, link))
+    if (link && (link->place.pool == LINK_WORKER || !can_redial(net, link)))
         net->sockets.full_ms = net->self->now_ms;
-    links_close(net, link);
+    return link;
 }
 
-bool socket_reserve(struct net *net, const struct node_id *node)
+bool socket_reserve(struct net *net, const struct node_id *node, struct link **ret_victim)
 {
     const struct link_list *dials = &net->links.pools[socket_dial_pool(net, node)];
     if (dials->count >= SOCKET_BUDGET_DIAL_COUNT) {
         if (net->self->now_ms - dials->oldest->opened_ms <
             SOCKET_BUDGET_DIAL_MS + overload_backoff_ms(net->fleet->gossip))
             return false;
-        links_close(net, dials->oldest);
+        *ret_victim = dials->oldest;
         return true;
     }
     const enum link_pool pool = socket_open_pool(net, node), full = find_full_pool(net, pool, 1);
     struct link *victim = find_least_needed(net, full, NULL);
     if (full == pool && (!victim || !is_idle(net, victim)))
         return false;
-    displace(net, victim);
+    *ret_victim = displace(net, victim);
     return true;
 }
 
-void socket_on_open(struct net *net, const struct link *link)
+struct link *socket_find_excess(struct net *net, const struct link *link)
 {
-    if (!links_is_relayed(link))
-        displace(net, find_least_needed(net, find_full_pool(net, link->place.pool, 0), link));
+    return displace(net, find_least_needed(net, find_full_pool(net, link->place.pool, 0), link));
 }
 
 bool socket_is_fleet_large(const struct net *net)

@@ -37,10 +37,11 @@ size_t socket_link_count_max(const struct net *net); // sockets for links and di
 // Return the pool of a dial to `node`, and of an open, direct link with it. A joining node has the zero id.
 enum link_pool socket_dial_pool(const struct net *net, const struct node_id *node);
 enum link_pool socket_open_pool(const struct net *net, const struct node_id *node);
-// Returns whether this node may dial `node` now. May close one other link for it.
-bool socket_reserve(struct net *net, const struct node_id *node);
-// Closes another link if the inbound `link`, which has just opened, exceeds the budget.
-void socket_on_open(struct net *net, const struct link *link);
+// Returns whether this node may dial `node` now. If so, the caller first closes *ret_victim unless that is
+// NULL.
+bool socket_reserve(struct net *net, const struct node_id *node, struct link **ret_victim);
+// Returns the link that the caller must close because the direct `link` has opened, or NULL.
+struct link *socket_find_excess(struct net *net, const struct link *link);
 // Returns whether the fleet has more nodes than one of them can accept at the same moment.
 bool socket_is_fleet_large(const struct net *net);
 // Returns whether it has, or this node is a worker and cannot tell.

@@ -4,7 +4,7 @@
 // (transport/table_sync.h) with the workers whose digest has changed. Heartbeats compare the same digests, so
 // a worker repairs whatever was lost. A reconciliation also brings what the worker holds beyond its view: its
 // own events, or a job that no longer selects it. Once such a record is on the peer's disk, the peer
-// withdraws it (withdrawals.h). The worker is thus never sent the definition that excludes it.
+// withdraws it (ingest/withdrawals.h). The worker is thus never sent the definition that excludes it.
 //
 // MESSAGE_VIEW has a byte for its kind, and then:
 //   VIEW_WITHDRAW  id of the worker's node record on which the view was based | list of record ids

@@ -137,12 +137,12 @@ static void dial_waits_for_an_idle_link_and_spares_a_kept_one(void **state)
     const uint64_t kept_id = kept->id, oldest_id = open_outbound()->id;
     support_core_advance(core, 1);
     while (core->net.links.count < PEER_COUNT) {
-        assert_true(socket_reserve(&core->net, &PEER));
+        assert_true(links_reserve_socket(&core->net, &PEER));
         (void)open_outbound();
     }
-    assert_false(socket_reserve(&core->net, &PEER));
+    assert_false(links_reserve_socket(&core->net, &PEER));
     support_core_advance(core, SOCKET_BUDGET_IDLE_MS);
-    assert_true(socket_reserve(&core->net, &PEER));
+    assert_true(links_reserve_socket(&core->net, &PEER));
     assert_non_null(links_find(&core->net, kept_id));
     assert_null(links_find(&core->net, oldest_id));
 }
@@ -153,9 +153,9 @@ static void unanswered_dials_give_way_to_each_other(void **state)
     const uint64_t open_id = open_outbound()->id;
     for (int i = 0; i < SOCKET_BUDGET_DIAL_COUNT; i++)
         (void)links_add(&core->net, links_next_id(&core->net), true);
-    assert_false(socket_reserve(&core->net, &PEER));
+    assert_false(links_reserve_socket(&core->net, &PEER));
     support_core_advance(core, SOCKET_BUDGET_DIAL_MS);
-    assert_true(socket_reserve(&core->net, &PEER));
+    assert_true(links_reserve_socket(&core->net, &PEER));
     assert_int_equal(links_dial_count(&core->net), SOCKET_BUDGET_DIAL_COUNT - 1);
     assert_non_null(links_find(&core->net, open_id));
 }
@@ -201,7 +201,7 @@ static void open_many(const struct node_id *node)
     for (size_t i = 0; i < socket_link_count_max(&core->net) + 10; i++) {
         struct link *link = links_add(&core->net, last_id += 2, false);
         links_set_open(&core->net, link, node);
-        socket_on_open(&core->net, link);
+        links_enforce_budget(&core->net, link);
     }
 }
 
@@ -214,8 +214,8 @@ static void workers_give_way_to_peers_but_keep_a_reserve(void **state)
     open_many(&worker);
     assert_non_null(links_find(&core->net, of_peer));
     assert_int_equal(core->net.sockets.full_ms, core->self.now_ms);
-    assert_false(socket_reserve(&core->net, &worker));
-    assert_true(socket_reserve(&core->net, &PEER));
+    assert_false(links_reserve_socket(&core->net, &worker));
+    assert_true(links_reserve_socket(&core->net, &PEER));
     open_many(&PEER);
     open_many(&worker);
     assert_int_equal(count_of(LINK_PEER), PEER_COUNT);

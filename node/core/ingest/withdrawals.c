@@ -1,4 +1,4 @@
-#include "node/core/workers/withdrawals.h"
+#include "node/core/ingest/withdrawals.h"
 
 #include <string.h>
 

@@ -1,12 +1,12 @@
 // withdrawals.h - an attached worker's side of partial replication: it gives up what has left its view.
 //
-// The worker takes its home's word for that (view_sync.h), since a peer could always withhold work. A
+// The worker takes its home's word for that (workers/view_sync.h), since a peer could always withhold work. A
 // withdrawn job behaves as if an edit had excluded this node: nothing starts, a service stops, and a run in
 // progress ends normally. The mark is stored, and is lifted when a peer sends a definition of the job again.
 // The records are deleted once the peers have all of the worker's history. The runner's rollback guard keeps
 // its entry.
-#ifndef NODE_CORE_WORKERS_WITHDRAWALS_H
-#define NODE_CORE_WORKERS_WITHDRAWALS_H
+#ifndef NODE_CORE_INGEST_WITHDRAWALS_H
+#define NODE_CORE_INGEST_WITHDRAWALS_H
 
 #include "proto/base/ids.h"
 
