@@ -165,7 +165,7 @@ static const struct node_id *find_loser(const struct event_set *set, const struc
             count = each->used.count;
         }
     }
-    return loser;
+    return owner->class == SHARE_WORKER && count <= EVENT_SET_WORKER_COUNT_MIN ? NULL : loser;
 }
 
 size_t event_set_find_newest(const struct event_set *set, const struct node_id *owner)

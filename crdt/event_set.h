@@ -8,7 +8,8 @@
 // An event is charged to its signer's share (crdt/fair_share.h). A webhook's event is charged to its job at
 // that gateway, or to the job's key if that is restricted. Merging keeps each owner's first
 // EVENT_SET_SIGNER_COUNT_MAX events in (stamp, record id) order. If a class has LIMIT_EVENT_COUNT_MAX, its
-// largest owner gives way. Excess events are rejected before the signature check, and all nodes converge.
+// largest owner gives way, but a worker only down to EVENT_SET_WORKER_COUNT_MIN. Excess events are rejected
+// before the signature check, and all nodes converge.
 //
 // The payload stays in the envelope; only the runner reads it. The set copies the records; pointers to items
 // are valid until the set changes.
@@ -45,6 +46,8 @@ struct event_set_item {
     bool is_needed : 1;    // survives the next pruning
     bool is_retired : 1;   // expired, and kept only for a run that has begun
 };
+
+enum { EVENT_SET_WORKER_COUNT_MIN = 8 }; // a fleet may have more workers than LIMIT_EVENT_COUNT_MAX
 
 struct table;
 

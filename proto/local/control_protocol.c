@@ -155,6 +155,7 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_ANY(430, struct control_member, is_worker),
     CODEC_ID_OR_ZERO(680, struct control_member, features),
     CODEC_ANY(681, struct control_member, has_unknown_features),
+    CODEC_ANY(722, struct control_member, is_attached),
 };
 
 static const struct codec_field JOB_FIELDS[] = {

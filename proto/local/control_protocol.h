@@ -263,6 +263,7 @@ struct control_member {
     enum profile profile;
     uint64_t idle_bytes_per_day; // expected traffic while no job runs; set only for the local node
     struct features features;
+    bool is_attached;          // a worker that gets only its view
     bool has_unknown_features; // no alive record of the node has arrived
 };
 

@@ -2,6 +2,7 @@
 #include "proto/peer/live_run_message.h"
 #include "proto/peer/message.h"
 #include "proto/peer/permit_list_message.h"
+#include "proto/peer/roster_message.h"
 
 #include <string.h>
 
@@ -47,6 +48,17 @@ static void try_live_run(struct bytes input)
         return;
     live_run_message_encode(&message, &again);
     assert(is_prefix(&again, input));
+}
+
+static void try_roster(struct bytes input)
+{
+    struct roster_message message, same;
+    CLEANUP(buffer_deinit) struct buffer again = {0};
+    if (!roster_message_decode(input, &message))
+        return;
+    roster_message_encode(&message, &again);
+    const bool is_decoded = roster_message_decode(buffer_view(&again), &same);
+    assert(is_decoded && same.count == message.count && again.size <= input.size);
 }
 
 static void try_permits(struct bytes input)
@@ -118,6 +130,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     try_healths(input);
     try_permits(input);
     try_live_run(input);
+    try_roster(input);
     try_dispatch(input);
     buffer_deinit(&again);
     arena_deinit(&arena);

@@ -312,6 +312,29 @@ static void check_versions(struct doctor_context *doctor)
     }
 }
 
+// Reports the workers that get all records, like a peer.
+static void check_views(struct doctor_context *doctor)
+{
+    const struct report_finding finding = {.kind = "version"};
+    size_t count = 0, attached_count = 0;
+    for (size_t i = 0; i < doctor->member_count; i++) {
+        const struct control_member *member = &doctor->members[i];
+        attached_count += member->is_attached;
+        if (!member->is_worker || member->is_attached || member->state == CONTROL_LEFT ||
+            count++ >= DOCTOR_NAMED_MAX)
+            continue;
+        report_add(&doctor->report, &finding,
+                   "worker %s still sees every job, event and node of the fleet, %s", member->name,
+                   features_has(&member->features, FEATURES_VIEWS)
+                       ? "until no peer has version 1.0; upgrade the peers"
+                       : "as all workers of version 1.0 do; upgrade it");
+        report_command(&doctor->report, "katydid members");
+    }
+    add_remainder(doctor, finding, count, "workers see everything");
+    if (attached_count && !count)
+        report_ok(&doctor->report, "workers get only their own jobs");
+}
+
 static void check_zones(struct doctor_context *doctor)
 {
     struct report_finding finding = {.kind = "zone"};
@@ -408,6 +431,7 @@ void member_check_all(struct doctor_context *doctor)
     check_drained(doctor);
     check_clocks(doctor);
     check_versions(doctor);
+    check_views(doctor);
     check_zones(doctor);
     check_confinement(doctor);
 }

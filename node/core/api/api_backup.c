@@ -6,6 +6,7 @@
 #include "crdt/table_record.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
@@ -30,7 +31,10 @@ void api_backup(struct api *api, uint64_t client, const struct control_request *
                                                                  : api->self->wall_ms,
                                  .from = (uint32_t)request->from_number,
                                  .limit = MAX_OF(request->limit, 1u)};
-    if (!request->job[0]) {
+    if (fleet_is_attached(api->fleet, &api->self->id)) {
+        answer_last(api->answers, client, 1,
+                    "this worker holds only its own jobs; back up the fleet on a peer");
+    } else if (!request->job[0]) {
         reply_table(api, client);
     } else if (request->run[0] && !hex_decode(request->run, query.run.b, sizeof query.run.b)) {
         answer_last(api->answers, client, 1, "invalid run id");

@@ -65,12 +65,30 @@ static bool only_revokes(const struct control_request *request)
     return true;
 }
 
+// Returns true if the record's author must have seen more than a worker's view. A new job or secret could
+// lose to one of the same name, and a revocation could overlook the jobs and nodes of its key.
+static bool needs_whole_table(const struct api *api, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct table_record_fields fields;
+    if (envelope_parse(record, &envelope) || envelope.kind == ENVELOPE_EVENT)
+        return false;
+    if (table_record_read(&envelope, &arena, &fields) || fields.is_secret)
+        return true;
+    const struct table_job *row = table_find_job(&api->self->table, fields.namespace_name, fields.name);
+    return fields.kind == TABLE_RECORD_DEFINITION && !transient_is_job(fields.name) &&
+           (!row || !row->active || row->is_withdrawn);
+}
+
 // Returns why this node cannot accept a client's record, or NULL if it can. While the disk is full, records
 // that would start runs are refused, because those runs could not be recorded.
 static const char *refuse_record(const struct api *api, struct bytes record, bool is_urgent)
 {
     if (answer_is_leaving(api->answers))
         return "this node is leaving the fleet and accepts no changes; use another node";
+    if (fleet_is_attached(api->fleet, &api->self->id) && needs_whole_table(api, record))
+        return "this worker holds only its own jobs; add jobs and change secrets, keys or nodes on a peer";
     if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";

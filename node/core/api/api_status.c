@@ -176,6 +176,7 @@ void api_member_reply(struct api *api, uint64_t client, const struct directory_n
     if (features)
         reply.is.member.features = *features;
     reply.is.member.has_unknown_features = !features;
+    reply.is.member.is_attached = node->is_attached;
     answer_reply(api->answers, client, &reply);
 }
 

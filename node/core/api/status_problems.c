@@ -296,6 +296,17 @@ static bool is_within(const struct api *api, uint64_t at_ms, uint64_t span_ms)
     return at_ms && api->self->now_ms - at_ms < span_ms;
 }
 
+// Reports a peer of 1.0 that has joined or returned after workers have attached.
+static void find_old_peer(const struct api *api, struct problem_list *found)
+{
+    const struct members *members = gossip_members(api->fleet->gossip);
+    const struct directory_node *peer =
+        members->all_count > members->count ? fleet_find_old_peer(api->fleet) : NULL;
+    if (peer)
+        problem_add(found, problem_about_node(api, &peer->id),
+                    reason_make(REASON_FINDING_OLD_PEER, peer->name));
+}
+
 static void find_refused_workers(const struct api *api, struct problem_list *found)
 {
     for (size_t i = 0; i < api->fleet->refusals.count; i++) {
@@ -486,6 +497,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     find_stalled(api, &found);
     find_silent(api, &found);
     find_ignored(api, &found);
+    find_old_peer(api, &found);
     find_refused_workers(api, &found);
     find_full_shares(api, &found);
     find_key_problems(api, &found);

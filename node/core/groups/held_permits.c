@@ -3,6 +3,7 @@
 #include "crdt/directory_node.h"
 #include "node/core/groups/permit_table.h"
 #include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "proto/base/sorted_array.h"
 #include "proto/record/definition.h"

@@ -99,6 +99,8 @@ class Workers(fleet_case.FleetCase):
         fleet.wait_until(lambda: w1.ended("deploy", "ok"), 60, "the worker has the upstream result")
         self.assertIn("ask a peer", w1.run("logs", "build", status=None).stderr)
 
+        self.assertIn("workers get only their own jobs", " ".join(peer.run("doctor", status=None).stdout.split()))
+
         for nodes in (("--node", "w1"), ("--where", "site=field")):
             refused = peer.run("notify", "add", "onw", "exec:/bin/true", *nodes, status=fleet.FAILED)
             self.assertIn("workers send no alerts", refused.stderr)

@@ -261,7 +261,8 @@ bool scenario_tables_equal(struct sim *sim)
 {
     struct hash first = {{0}};
     for (size_t i = 0; i < sim->node_count; i++) {
-        if (!sim_node_is_up(sim->nodes[i]))
+        if (!sim_node_is_up(sim->nodes[i]) ||
+            sim->nodes[i]->identity->is_worker) // a worker has only its view
             continue;
         struct hash digest = table_digest(&sim->nodes[i]->core->self.table);
         if (hash_is_zero(&first))

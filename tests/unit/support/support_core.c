@@ -59,7 +59,7 @@ static void connect(struct support_core *core)
 {
     struct self *self = &core->self;
     core->fleet.self = self;
-    core->net = (struct net){.self = self, .fleet = &core->fleet};
+    core->net = (struct net){.self = self, .views.self = self, .fleet = &core->fleet};
     core->jobs = (struct jobs){.self = self, .fleet = &core->fleet};
     core->ledger =
         (struct ledger){.self = self, .fleet = &core->fleet, .net = &core->net, .jobs = &core->jobs};

@@ -69,7 +69,7 @@ void inviter_load_record(struct inviter *inviter, struct bytes envelope)
 static struct support_envelope sign_keys(const struct inviter *inviter)
 {
     struct node_keys keys = {.datagram_key = agent_keys_datagram_key(&inviter->keys),
-                             .serial = 1,
+                             .serial = NODE_KEYS_VIEWS_SERIAL,
                              .admission = inviter->node_record.id.hash,
                              .version = "0.1.0"};
     struct support_envelope envelope = {0};

@@ -120,6 +120,21 @@ static bool has_other_peer(const struct directory *directory, const struct direc
     return false;
 }
 
+// Fails if the change would put a peer of 1.0 beside a worker that holds only its view.
+static int check_versions(const struct directory *directory, const struct directory_node *node,
+                          bool is_worker)
+{
+    for (const struct directory_node *other = NULL; (other = directory_next(directory, other));) {
+        const struct directory_node *peer = is_worker ? other : node, *worker = is_worker ? node : other;
+        if (other != node && !other->is_revoked && other->is_worker != is_worker && worker->has_views &&
+            peer->has_keys && !peer->has_views)
+            return print_failure(
+                "%s has version 1.0 and cannot be a peer of the newer worker %s; upgrade or expel %s first",
+                peer->name, worker->name, peer->name);
+    }
+    return COMMAND_DONE;
+}
+
 int commands_role(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
@@ -136,6 +151,7 @@ int commands_role(const struct command_line *line)
     if (is_worker && !has_other_peer(&session.directory, node))
         return print_failure("%s is the only peer, and a fleet needs one; promote another node first",
                              node->name);
+    RETURN_IF_ERROR(check_versions(&session.directory, node, is_worker));
     if (is_worker)
         RETURN_IF_ERROR(voter_advice_check_demotion(&session, &node->id, node->name));
     struct node_record record = nodes_record(&session, node);

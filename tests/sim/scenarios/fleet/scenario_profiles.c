@@ -255,7 +255,8 @@ static void edits_and_manual_runs_reach_a_quiet_slow_node_at_once(void **state)
         sim_run(sim, 1500);
         sim_net_heal_all(sim);
         sim_run(sim, SECONDS(4));
-        assert_true(scenario_tables_equal(sim));
+        assert_true(scenario_tables_equal(sim) &&
+                    jobs_find(&sim->nodes[4]->core->jobs, "main/job")->spec.is_paused);
         scenario_end(sim);
     }
 }

@@ -175,6 +175,17 @@ static void worker_sees_nothing_of_other_nodes_work(void **state)
     scenario_end(sim);
 }
 
+static void worker_refuses_a_job_whose_name_may_be_taken(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    const struct sim_record record =
+        sim_job_define(sim, &(struct sim_job){.name = "new", .every_ms = HOURS(1)});
+    assert_int_equal(sim_client_put(sim, sim->nodes[SPY], record), SIM_PUT_REFUSED);
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], record), SIM_PUT_ADDED);
+    scenario_end(sim);
+}
+
 static void labels_selectors_and_roles_bring_and_remove_jobs(void **state)
 {
     (void)state;
@@ -370,6 +381,7 @@ int main(int count, char **arguments)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(worker_sees_nothing_of_other_nodes_work),
+        cmocka_unit_test(worker_refuses_a_job_whose_name_may_be_taken),
         cmocka_unit_test(labels_selectors_and_roles_bring_and_remove_jobs),
         cmocka_unit_test(withdrawal_lasts_and_loses_no_history),
         cmocka_unit_test(causes_pass_between_workers),
