@@ -50,7 +50,10 @@ struct history *history_page_rows(struct history_page *page, const char *job)
 
 static uint64_t hash_series(const struct ledger_occurrence *of)
 {
-    const uint64_t numbers[] = {of->incarnation, of->schedule_version, of->trigger};
+    uint8_t numbers[18];
+    bytes_store(of->incarnation, numbers, 8);
+    bytes_store(of->schedule_version, numbers + 8, 8);
+    bytes_store(of->trigger, numbers + 16, 2);
     uint64_t hash = mix(hash_job(of->job), numbers, sizeof numbers);
     return mix(mix(hash, &of->target, sizeof of->target), &of->cause, sizeof of->cause);
 }
