@@ -90,6 +90,10 @@ class Chaos(unittest.TestCase):
     def test_a_remaining_problem_is_found(self):
         self.check_found(chaos_rules.unhealed, lambda: self.evidence["views"]["n2"]["problems"].append("n3 is offline"))
 
+    def test_a_job_on_the_wrong_worker_is_found(self):
+        self.check_found(chaos_rules.wrong_views, lambda: self.evidence["views"]["n2"].update(held=["slow"]))
+        self.check_found(chaos_rules.misplaced_runs, lambda: first_execution(self.evidence, "pinned").update(node="n1"))
+
     def test_growing_memory_is_found(self):
         self.evidence["end"] += chaos_rules.MEMORY_RUN_MIN_S
         self.evidence["memory"] = [{"bytes": 4e6}] * 9

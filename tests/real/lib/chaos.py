@@ -4,7 +4,8 @@
 A busy fleet has jobs that are due every few seconds. A quiet fleet has only daily, one-time, manual, event and
 dependent jobs, and is left alone between faults until its links have closed. Both have ordinary and at-most-once jobs.
 A fleet with services has two workers, and must run exactly one copy of each service 15 s after each heal.
-Without --load, a busy fleet of 5 nodes, a quiet one of 10 and one of 7 with services run side by side. Needs root.
+A fleet with workers has three peers, runs its jobs and services on the other nodes, and changes their labels.
+Without --load, one fleet of each kind runs, side by side. Needs root.
 Exits with 0 if all rules held, 1 if not, and 77 if it cannot run here.
 """
 import argparse
@@ -30,10 +31,11 @@ from chaos_network import FilteredNetwork
 from chaos_workload import Workload, read_witness
 from fleet import DONE, PATIENCE, Fleet, wait_until
 
-FAULT_SECONDS = {"busy": [2, 6, 12, 25, 25, 40], "quiet": [20, 30, 45], "services": [6, 15, 15, 30]}
-PAUSE_SECONDS = {"busy": [2, 8, 20, 30], "quiet": [15, 70, 70, 130], "services": [1, 5, 50]}  # links close after 60 idle seconds
+FAULT_SECONDS = {"busy": [2, 6, 12, 25, 25, 40], "quiet": [20, 30, 45], "services": [6, 15, 15, 30], "workers": [6, 15, 30, 30]}
+# Links close after 60 idle seconds.
+PAUSE_SECONDS = {"busy": [2, 8, 20, 30], "quiet": [15, 70, 70, 130], "services": [1, 5, 50], "workers": [1, 10]}
 DEFAULT_FLEETS = [["--load", "busy", "--nodes", "5", "--nat", "1"], ["--load", "quiet", "--nodes", "10", "--nat", "3"],
-                  ["--load", "services", "--nodes", "7"]]
+                  ["--load", "services", "--nodes", "7"], ["--load", "workers", "--nodes", "7", "--nat", "4"]]
 REQUEST_INTERVAL_MIN_S = 65  # events start a job at most 60 times an hour
 STALL_S = 1
 LOG_SAMPLE_COUNT = 20
@@ -50,8 +52,8 @@ class Chaos:
         self.profiles = {f"n{number + 1}": profiles[number % len(profiles)] for number in range(node_count)}
         self.old_binary = old_binary  # for the nodes with even numbers; the memory rule watches n1
         self.faults, self.memory, self.crashes, self.censuses = [], [], [], []
-        self.peer_count = max(4, node_count - 2) if load == "services" else node_count
-        self.first_voters = ["n2", "n3", f"n{self.peer_count}"]
+        self.peer_count = {"services": max(4, node_count - 2), "workers": 3}.get(load, node_count)
+        self.first_voters = ["n2", "n3", f"n{self.peer_count}" if self.peer_count > 3 else "n1"]
         self.begin = self.end = None
         self.done = threading.Event()
 
@@ -66,19 +68,27 @@ class Chaos:
     def nodes(self):
         return list(self.fleet.nodes.values())
 
+    @property
+    def peers(self):
+        return self.nodes[:self.peer_count]
+
     def start(self):
         """Creates the fleet and its standing jobs."""
         for name, profile in self.profiles.items():
             self.fleet.node(name).agent_options = ["--profile", profile]
         first = self.fleet.first_node("n1")
         for number in range(2, self.node_count + 1):
-            role = ["--worker"] if number > self.peer_count else []
-            self.fleet.join(f"n{number}", first, *role, binary=None if number % 2 else self.old_binary)
-        for node in self.nodes:
+            role = ["--worker", "--label", "site=field"] if number > self.peer_count else []
+            is_old = number % 2 == 0 and (role or self.load != "workers")  # no worker attaches beside a peer of 1.0
+            self.fleet.join(f"n{number}", first, *role, binary=self.old_binary if is_old else None)
+        for node in self.peers:
             wait_until(lambda: node.status()["members"]["alive"] == self.node_count, 120, f"{node} sees all nodes")
         first.run("voters", "set", *self.first_voters)
         if self.load == "services":
             self.workload.add_services(self.nodes[:self.node_count - 2])
+        elif self.load == "workers":
+            self.workload.add_services(self.peers)
+            self.workload.add_worker_jobs(first, [node.name for node in self.nodes[self.peer_count:]])
         else:
             self.workload.add_standing_jobs(self.load == "busy")
         threading.Thread(target=self._watch_machine, daemon=True).start()
@@ -117,10 +127,11 @@ class Chaos:
             until = min(time.time() + length, deadline)
             if next_request < until and self.workload.jobs:
                 time.sleep(max(0, next_request - time.time()))
-                self.workload.request_runs([node for node in self.nodes if node.name not in disabled])
+                self.workload.request_runs([node for node in self.peers if node.name not in disabled])
                 next_request = time.time() + REQUEST_INTERVAL_MIN_S * self.rng.uniform(1, 2.5 if self.load == "quiet" else 1.2)
             time.sleep(max(0, until - time.time()))
 
+        names = [name for name in names if self.load == "workers" or chaos_faults.BY_NAME[name] not in chaos_faults.WORKER_FAULTS]
         wait(25)  # the first requested runs end more than 10 s before the first fault
         for faults in chaos_faults.draw(names, self.rng):
             if time.time() >= deadline:
@@ -138,7 +149,10 @@ class Chaos:
 
     def _view(self, node, logged_runs):
         """Returns what one node says about the run, in the format that chaos_rules.py describes."""
-        view = {"incomplete": [], "rows": {}, "duplicates": [], "logs": {}}
+        view = {"incomplete": [], "rows": {}, "duplicates": [], "logs": {}, "problems": node.status()["problems"]}
+        if node not in self.peers:
+            is_attached = not any(other.binary for other in (node, *self.peers))
+            return {**view, "held": [job["name"] for job in node.ask("jobs", status=None)]} if is_attached else view
         for job in self.workload.jobs:
             runs, repeats = (node.ask("runs", job, "--limit", "10000", *options, status=None) or {}
                              for options in ([], ["--duplicates"]))
@@ -152,7 +166,6 @@ class Chaos:
             answer = node.run("logs", run, status=None)
             if answer.returncode == DONE:  # otherwise `logs` has said that output is missing
                 view["logs"][run] = answer.stdout
-        view["problems"] = node.status()["problems"]
         return view
 
     def _collect(self):
@@ -191,7 +204,7 @@ def report(title, evidence):
         lines += [f"    {message}" for message in messages[:12]]
     if any(found.values()):
         lines += ["  faults:"] + [f"    {history.text_of(round(fault['begin'] * 1000))} {fault['end'] - fault['begin']:3.0f} s "
-                                  f"{fault['kind']} {fault.get('sides') or fault.get('voters') or ' '.join(fault['disabled'])}"
+                                  f"{fault['kind']} {fault.get('sides') or fault.get('voters') or fault.get('relabelled') or ' '.join(fault['disabled'])}"
                                   for fault in evidence["faults"]]
     print("\n".join(lines), flush=True)
     return not any(found.values())
@@ -212,8 +225,8 @@ def parse_options():
                         metavar="FAULT", help="only these: " + " ".join(chaos_faults.BY_NAME))
     parser.add_argument("--mixed", nargs="?", const="1.0.0", metavar="VERSION|PROGRAM",
                         help="every second node runs this release, built from the git history, or this program "
-                             "(default: 1.0.0); the memory rule applies to a new node")
-    parser.add_argument("--keep", metavar="DIR", help="save the evidence, logs and data directories in DIR/busy or DIR/quiet")
+                             "(default: 1.0.0); with --load workers, all peers are new")
+    parser.add_argument("--keep", metavar="DIR", help="save the evidence, logs and data directories in DIR/LOAD")
     options = parser.parse_args()
     if not 0 <= options.nat <= options.nodes - 2:
         parser.error("--nat must leave at least two nodes that can be dialled")

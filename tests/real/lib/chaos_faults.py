@@ -168,9 +168,36 @@ def new_voters(fleet, rng):
     return [], lambda: None, {"voters": voters(fleet)}
 
 
+# ---- faults for a fleet with workers ----
+
+def of_role(fleet, role):
+    return sorted(row["name"] for row in fleet.nodes["n1"].ask("members")["items"] if row["role"] == role)
+
+
+def relabel(fleet, rng):
+    """Takes from half of the workers the label that selects them."""
+    workers = of_role(fleet, "worker")
+    names = rng.sample(workers, len(workers) // 2)
+
+    def label(site):
+        for name in names:
+            fleet.nodes["n1"].run("label", name, f"site={site}")
+    label("depot")
+    return [], lambda: label("field"), {"relabelled": names}
+
+
+def peers_die(fleet, _rng):
+    """Leaves only the first peer, to which all workers must move."""
+    names = of_role(fleet, "peer")[1:]
+    for name in names:
+        cut_power(fleet.nodes[name])
+    return names, lambda: [fleet.nodes[name].start() for name in names]
+
+
+WORKER_FAULTS = [relabel, peers_die]
 CONDITIONS = [firewall, star, missing_link, one_way_link, two_halves, no_udp, loss]
 PARTITIONS = [partition, switch_off, deaf, no_tcp]
-PROCESS_FAULTS = [power_cut, reboot, network_process_crash, freeze, starve, drain, restored_voter, new_voters]
+PROCESS_FAULTS = [power_cut, reboot, network_process_crash, freeze, starve, drain, restored_voter, new_voters, *WORKER_FAULTS]
 BY_NAME = {fault.__name__: fault for fault in CONDITIONS + PARTITIONS + PROCESS_FAULTS}
 
 

@@ -4,12 +4,14 @@
 #   profiles     {node name: profile}; optional
 #   begin, end   the judged period; all times are Unix seconds
 #   faults       [{kind, is_condition, begin, end, disabled: node names}], including stalls of the test machine.
-#                Some also have sides (of a partition: lists of names), voters (the list from then on) or restored (a name).
+#                Some also have sides (of a partition: lists of names), voters (the list from then on), restored (a name)
+#                or relabelled (names).
 #   voters       the first voter list
 #   executions   the witness (chaos_workload.read_witness)
 #   jobs         {name: facts}; a periodic job's facts include `anchor`, one of its due times
 #   requests     [{job, token, at}]: acknowledged commands that must lead to a run
-#   views        {node: {problems, incomplete: job names, rows: {job: rows of `runs`}, duplicates: run ids, logs}}
+#   views        {node: {problems, incomplete: job names, rows: {job: rows of `runs`}, duplicates: run ids, logs}}.
+#                Workers have no history here. Attached ones have held: job names.
 #   memory       [{at, bytes}]: private memory of the first node's agent
 import collections
 import itertools
@@ -108,6 +110,12 @@ def has_majority(evidence, due):
     return any(all(is_majority(working & set(side), voters) for voters in voter_lists(evidence, due)) for side in sides)
 
 
+def is_selected(evidence, job, node, at):
+    if job.get("needs_label"):
+        return node in job["workers"] and not any(node in fault.get("relabelled", []) for fault in active_faults(evidence, at))
+    return job.get("pinned_to", node) == node
+
+
 def required_runs(evidence):
     """Yields the occurrences of periodic jobs that had an eligible node, and a majority if they need one, in the format
     of occurrences()."""
@@ -115,7 +123,7 @@ def required_runs(evidence):
         for due in due_times(evidence, job) if "period_s" in job else []:
             if job.get("is_at_most_once") and not has_majority(evidence, due):
                 continue
-            nodes = [node for node in working_nodes(evidence, due) if job.get("pinned_to", node) == node]
+            nodes = [node for node in working_nodes(evidence, due) if is_selected(evidence, job, node, due)]
             shards = [str(shard) for shard in range(job["tasks"])] if "tasks" in job else ["-"]
             for node in nodes if job.get("is_per_node") else [None] * bool(nodes):
                 yield from ((name, due, shard, node) for shard in shards)
@@ -167,7 +175,7 @@ def unlisted_duplicates(evidence):
     for group in duplicates(evidence):
         runs = [execution["run"] for execution in group if not is_erased(evidence, execution)]
         nodes = [name for name, view in evidence["views"].items()
-                 if len(set(runs)) < len(runs) or not set(runs) <= set(view["duplicates"])]
+                 if view["rows"] and (len(set(runs)) < len(runs) or not set(runs) <= set(view["duplicates"]))]
         if nodes and len(runs) > 1:
             yield (f"{describe(group[0])} ran as {', '.join(run[:8] for run in runs)}; "
                    f"`runs --duplicates` lacks some of them on {', '.join(nodes)}")
@@ -217,6 +225,22 @@ def wrong_copies(evidence):
                    for fault in evidence["faults"]):
             yield from (f"{name} runs on {nodes} at {history.text_of(round(census['at'] * 1000))}"
                         for name, nodes in census["copies"].items() if len(nodes) != 1)
+
+
+def misplaced_runs(evidence):
+    """A worker that has lost its label starts no more runs, unless a second fault keeps the change from it."""
+    for run in evidence["executions"]:
+        is_known = working_nodes(evidence, run["due"]) and len(active_faults(evidence, run["due"])) <= 1
+        if is_known and not is_selected(evidence, evidence["jobs"].get(run["job"], {}), run["node"], run["due"]):
+            yield f"{describe(run)} ran on a node that it does not select"
+
+
+def wrong_views(evidence):
+    """An attached worker holds exactly the jobs that select it."""
+    for node, view in evidence["views"].items():
+        for name, job in evidence["jobs"].items() if "held" in view else []:
+            if (name in view["held"]) != (node in job.get("workers", [])):
+                yield f"{node} {'holds' if name in view['held'] else 'lacks'} {name}"
 
 
 def memory_by_third(evidence):
@@ -310,8 +334,9 @@ def minority_errors(evidence):
 
 
 RULES = [repeated_runs, missed_runs, lost_requests, unlisted_duplicates, false_history, unhealed, memory_growth,
-         second_starts, missed_retries, fences_out_of_order, jobs_never_run, minority_errors, wrong_copies]
-MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed"]
+         second_starts, missed_retries, fences_out_of_order, jobs_never_run, minority_errors, wrong_copies,
+         misplaced_runs, wrong_views]
+MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed", "wrong_views"]
 
 
 def violations(evidence):

@@ -56,8 +56,8 @@ class Workload:
             file.write(SCRIPT)
 
     def add(self, node, name, *options, steps=0, **facts):
-        """Adds a job. `facts`: period_s, tasks, is_per_node, pinned_to, upstream, attempts, is_at_most_once, needs_no_peer.
-        Returns True on success."""
+        """Adds a job. `facts`: period_s, tasks, is_per_node, pinned_to, upstream, attempts, is_at_most_once, needs_no_peer,
+        workers (those that it selects), needs_label. Returns True on success."""
         options += ("--at-most-once",) if facts.get("is_at_most_once") else ()
         answer = node.run("add", name, *options, *USER, "--", "/bin/bash", self.script, str(steps),
                           str(facts.get("attempts", 1)), status=None)
@@ -122,6 +122,22 @@ class Workload:
         add_voted("voted-retried", "--every", "10s", "--retry", "2", "--retry-delay", "1s", period_s=10, attempts=2)
         # An owner that runs 1.0 would apply its default rate of 60 an hour
         add_voted("voted-after-slow", "--after", "slow", "--rate", "1000", "--busy", "queue", upstream="slow")
+
+    def add_worker_jobs(self, peer, workers):
+        """Adds jobs of each placement for the workers with these names, and a chain that passes through all of them."""
+        def add(*arguments, **facts):
+            assert self.add(peer, *arguments, "--busy", "queue", **{"workers": workers, **facts}), arguments
+
+        field, upstream = ("--workers", "--where", "site=field"), "on-event"
+        for prefix in ("on", "voted"):
+            add(f"{prefix}-event", "--event", "ping", *field, steps=1, is_at_most_once=prefix == "voted")
+            add(f"{prefix}-request", "--cron", NEVER, *field, steps=1, is_at_most_once=prefix == "voted")
+        add("everywhere", "--every", "10s", "--spread", "all", "--workers", period_s=10, is_per_node=True)
+        add("labelled", "--every", "5s", "--spread", "all", *field, period_s=5, is_per_node=True, needs_label=True)
+        for name in workers:
+            add(f"pinned-{name}", "--every", "10s", "--node", name, period_s=10, pinned_to=name, workers=[name])
+            add(f"step-{name}", "--after", upstream, "--node", name, upstream=upstream, workers=[name])
+            upstream = f"step-{name}"
 
     def request_runs(self, nodes):
         """Emits an event, requests manual runs, and adds one-time and daily jobs that are due in a few seconds.
