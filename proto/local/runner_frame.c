@@ -194,6 +194,11 @@ static void offset(struct wire *wire, struct frame *frame)
         frame->start.zone_shift_ms = (int32_t)shift_ms;
 }
 
+static void decline(struct wire *wire, struct frame *frame)
+{
+    wire_bool(wire, &frame->start.may_decline);
+}
+
 static void due(struct wire *wire, struct frame *frame)
 {
     wall(wire, &frame->start.due_ms);
@@ -242,11 +247,11 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_FILE_CHANGED] = {start, name, batch},
     [FRAME_FILE_DROPPED] = {start, reason},
     [FRAME_WATCH] = {start, reason},
-    [FRAME_RUNNING] = {run, start, process, consumed},
+    [FRAME_RUNNING] = {run, start, process, consumed, record},
     [FRAME_DRAINED] = {run, consumed},
     [FRAME_RECORD] = {data},
     [FRAME_PROOF] = {cause, record, item, data},
-    [FRAME_START] = {start, offset},
+    [FRAME_START] = {start, offset, decline},
     [FRAME_SIGNAL] = {run, action},
     [FRAME_ENDED_ACK] = {data},
     [FRAME_SAVED] = {run, consumed},

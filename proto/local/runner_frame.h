@@ -142,6 +142,9 @@ struct frame_start {
     // Encoded only in START: due_ms was computed with other rules for the job's time zone, and the same local
     // time comes this much later by this machine's. The runner verifies and remembers that instant instead.
     int32_t zone_shift_ms;
+    // Encoded only in START: if the job's user is unknown, deny with FRAME_RULE_PENDING instead of failing
+    // the run.
+    bool may_decline;
 };
 
 // Identifies another node's request to check whether a job could start here. The runner returns it unchanged
@@ -176,7 +179,9 @@ struct frame {
     // What to start; set in a START frame and echoed in STARTED, DENIED, ENDED and RUNNING
     struct frame_start start;
     struct frame_preflight preflight; // PREFLIGHT: the requested check
-    struct hash record; // in RECORD_ACK and NEED frames: id of the record acknowledged or requested
+    // In RECORD_ACK and NEED frames: id of the record. In RUNNING: the service_digest() of a service, or
+    // zero.
+    struct hash record;
     // In a PROOF frame: the cause of the start. `record` is then the occurrence id of the run to be started,
     // without its target, because downstream jobs with one cause may go by different results.
     struct hash cause;

@@ -62,9 +62,16 @@ void features_limit_user(struct features *features, const char *user)
     features->tags[COUNT_OF(SUPPORTED)] = features_user_tag(user);
 }
 
+uint32_t features_missing_user_tag(uint32_t user_tag)
+{
+    return (user_tag ^ 2) | 8; // neither a user's tag, nor ONE_USER_TAG, nor 0
+}
+
 bool features_allow_user(const struct features *features, uint32_t user_tag)
 {
-    return !features_has_tag(features, ONE_USER_TAG) || features_has_tag(features, user_tag);
+    return features_has_tag(features, ONE_USER_TAG)
+               ? features_has_tag(features, user_tag)
+               : !features_has_tag(features, features_missing_user_tag(user_tag));
 }
 
 const char *features_find_missing(const struct features *features, const struct definition *definition)

@@ -38,6 +38,7 @@ const char *features_find_missing(const struct features *features, const struct 
 // tags are even, unlike those of quarantined jobs (node/core/job/jobs.h).
 uint32_t features_user_tag(const char *user);
 void features_limit_user(struct features *features, const char *user); // call on features_of_build()
+uint32_t features_missing_user_tag(uint32_t user_tag); // announces that the machine lacks this account
 bool features_allow_user(const struct features *features, uint32_t user_tag);
 bool features_has_tag(const struct features *features, uint32_t tag);
 

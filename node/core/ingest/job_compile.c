@@ -33,6 +33,8 @@
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/orphan_runs.h"
+#include "node/core/scheduler/queue_admission.h"
+#include "node/core/scheduler/run_events.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/scheduler/task_changes.h"
@@ -414,6 +416,8 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     OWN(job, spec).is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     OWN(job, spec).user_tag = features_user_tag(definition->user);
     OWN(job, spec).fanout_kind = (uint8_t)definition->fanout.kind;
+    OWN(job, spec).ignores_drain =
+        definition->fanout.kind == SPREAD_ROLLING && admission_is_exempt(ingest->schedule, job);
     OWN(job, spec).runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count &&
                                    !definition->need_count && !definition->secret_count;
     if (is_new_schedule)
@@ -428,6 +432,8 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     if (is_new || job->spec.is_denied || job->spec.is_quarantined || !table_job_is_runnable(row))
         compile_all(ingest, job);
     check_runnable(ingest, job);
+    if (is_new && job->spec.is_service)
+        run_events_on_service(ingest->schedule, job);
     if (is_new_schedule)
         hold_past(ingest, job);
     if (is_new_schedule && job->spec.is_per_node && ingest->self->is_ready &&

@@ -9,6 +9,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 
 #include <stdlib.h>
@@ -327,6 +328,25 @@ bool placement_choose(struct jobs *jobs, const struct job *job, const struct pla
     if (best.place.id)
         *ret_node = *best.place.id;
     return best.place.id != NULL;
+}
+
+bool placement_find_account(struct jobs *jobs, const struct job *job, const struct attempts_key *key,
+                            struct node_id *ret_node)
+{
+    return placement_choose(jobs, job, &(struct placement_request){.key = key}, ret_node) &&
+           !handicap_of(jobs, job, NULL, ret_node).is_other_user;
+}
+
+bool placement_is_declined(struct jobs *jobs, const struct job *job, const struct attempts_row *due)
+{
+    const struct attempt *open = run_task_may_be_open(due) ? attempts_open_attempt(due) : NULL;
+    if (!open || !open->running.number || node_id_equal(&open->executor, &jobs->self->id))
+        return false;
+    const struct features *features = fleet_features(jobs->fleet, &open->executor);
+    struct node_id other;
+    return features && features_has_tag(features, features_missing_user_tag(job->spec.user_tag)) &&
+           (ledger_epoch_compare(&open->epoch, &job->ownership.epoch) < 0 ||
+            placement_find_account(jobs, job, &due->key, &other));
 }
 
 struct reason placement_explain(const struct jobs *jobs, const struct job *job,

@@ -25,6 +25,7 @@
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
 
+struct attempts_row;
 struct job;
 struct jobs;
 struct run_request;
@@ -63,5 +64,12 @@ const struct run_request *placement_find_request(const struct jobs *jobs, const 
 bool placement_allows(const struct jobs *jobs, const struct attempts_key *key, const struct node_id *node);
 // Returns true if the task belongs to a retry of a run in which it has succeeded.
 bool placement_is_task_done(const struct jobs *jobs, const struct attempts_key *task);
+
+// Chooses a node for the attempt. Returns false unless there is one that can be the job's user.
+bool placement_find_account(struct jobs *jobs, const struct job *job, const struct attempts_key *key,
+                            struct node_id *ret_node);
+// Returns true if the owner must ask again about the open attempt: its executor lacks the job's user, and
+// either another node can run it, or it is of an earlier epoch and so is not sent again.
+bool placement_is_declined(struct jobs *jobs, const struct job *job, const struct attempts_row *due);
 
 #endif

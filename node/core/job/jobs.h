@@ -134,6 +134,7 @@ struct job_spec {
     // Monotonic time at which the job began waiting for its time zone to load, or 0
     uint64_t zone_requested_ms;
     uint32_t zone_tag;   // tag of the time zone that an owner must know (proto/record/member_records.h), or 0
+    bool ignores_drain;  // a rollout of `exec` (admission_is_exempt)
     uint32_t user_tag;   // see features_user_tag()
     uint8_t fanout_kind; // enum spread_kind
     bool is_paused;      // paused by an operator

@@ -11,6 +11,7 @@
 
 enum {
     RESTART_LEASE_MS = 15000, // a restarted agent has this long to confirm that its run has survived
+    EXPULSION_MS = 2000,      // the expulsion of a worker may arrive this long after the loss of its link
     PROBLEM_DELAY_MS = 5000,  // reports that are in transit settle within this time
 };
 
@@ -50,6 +51,8 @@ void live_runs_update(struct jobs *jobs, struct job *job, const struct node_id *
     struct live_run *entry = FIND_BY(live->items, live->count, report.node, &report->node);
     if (entry && !node_id_equal(from, &report->node))
         return; // the node's own word is at least as new
+    if (fleet_is_expelled(jobs->fleet, &report->node))
+        return;
     const struct live_run before = entry ? *entry : (struct live_run){0};
     if (!entry)
         entry = APPEND(live->items, live->count, live->capacity);
@@ -74,6 +77,28 @@ void live_runs_update(struct jobs *jobs, struct job *job, const struct node_id *
     }
 }
 
+// Returns the time within which a copy ends once its node has been told to stop it.
+static uint64_t stop_ms(const struct jobs *jobs, const struct job *job)
+{
+    const uint64_t grace_ms = jobs_definition(jobs, job)->grace_ms;
+    return (grace_ms ? grace_ms : (uint64_t)DEFINITION_GRACE_MS_DEFAULT) + PROBLEM_DELAY_MS;
+}
+
+// Returns true for a worker's copy of a removed service. No claim proves it, so it counts for one grace
+// period.
+static bool is_unproven_predecessor(const struct jobs *jobs, const struct job *job,
+                                    const struct live_run *entry)
+{
+    return !entry->is_trusted && entry->report.state == LIVE_RUN_STOPPING &&
+           services_added_again_ms(jobs, job);
+}
+
+static bool is_expelled_copy(const struct jobs *jobs, const struct job *job, const struct live_run *entry)
+{
+    return job->spec.is_service && !job->spec.is_per_node &&
+           fleet_is_expelled(jobs->fleet, &entry->report.node);
+}
+
 static bool holds(const struct jobs *jobs, const struct job *job, const struct live_run *entry)
 {
     const struct live_run_report *report = &entry->report;
@@ -81,7 +106,11 @@ static bool holds(const struct jobs *jobs, const struct job *job, const struct l
         job->spec.is_per_node != (report->state >= LIVE_RUN_OUTDATED))
         return false;
     const bool is_heard =
-        jobs->self->now_ms < entry->expires_ms && !fleet_is_offline(jobs->fleet, &report->node);
+        jobs->self->now_ms < entry->expires_ms &&
+        (!fleet_is_offline(jobs->fleet, &report->node) || is_expelled_copy(jobs, job, entry));
+    if (is_unproven_predecessor(jobs, job, entry))
+        return is_heard &&
+               jobs->self->wall_ms < services_added_again_ms(jobs, job) + (int64_t)stop_ms(jobs, job);
     // The edit may be what has silenced the node, so only another edit goes on without it.
     if (report->state == LIVE_RUN_UPDATING)
         return !job->spec.is_paused && jobs_runs_on(jobs, job, &report->node) &&
@@ -91,22 +120,41 @@ static bool holds(const struct jobs *jobs, const struct job *job, const struct l
     return is_heard && (!attempt || attempt->status == LEDGER_OPEN);
 }
 
+// Keeps the copy of a service on an offline node for a moment, without effect, in case the node was expelled.
+static bool awaits_expulsion(const struct jobs *jobs, const struct job *job, struct live_run *entry)
+{
+    if (!job->spec.is_service || !fleet_is_offline(jobs->fleet, &entry->report.node) ||
+        (entry->report.state != LIVE_RUN_RUNNING && entry->report.state != LIVE_RUN_STOPPING))
+        return false;
+    entry->report.state = LIVE_RUN_STOPPING;
+    entry->expires_ms = MIN_OF(entry->expires_ms, jobs->self->now_ms + EXPULSION_MS);
+    return jobs->self->now_ms < entry->expires_ms;
+}
+
 bool live_runs_prune(struct jobs *jobs, struct job *job)
 {
     struct live_runs *live = job->live;
     const size_t count = live->count;
+    bool has_ended = false;
     live->count = 0;
     for (size_t i = 0; i < count; i++) {
         struct live_run entry = live->items[i];
-        if (entry.generation != fleet_generation(jobs->fleet, &entry.report.node))
+        if (!entry.is_expelled && is_expelled_copy(jobs, job, &entry) && holds(jobs, job, &entry)) {
+            entry.is_expelled = true;
+            entry.report.state = LIVE_RUN_STOPPING;
+            entry.expires_ms = jobs->self->now_ms + stop_ms(jobs, job);
+        }
+        if (!entry.is_expelled && entry.generation != fleet_generation(jobs->fleet, &entry.report.node))
             entry.expires_ms = MIN_OF(entry.expires_ms, jobs->self->now_ms + RESTART_LEASE_MS);
         entry.is_trusted = entry.is_trusted || find_attempt(job, &entry.report);
-        if (holds(jobs, job, &entry))
+        const bool is_held = holds(jobs, job, &entry);
+        has_ended |= !is_held;
+        if (is_held || awaits_expulsion(jobs, job, &entry))
             live->items[live->count++] = entry;
     }
     if (live_runs_count_nodes(jobs, job))
         live->seen_ms = jobs->self->wall_ms;
-    return live->count < count;
+    return has_ended;
 }
 
 uint32_t live_runs_count_nodes(const struct jobs *jobs, const struct job *job)
@@ -114,7 +162,8 @@ uint32_t live_runs_count_nodes(const struct jobs *jobs, const struct job *job)
     uint32_t count = 0;
     for (size_t i = 0; job->live && !job->spec.is_per_node && !job->spec.fanout_kind && i < job->live->count;
          i++)
-        count += job->live->items[i].is_trusted && holds(jobs, job, &job->live->items[i]);
+        count += holds(jobs, job, &job->live->items[i]) &&
+                 (job->live->items[i].is_trusted || is_unproven_predecessor(jobs, job, &job->live->items[i]));
     return count;
 }
 

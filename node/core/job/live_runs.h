@@ -19,6 +19,7 @@ struct live_run {
     // Monotonic times. The run may have started before this node did, hence the sign.
     int64_t started_ms;
     uint64_t changed_ms, expires_ms; // when the state was first reported, and when the lease ends
+    bool is_expelled;                // the node can report no more, so the lease covers the grace period
     bool is_trusted;                 // the node is a peer, or the run's claim is known
 };
 
@@ -34,8 +35,9 @@ struct live_runs { // exists only while it is needed
     struct timeout timer;
     struct live_run *items; // owned
     size_t count, capacity;
-    int64_t seen_ms; // Unix time at which a run was last known to be in progress, or 0
-    bool is_arbiter; // this node decides which copies stop
+    int64_t seen_ms;      // Unix time at which a run was last known to be in progress, or 0
+    bool has_predecessor; // a copy of a removed service of this name is stopping on this node
+    bool is_arbiter;      // this node decides which copies stop
     struct node_id
         turn;         // the node that it last told to restart, which is also the first to get the next edit
     uint64_t turn_ms; // monotonic time at which that turn began

@@ -63,8 +63,10 @@ static enum owner_class class_of(const struct job *job, const struct jobs_reach 
         return CLASS_QUARANTINED;
     if (job->spec.zone_tag && !member_knows_zone(node->zones, job->spec.zone_tag))
         return CLASS_NO_ZONE;
-    if (!node->takes_work || !is_clock_good(job, node) || !is_eligible)
+    if (!is_clock_good(job, node) || !is_eligible)
         return CLASS_REPLICA;
+    if (!node->takes_work)
+        return job->spec.ignores_drain ? CLASS_LAST_ELIGIBLE : CLASS_REPLICA;
     if (node->stall)
         return node->stall == MEMBER_STALL_RECOVERING ? CLASS_RECOVERING : CLASS_STALLED;
     if (!node->trusts_clock)

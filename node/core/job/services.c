@@ -9,6 +9,7 @@
 #include "proto/record/secret_record.h"
 
 enum {
+    PREDECESSOR_MS = 5000, // time for a node to report the old copy of a service that was added again
     DOUBLING_COUNT_MAX = 8,
     EXCUSED_LOSS_COUNT = 3, // runs in a row that may end with their node before the service is blamed
 };
@@ -45,11 +46,19 @@ static unsigned count_short_runs(const struct jobs *jobs, const struct job *job)
     return count;
 }
 
+int64_t services_added_again_ms(const struct jobs *jobs, const struct job *job)
+{
+    return job->spec.is_service && job->incarnation > 1
+               ? MIN_OF(stamp_wall_ms(job->spec.since), changed_ms(jobs, job))
+               : 0;
+}
+
 int64_t services_restart_ms(const struct jobs *jobs, const struct job *job, int64_t end_ms)
 {
     const int64_t delay_ms = (LIMIT_PERIOD_MS_MIN << count_short_runs(jobs, job)) / 2;
     // A due time before an edit would start the replaced version.
-    return MAX_OF(end_ms + MIN_OF(delay_ms, (int64_t)SERVICES_DELAY_MS_MAX), changed_ms(jobs, job) + 1);
+    return MAX_OF(end_ms + MIN_OF(delay_ms, (int64_t)SERVICES_DELAY_MS_MAX),
+                  MAX_OF(changed_ms(jobs, job) + 1, services_added_again_ms(jobs, job) + PREDECESSOR_MS));
 }
 
 // Returns true if the latest finished run got as far as its command, or went down with its node.
@@ -98,29 +107,6 @@ bool services_missed_pause(const struct jobs *jobs, const struct job *job, const
 }
 
 // --- what a restart applies ---
-
-struct hash services_digest_command(const struct definition *definition)
-{
-    // Clears what a running process does not depend on, so that a new field restarts the service by default.
-    struct definition process = *definition;
-    CLEANUP(buffer_deinit) struct buffer encoded = {0};
-    process.version = process.stamp = process.nodes_since = process.retry_since = process.authority_number =
-        0;
-    process.schedule_version = process.since = 0;
-    process.edited_from = (struct hash){0};
-    process.settle_count = process.replaced_count = process.need_count = process.blackout_count = 0;
-    process.where.count = process.not_node_count = 0;
-    process.node[0] = process.prefer[0] = '\0';
-    process.workers = DEFINITION_WORKERS_NO;
-    process.when = (struct conditions){0};
-    process.note = NULL;
-    process.priority = 0;
-    process.keep_runs = process.pause_after = 0;
-    process.keep_ms = process.length_ms = process.expect_within_ms = process.wait_limit_ms =
-        process.jitter_ms = 0;
-    definition_encode(&process, &encoded);
-    return hash_tagged("katydid-service-command-1", buffer_view(&encoded));
-}
 
 // Returns the stamp at which the value of the definition's secret `index` was set, or 0 if there is none.
 static uint64_t value_stamp(const struct jobs *jobs, const struct definition *definition, size_t index)

@@ -26,6 +26,8 @@ enum {
 
 // Returns the earliest wall time at which to start the service whose last run ended at `end_ms`.
 int64_t services_restart_ms(const struct jobs *jobs, const struct job *job, int64_t end_ms);
+// Returns the wall time at which a service was added again after a removal, or 0.
+int64_t services_added_again_ms(const struct jobs *jobs, const struct job *job);
 bool services_is_crash_looping(const struct jobs *jobs, const struct job *job);
 // Returns the due time of the current run, or 0 if there is none or the service is in a crash loop.
 int64_t services_up_since_ms(const struct jobs *jobs, const struct job *job);
@@ -34,8 +36,6 @@ uint64_t services_trial_ms(const struct jobs *jobs, const struct job *job);
 // Returns true if the job was paused and resumed after the run became due.
 bool services_missed_pause(const struct jobs *jobs, const struct job *job, const struct attempts_key *key);
 
-// Returns a digest of what the runner applies at a start. A service restarts when it changes.
-struct hash services_digest_command(const struct definition *definition);
 // Returns the newest stamp, up to the Unix time `until_ms`, at which one of the secrets got its value, or 0.
 uint64_t services_secrets_stamp(const struct jobs *jobs, const struct definition *definition,
                                 int64_t until_ms);

@@ -3,6 +3,7 @@
 #include "gossip/gossip.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/low_water_mark.h"
@@ -284,6 +285,14 @@ static bool has_new_open(const struct takeovers *takeovers, const struct job *jo
     return false;
 }
 
+static bool has_declined(const struct takeovers *takeovers, const struct job *job)
+{
+    for (size_t i = 0; i < job->attempts.count; i++)
+        if (placement_is_declined(takeovers->jobs, job, &job->attempts.items[i]))
+            return true;
+    return false;
+}
+
 // Repeats this node's takeover by querying the same nodes again. The new request also lists the unfinished
 // due times that the first replies revealed, so that any node that knows their results sends them.
 static void next_round(struct takeovers *takeovers, struct job *job)
@@ -521,7 +530,7 @@ static void recheck_job(struct takeovers *takeovers, struct job *job)
 {
     ask_first_ranked(takeovers, job);
     if (job->ownership.role == OWNER_STATE_OWNER && job->row && !job->spec.is_per_node &&
-        has_new_open(takeovers, job))
+        (has_new_open(takeovers, job) || has_declined(takeovers, job)))
         takeover_repeat(takeovers, job);
     else
         owner_enqueue(takeovers->jobs, job);

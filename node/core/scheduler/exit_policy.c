@@ -8,6 +8,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
+#include "node/ledger/service_digest.h"
 #include "proto/base/arena.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
@@ -17,7 +18,7 @@ static void set_policy(const struct schedule *schedule, struct run *run, const s
 {
     run->is_service = definition && definition_is_service(definition);
     if (run->is_service) {
-        run->command = services_digest_command(definition);
+        run->command = service_digest(definition);
         run->secrets_stamp =
             services_secrets_stamp(schedule->jobs, definition, run->started_ms ? run->started_ms : INT64_MAX);
     }
@@ -25,11 +26,21 @@ static void set_policy(const struct schedule *schedule, struct run *run, const s
     log_set_pattern(&run->log, LOG_FAILURE, definition ? definition->failure_pattern : NULL);
 }
 
+static bool is_up_to_date(const struct schedule *schedule, const struct job *job, const struct run *run)
+{
+    if (hash_equal(&run->start.definition, &job->spec.definition_id))
+        return true;
+    if (!job->row || !job->spec.is_service)
+        return false;
+    const struct hash command = service_digest(jobs_definition(schedule->jobs, job));
+    return hash_equal(&command, &run->command);
+}
+
 // Sets the success and failure patterns to search for in the run's output. They come from the definition that
 // the run started with, even if the job was edited since, because the output is scanned only once.
 static void load_policy(const struct schedule *schedule, const struct job *job, struct run *run)
 {
-    if (hash_equal(&run->start.definition, &job->spec.definition_id)) {
+    if (is_up_to_date(schedule, job, run)) {
         set_policy(schedule, run, jobs_definition(schedule->jobs, job));
         return;
     }
@@ -40,7 +51,7 @@ static void load_policy(const struct schedule *schedule, const struct job *job, 
     if (record && record->kind == TABLE_RECORD_DEFINITION)
         table_record_definition(record, &arena, &definition);
     set_policy(schedule, run, &definition);
-    run->is_service |= !record && job->spec.is_service; // it then counts as outdated
+    run->is_service |= job->spec.is_service; // it then counts as outdated
 }
 
 void exit_policy_prepare(struct schedule *schedule, struct run *run)
@@ -58,7 +69,7 @@ static const char *find_restart_reason(const struct schedule *schedule, const st
                                        const struct run *run)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    const struct hash command = services_digest_command(definition);
+    const struct hash command = service_digest(definition);
     const uint64_t secrets = services_secrets_stamp(schedule->jobs, definition, INT64_MAX);
     if (!hash_equal(&command, &run->command))
         return REASON_CONST(SERVICE_EDITED);

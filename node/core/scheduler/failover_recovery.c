@@ -5,6 +5,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/low_water_mark.h"
@@ -513,6 +514,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
     // compiled.
     if (job->spec.is_per_node && job->spec.zone_requested_ms)
         return;
+    if (placement_is_declined(schedule->jobs, job, due))
+        owner_recheck_later(schedule->jobs, job);
     bool is_suspended = !plan.open && (job->spec.is_paused || job->spec.is_denied);
     if (is_suspended || is_undecided(job, &due->key) || is_in_progress(schedule, job, due))
         return;

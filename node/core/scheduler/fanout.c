@@ -128,7 +128,8 @@ static int by_start_order(const void *left, const void *right)
 static bool is_absent(const struct fanout *fanout, const struct node_id *id)
 {
     const struct owner_view_node *node = owner_view_find(owner_view_get(fanout->schedule->jobs), id);
-    return !node || (rollout_awaits_nodes(row_of(fanout)) && (node->is_returning || !node->takes_work));
+    return !node || (rollout_awaits_nodes(row_of(fanout)) &&
+                     (node->is_returning || !(node->takes_work || fanout->job->spec.ignores_drain)));
 }
 
 static bool is_selected(const struct definition *version, const struct directory_node *node)

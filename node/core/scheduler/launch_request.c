@@ -88,7 +88,8 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
                                       .cause = (enum frame_cause)pending->cause,
                                       .cause_record = pending->key.cause,
                                       .attempt = (uint16_t)pending->attempt,
-                                      .generation = generation};
+                                      .generation = generation,
+                                      .may_decline = !job->spec.is_per_node};
     (void)run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition);
     if (run_kind_of_key(&run->key) == RUN_BACKFILL)
         run->start.cause = FRAME_BACKFILL;

@@ -19,7 +19,8 @@ enum {
     LONG_RUN_MS = 5000, // shorter runs are not worth a report, unless they are services
     GATHER_MS = 3000,   // time for the other nodes' reports to arrive before a restart is ordered
     RETURN_MS = 20000,  // the same after a restart, of which those nodes have yet to hear
-    LEASE_FACTOR = 3,   // a report is valid for this many intervals
+    PROOF_MS = 6000, // after a partition, time for a peer to confirm a worker's copy, which may be the oldest
+    LEASE_FACTOR = 3, // a report is valid for this many intervals
     LEASE_MS_MIN = 30000,
     FINAL_SEND_COUNT = 3, // LIVE_RUN_NONE is not repeated for ever
 };
@@ -135,10 +136,10 @@ static const struct run *describe_runs(const struct schedule *schedule, const st
                                        struct live_run_message *message)
 {
     const struct run *oldest = NULL;
-    for (size_t i = 0; job->run_count && i < schedule->runs->count; i++) {
+    for (size_t i = 0; (job->run_count || job->live->has_predecessor) && i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
-        if (run->progress.state != ATTEMPT_RUNNING || run->incarnation != job->incarnation ||
-            strcmp(run->job, job->name) != 0)
+        if (run->progress.state != ATTEMPT_RUNNING ||
+            (run->incarnation != job->incarnation && !run->is_service) || strcmp(run->job, job->name) != 0)
             continue;
         message->report.run_count++;
         if (uptime_ms(schedule->self, run) >= message->uptime_ms) {
@@ -230,7 +231,8 @@ static void report(struct schedule *schedule, struct job *job, const struct owne
         .report = {.node = schedule->self->id, .revised_ms = services_revised_ms(schedule->jobs, job)}};
     const struct run *run = describe_runs(schedule, job, &message);
     if (!job->spec.is_per_node && run && (run->is_service || message.uptime_ms >= LONG_RUN_MS))
-        message.report.state = run->stop_reason ? LIVE_RUN_STOPPING : LIVE_RUN_RUNNING;
+        message.report.state =
+            run->stop_reason || run->incarnation != job->incarnation ? LIVE_RUN_STOPPING : LIVE_RUN_RUNNING;
     else if (!job->spec.is_per_node)
         message.report = (struct live_run_report){.node = schedule->self->id};
     const bool has_report = job->spec.is_per_node ? find_update_state(schedule, job, run, &message)
@@ -241,7 +243,7 @@ static void report(struct schedule *schedule, struct job *job, const struct owne
     }
     if (run && message.report.state == LIVE_RUN_UPDATING)
         wake_soon(schedule, job);
-    else if (!job->run_count && !is_wanted_here(schedule, job) &&
+    else if (!run && !job->run_count && !is_wanted_here(schedule, job) &&
              (!has_report || reporter->next_ms == UINT64_MAX))
         *reporter = (struct live_reporter){0};
 }
@@ -259,6 +261,25 @@ void live_reports_review(struct schedule *schedule, struct job *job)
 {
     if (job->row && job->spec.is_service && (job->run_count || is_wanted_here(schedule, job)))
         begin_reports(schedule, job);
+}
+
+static bool has_predecessor(const struct schedule *schedule, const struct job *job)
+{
+    for (size_t i = 0; i < schedule->runs->count; i++) {
+        const struct run *run = schedule->runs->items[i];
+        if (run->is_service && run->incarnation != job->incarnation && strcmp(run->job, job->name) == 0)
+            return true;
+    }
+    return false;
+}
+
+void live_reports_announce_predecessor(struct schedule *schedule, struct job *job)
+{
+    if (!has_predecessor(schedule, job))
+        return;
+    live_runs_get(job)->has_predecessor = true;
+    job->live->reporter = (struct live_reporter){.is_active = true};
+    wake(schedule, job, schedule->self->now_ms);
 }
 
 // Returns true if runs of the job on different nodes can exceed its limit.
@@ -293,7 +314,9 @@ static void stop_extra_copies(struct schedule *schedule, struct job *job)
     const struct live_run *oldest = live_runs_find_oldest(schedule->jobs, job, LIVE_RUN_RUNNING);
     for (size_t i = 0; oldest && i < job->live->count; i++) {
         const struct live_run *entry = &job->live->items[i];
-        if (entry != oldest && entry->report.state == LIVE_RUN_RUNNING)
+        const bool awaits_proof =
+            !entry->is_trusted && schedule->self->now_ms - oldest->changed_ms < PROOF_MS;
+        if (entry != oldest && entry->report.state == LIVE_RUN_RUNNING && !awaits_proof)
             order_stop(schedule, job,
                        services_newest_wins(schedule->jobs, job) && entry->is_trusted ? oldest : entry);
     }
@@ -340,7 +363,7 @@ static void reconcile(void *context, struct timeout *timer)
     struct live_runs *live = CONTAINER_OF(timer, struct live_runs, timer);
     struct job *job = live->job;
     // The restart delay of a service is counted from `seen_ms`.
-    if (!job->row || (!live->count && !live->reporter.is_active &&
+    if (!job->row || (!live->count && !live->has_predecessor && !live->reporter.is_active &&
                       self->wall_ms - live->seen_ms > SERVICES_DELAY_MS_MAX)) {
         live_runs_free(job);
         return;
@@ -356,6 +379,11 @@ static void reconcile(void *context, struct timeout *timer)
     if (is_new_view) {
         live->view_ms = self->now_ms;
         live->reporter.send_count = 0;
+    }
+    if (live->has_predecessor && !has_predecessor(schedule, job)) {
+        live->has_predecessor = false;
+        live->seen_ms = self->wall_ms;
+        schedule_job(schedule, job);
     }
     if (live->reporter.is_active)
         report(schedule, job, &receivers);

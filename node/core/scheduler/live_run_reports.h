@@ -22,6 +22,8 @@ struct schedule;
 
 // Begins the reports on a service that runs on this node, or should. Call when the job's state has changed.
 void live_reports_review(struct schedule *schedule, struct job *job);
+// Holds back a service that was removed and added again while its old copy is still stopping on this node.
+void live_reports_announce_predecessor(struct schedule *schedule, struct job *job);
 void live_reports_follow_fleet(struct schedule *schedule); // call after each change of membership
 // Handles MESSAGE_LIVE_RUN. Returns false if the message is malformed.
 bool live_reports_receive(struct schedule *schedule, const struct node_id *from, struct bytes body);

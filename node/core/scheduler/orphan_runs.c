@@ -218,6 +218,7 @@ struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
     run->key = key;
     run->attempt = frame->start.attempt;
     run->start = frame->start;
+    run->command = frame->record;
     run->progress.state = ATTEMPT_RUNNING;
     run->started_ms = frame->started_ms;
     run->output_ended = frame->kind == FRAME_ENDED;

@@ -14,6 +14,7 @@
 #include "node/core/scheduler/condition_wait.h"
 #include "node/core/scheduler/exit_policy.h"
 #include "node/core/scheduler/launch_request.h"
+#include "node/core/scheduler/live_run_reports.h"
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/schedule.h"
@@ -224,6 +225,18 @@ static void plan_check(struct schedule *schedule, struct run *run)
                     self->now_ms + (uint64_t)MAX_OF(run->limit_ms - self->wall_ms, 0), check_run, schedule);
 }
 
+void run_events_on_service(struct schedule *schedule, struct job *job)
+{
+    for (size_t i = 0; job->run_count && i < schedule->runs->count; i++) {
+        struct run *run = schedule->runs->items[i];
+        if (job_of(schedule, run) != job)
+            continue;
+        run->is_service = true;
+        plan_check(schedule, run);
+    }
+    live_reports_announce_predecessor(schedule, job);
+}
+
 static void finish_if_over(struct schedule *schedule, struct run *run)
 {
     if (run->progress.state == ATTEMPT_ENDED && !run->log.query &&
@@ -307,16 +320,18 @@ static void record_end(const struct schedule *schedule, struct run *run, const s
     attempt_move(&run->progress, ATTEMPT_ENDED);
 }
 
-// Handles the runner's report that a run's start condition is false or still being evaluated. If it is false,
-// the attempt goes back to waiting or is skipped. A run whose job was deleted or changed owner is left to
-// check_start().
+// Handles the runner's report that a run's start condition is false or still being evaluated, or that its
+// user is unknown. If the condition is false, the attempt goes back to waiting or is skipped. A run whose job
+// was deleted or changed owner is left to check_start().
 static void handle_held(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     struct job *job = job_of(schedule, run);
-    if (frame->rule == FRAME_RULE_PENDING || run->is_cancelled || !job || !job->row ||
-        !owner_state_may_start(job))
+    if (run->is_cancelled || !job || !job->row)
         return;
-    condition_hold(schedule, job, run, frame->reason);
+    if (frame->rule == FRAME_RULE_NOT_NOW && owner_state_may_start(job))
+        condition_hold(schedule, job, run, frame->reason);
+    else if (reason_code(frame->reason) != REASON_USER_UNKNOWN || !missing_accounts_move(schedule, job, run))
+        return;
     discard_run(schedule, run, job);
 }
 

@@ -13,6 +13,7 @@ struct event_output;
 struct event_row;
 struct frame;
 struct hash;
+struct job;
 struct schedule;
 
 // Handles a STARTED, DENIED, RUNNING or ENDED frame. For runs unknown to this process, see orphan_runs.h.
@@ -31,5 +32,8 @@ bool run_events_send_upstream(struct schedule *schedule, const struct hash *caus
 // If a command is running under `definition` and the job has a newer one, sends that to the runner. The
 // runner needs it to tell whether the job was adopted from a revoked key.
 void run_events_send_successor(struct schedule *schedule, const struct hash *definition);
+// Call when a service has a new definition. Runs from before it became a service then count as outdated
+// copies.
+void run_events_on_service(struct schedule *schedule, struct job *job);
 
 #endif

@@ -15,6 +15,7 @@
 
 #include "node/core/backlog/backlog.h"
 #include "node/core/job/start_time_jitter.h"
+#include "node/core/scheduler/missing_accounts.h"
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/poison_guard.h"
 #include "node/core/scheduler/queue_dispatch.h"
@@ -54,6 +55,7 @@ struct schedule {
     struct runs *runs;
     struct permits *permits;
     struct voter *voter;
+    struct missing_accounts missing_accounts;
     struct orphans orphans;
     struct dispatch dispatch;
     struct remote_dispatch remote;

@@ -448,5 +448,9 @@ int check_running(struct check *check, const struct check_context *context, cons
 int check_start(struct check *check, const struct check_context *context, const struct frame_start *start)
 {
     init_check(check, context, start);
-    return apply_rules(check, 0, COUNT_OF(RULES));
+    const int outcome = apply_rules(check, 0, COUNT_OF(RULES));
+    if (outcome != 0 || check->user_error != REASON_USER_UNKNOWN || !start->may_decline)
+        return outcome;
+    check->rule = FRAME_RULE_PENDING;
+    return check_deny(check, REASON_USER_UNKNOWN, check->user.name);
 }

@@ -282,6 +282,16 @@ uint64_t cgroup_add(struct cgroup_tree *tree)
     return tree->last_number;
 }
 
+void cgroup_adopt(const struct cgroup *cgroup, pid_t pid)
+{
+    char path[32];
+    snprintf(path, sizeof path, "/proc/%ld", (long)pid);
+    AUTO_FREE char *ours = load("/proc/self", "cgroup");
+    AUTO_FREE char *theirs = load(path, "cgroup");
+    if (strcmp(ours, theirs) == 0)
+        (void)cgroup_write(cgroup, "cgroup.procs", "%ld", (long)pid);
+}
+
 void cgroup_release(const struct cgroup_tree *tree, uint64_t number)
 {
     const struct cgroup from = cgroup_get(tree, number),

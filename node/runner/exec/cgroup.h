@@ -55,6 +55,8 @@ PRINTF_LIKE(3, 4) bool cgroup_write(const struct cgroup *cgroup, const char *fil
 // Returns the sum of the numbers that follow `key` at the start of a word in the file, or 0 if there are
 // none.
 uint64_t cgroup_read(const struct cgroup *cgroup, const char *file, const char *key);
+// Moves the process into the cgroup, unless it has left the agent's for another, whose limits it would lose.
+void cgroup_adopt(const struct cgroup *cgroup, pid_t pid);
 void cgroup_kill(const struct cgroup *cgroup);
 
 #endif

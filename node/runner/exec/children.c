@@ -1,6 +1,7 @@
 #include "node/runner/exec/children.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -59,6 +60,8 @@ static void remove_entry(struct children_entry *entry)
     close_socket(entry);
     close_files(entry->files, SUPERVISOR_VALUES);
     close_files(entry->legacy.lifeline, COUNT_OF(entry->legacy.lifeline));
+    if (entry->legacy.guard)
+        kill(entry->legacy.guard, SIGKILL);
     free(entry);
 }
 
@@ -90,9 +93,60 @@ struct children_entry *children_inherit(struct children *children, const struct 
     return entry;
 }
 
+// A process that has left its session and environment is taken for part of a command whose supervisor died
+// if it is younger than the command, and no other child accounts for it.
+static bool owns_orphan(const void *context, pid_t session, uint64_t start_ticks)
+{
+    const struct children_entry *entry = context;
+    const struct children *children = entry->table;
+    for (size_t i = 0; i < children->count; i++)
+        if (session == children->items[i]->pid || session == children->items[i]->report.pid)
+            return false;
+    return start_ticks >= entry->start_ticks && !FIND_BY(children->idle, children->idle_count, pid, &session);
+}
+
 struct process_set children_set_of(const struct children_entry *entry)
 {
-    return (struct process_set){.supervisor = entry->pid, .session = entry->report.pid, .run = entry->run};
+    const bool is_init = getpid() == 1; // it inherits the orphans of the whole container
+    return (struct process_set){.supervisor = entry->pid,
+                                .session = entry->report.pid,
+                                .run = entry->run,
+                                .owns_orphan = entry->start_ticks && !is_init ? owns_orphan : NULL,
+                                .context = entry};
+}
+
+static _Noreturn void guard_main(pid_t runner, const struct process_set *set)
+{
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, NULL);
+    file_close_range(0, INT_MAX);
+    setpgid(0, 0);
+    prctl(PR_SET_NAME, "katydid-guard", 0, 0, 0);
+    prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
+    while (getppid() == runner)
+        sigwaitinfo(&all, NULL);
+    process_set_kill_orphaned(set);
+    _exit(0);
+}
+
+void children_guard_legacy(struct children *children)
+{
+    const pid_t runner = getpid();
+    for (size_t i = 0; i < children->count; i++) {
+        struct children_entry *entry = children->items[i];
+        const struct process_set set = children_set_of(entry);
+        if (entry->pid || entry->start_ticks || !set.session || entry->legacy.guard ||
+            entry->command == SUPERVISOR_RELEASE)
+            continue;
+        const pid_t pid = fork();
+        if (pid == 0)
+            guard_main(runner, &set);
+        if (pid < 0)
+            process_log(EFFECT_WARNING, "the children of process %ld may outlive the agent: fork: %s",
+                        (long)set.session, strerror(errno));
+        entry->legacy.guard = MAX_OF(pid, 0);
+    }
 }
 
 bool children_is_starting(const struct children_entry *entry)
@@ -139,6 +193,7 @@ static bool add_spare(struct children *children, uint64_t now_ms)
 // report.
 static bool assign(struct children *children, struct children_entry *entry, uint64_t now_ms)
 {
+    entry->start_ticks = process_set_now_ticks();
     for (bool is_new = false; !is_new; close_socket(entry)) {
         is_new = !children->idle_count;
         if (is_new && !add_spare(children, now_ms))
@@ -306,6 +361,8 @@ static void unsupervised_exited(struct children_entry *entry, pid_t pid, int sta
             entry->legacy.forwarders[i] = 0;
             report->is_output_incomplete |= status != 0;
         }
+    if (pid == entry->legacy.guard)
+        entry->legacy.guard = 0;
     if (pid != report->pid || report->phase != SUPERVISOR_RUNNING)
         return;
     supervisor_record_exit(report, pid, status, usage);

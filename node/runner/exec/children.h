@@ -52,6 +52,7 @@ struct run_authority {
 
 struct children_legacy { // what a command from 1.0.0 has instead of a supervisor; 0 means none
     int lifeline[2];     // owned; a pipe whose closing kills the command (O_ASYNC, F_SETSIG)
+    pid_t guard;         // kills the rest of its set if the runner dies
     pid_t forwarders[2]; // in the order in which the output passes them
 };
 
@@ -67,6 +68,7 @@ struct children_entry { // owners only read it
     int files[SUPERVISOR_FILE_COUNT]; // for the START; owned until then, except for the values file
     bool is_inherited;                // the supervisor is of an earlier program, and is not used again
     bool is_lost;                     // the supervisor died before the main process
+    uint64_t start_ticks;             // when it got a supervisor (process_set_now_ticks), or 0
     struct children_legacy legacy;
     struct run_authority authority; // after children_release()
     struct children_entry *next_waiting;
@@ -106,6 +108,10 @@ struct children_entry *children_submit(struct children_entry *entry); // returns
 struct children_entry *children_add_plain(struct children *children, pid_t pid, struct children_owner owner);
 // Adds a copy of an entry from before a hot upgrade. Call before children_open.
 struct children_entry *children_inherit(struct children *children, const struct children_entry *saved);
+
+// Forks a guard for each inherited command of 1.0.0 that has none. Call before the runner has threads or
+// keys.
+void children_guard_legacy(struct children *children);
 
 // Applies TERM or KILL to a command's process set. A command that still waits then never starts.
 // TERM has no effect before exec; KILL has.

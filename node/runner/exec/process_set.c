@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/runner/exec/environment.h"
 
@@ -119,11 +120,11 @@ static void add_children(struct proc_stats *stats, pid_t parent)
     free(threads.items);
 }
 
-// Reads the descendants of `root`, or all processes if the kernel does not list children.
+// Reads the descendants of `root`, or all processes if that is 0 or the kernel does not list children.
 static struct proc_stats read_candidates(pid_t root)
 {
     struct proc_stats stats = {0};
-    if (access("/proc/thread-self/children", F_OK) == 0) {
+    if (root && access("/proc/thread-self/children", F_OK) == 0) {
         add_children(&stats, root);
         for (size_t i = 0; i < stats.count; i++)
             add_children(&stats, stats.items[i].process.pid);
@@ -142,8 +143,11 @@ static bool is_member(const struct process_set *set, const struct proc_stat *chi
     struct run_id run;
     if (child->session == getsid(set->supervisor))
         return false;
-    return set->supervisor || child->session == set->session ||
-           (find_run(child->process.pid, &run) && run_id_equal(&run, &set->run));
+    if (set->supervisor || child->session == set->session)
+        return true;
+    if (find_run(child->process.pid, &run))
+        return run_id_equal(&run, &set->run);
+    return set->owns_orphan && set->owns_orphan(set->context, child->session, child->process.start_ticks);
 }
 
 static void add_member(struct process_set_list *list, const struct process_set_member *process)
@@ -152,13 +156,13 @@ static void add_member(struct process_set_list *list, const struct process_set_m
         *APPEND(list->items, list->count, list->capacity) = *process;
 }
 
-bool process_set_find_more(const struct process_set *set, struct process_set_list *list)
+// Searches below `root`, or everywhere if that is 0.
+static bool find_below(pid_t root, const struct process_set *set, struct process_set_list *list)
 {
-    const pid_t root = set->supervisor ? set->supervisor : getpid();
     const struct proc_stats all = read_candidates(root);
     const size_t count_before = list->count;
     for (size_t i = 0; i < all.count; i++)
-        if (all.items[i].parent == root && is_member(set, &all.items[i]))
+        if ((root ? all.items[i].parent == root : all.items[i].parent > 0) && is_member(set, &all.items[i]))
             add_member(list, &all.items[i].process);
     for (size_t next = 0; next < list->count; next++)
         for (size_t i = 0; i < all.count; i++)
@@ -166,6 +170,26 @@ bool process_set_find_more(const struct process_set *set, struct process_set_lis
                 add_member(list, &all.items[i].process);
     free(all.items);
     return list->count > count_before;
+}
+
+bool process_set_find_more(const struct process_set *set, struct process_set_list *list)
+{
+    return find_below(set->supervisor ? set->supervisor : getpid(), set, list);
+}
+
+void process_set_kill_orphaned(const struct process_set *set)
+{
+    struct process_set_list list = {0};
+    assert(set->session > 0 && !set->supervisor && !set->owns_orphan);
+    for (size_t done = 0; find_below(0, set, &list);)
+        for (; done < list.count; done++)
+            process_set_signal_member(&list.items[done], SIGKILL);
+    free(list.items);
+}
+
+uint64_t process_set_now_ticks(void)
+{
+    return clock_boottime_ns() / (UINT64_C(1000000000) / (uint64_t)sysconf(_SC_CLK_TCK));
 }
 
 // Signals whole process groups, which the kernel does atomically with respect to fork. They contain no other

@@ -5,7 +5,7 @@
 // process of a job can join.
 //
 // If there is no supervisor, because it was killed or because 1.0.0 started the command, the processes are
-// reparented to the runner. The set is then a best guess, by session and by KATYDID_RUN.
+// reparented to the runner. The set is then a best guess, by session, KATYDID_RUN and start time.
 #ifndef NODE_RUNNER_EXEC_PROCESS_SET_H
 #define NODE_RUNNER_EXEC_PROCESS_SET_H
 
@@ -16,9 +16,12 @@
 enum { PROCESS_SET_NAME_SIZE = 16 }; // size of a process name in the kernel
 
 struct process_set {
-    pid_t supervisor; // if 0, the set is searched below the calling process by the next two members
+    pid_t supervisor; // if 0, the set is searched below the calling process by the other members
     pid_t session;
     struct run_id run;
+    // If set, decides on the caller's other children that have no KATYDID_RUN.
+    bool (*owns_orphan)(const void *context, pid_t session, uint64_t start_ticks);
+    const void *context;
 };
 
 struct process_set_member {
@@ -47,6 +50,9 @@ void process_set_signal_member(const struct process_set_member *process, int sig
 // for a runner whose predecessor was killed together with its supervisors.
 size_t process_set_kill_lost(bool (*is_lost)(const void *context, const struct run_id *run),
                              const void *context);
+// Kills the set of a command without a supervisor after the runner has died, wherever it was reparented.
+void process_set_kill_orphaned(const struct process_set *set);
+uint64_t process_set_now_ticks(void);       // the start time that a new process would have
 size_t process_set_count_tasks(uid_t user); // counts the user's processes and threads on the machine
 
 #endif

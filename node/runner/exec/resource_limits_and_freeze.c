@@ -117,6 +117,22 @@ void run_limits_init(struct run_limits *limits, struct run_limits_shared *shared
         limits->processes = limit_processes(cgroup, ret_limits, definition->process_limit, user);
 }
 
+void run_limits_enclose(struct run_limits *limits, struct run_limits_shared *shared,
+                        const struct process_set *set)
+{
+    struct process_set_list found = {0};
+    size_t done = 0;
+    add_cgroup(limits, shared);
+    limits->has_outsiders = true;
+    const struct cgroup cgroup = find_cgroup(limits, shared);
+    set_cpu_weight(limits, &cgroup);
+    for (int round = 0; limits->cgroup && round < ROUND_COUNT_MAX && process_set_find_more(set, &found);
+         round++)
+        for (; done < found.count; done++)
+            cgroup_adopt(&cgroup, found.items[done].pid);
+    free(found.items);
+}
+
 // --- freezing ----------------------------------------------------------------
 
 static void signal_stopped(struct run_limits *limits, int signal)
@@ -221,13 +237,11 @@ static void merge_usage(const struct cgroup *cgroup, struct frame *ended)
 {
     uint64_t user_ms = cgroup_read(cgroup, "cpu.stat", "user_usec ") / 1000;
     uint64_t system_ms = cgroup_read(cgroup, "cpu.stat", "system_usec ") / 1000;
-    uint64_t memory_bytes = cgroup_read(cgroup, "memory.peak", "");
     uint64_t written_bytes = cgroup_read(cgroup, "io.stat", "wbytes=");
     if (user_ms + system_ms > ended->user_ms + ended->system_ms) {
         ended->user_ms = user_ms;
         ended->system_ms = system_ms;
     }
-    ended->memory_bytes = MAX_OF(ended->memory_bytes, memory_bytes);
     ended->written_bytes = MAX_OF(ended->written_bytes, written_bytes);
 }
 
@@ -255,6 +269,8 @@ void run_limits_report(const struct run_limits *limits, const struct run_limits_
         return;
     const struct cgroup cgroup = find_cgroup(limits, shared);
     merge_usage(&cgroup, ended);
+    if (limits->memory || limits->cpu || limits->processes) // the peak includes the page cache
+        ended->memory_bytes = MAX_OF(ended->memory_bytes, cgroup_read(&cgroup, "memory.peak", ""));
     if (ended->status == LEDGER_FAILED)
         explain_failure(limits, &cgroup, ended);
     if (limits->cpu == RUN_LIMITS_NOT_ENFORCED)

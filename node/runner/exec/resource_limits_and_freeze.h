@@ -2,8 +2,8 @@
 // run.
 //
 // A service or a run with limits starts in its own cgroup (cgroup.h). That would add 0.3 ms or more to every
-// other start, so those runs are moved into one when they are first frozen. Without cgroups, its processes
-// are found through /proc (process_set.h) and get SIGSTOP.
+// other start, so those runs are moved into one after a few seconds, or when they are frozen. Without
+// cgroups, its processes are found through /proc (process_set.h) and get SIGSTOP.
 //
 //     limit       with the cgroup controller           without it
 //     memory      memory.max, no swap; OOM kills all   RLIMIT_DATA, per process
@@ -48,6 +48,9 @@ void run_limits_deinit(struct run_limits *limits, struct run_limits_shared *shar
 
 // Moves the run's processes out of its cgroup, so that they keep running without limits.
 void run_limits_release(const struct run_limits *limits, const struct run_limits_shared *shared);
+// Moves a run that has no cgroup into a new one, if cgroups are available.
+void run_limits_enclose(struct run_limits *limits, struct run_limits_shared *shared,
+                        const struct process_set *set);
 void run_limits_freeze(struct run_limits *limits, struct run_limits_shared *shared,
                        const struct process_set *set);
 void run_limits_thaw(struct run_limits *limits, struct run_limits_shared *shared);

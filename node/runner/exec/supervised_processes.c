@@ -135,6 +135,19 @@ void processes_remove(struct processes *processes, struct processes_run *run)
     run_free(run);
 }
 
+void processes_enclose(struct processes *processes, uint64_t now_ms)
+{
+    for (size_t i = 0, count = 0; i < processes->count && count < PROCESSES_ENCLOSE_COUNT; i++) {
+        struct processes_run *run = processes->items[i];
+        if (run->state == PROCESSES_ENDED || !run->frame.pid || run->limits.cgroup ||
+            now_ms < run->reported_ms + PROCESSES_ENCLOSE_MS)
+            continue;
+        const struct process_set set = children_set_of(run->child);
+        run_limits_enclose(&run->limits, &processes->shared, &set);
+        count++;
+    }
+}
+
 static void discard_from(int descriptor, uint64_t until, uint64_t *consumed)
 {
     uint8_t memory[16 * 1024];

@@ -36,6 +36,8 @@
 
 enum {
     PROCESSES_RESEND_MS = 10000,
+    PROCESSES_ENCLOSE_MS = 3000,
+    PROCESSES_ENCLOSE_COUNT = 16, // per call, because starts wait meanwhile
     PROCESSES_SLOT_COUNT = 256,
     // Most bytes discarded from an output pipe at one time; more than a pipe holds
     PROCESSES_DRAIN_MAX = 1024 * 1024,
@@ -135,6 +137,9 @@ void processes_signal(struct processes *processes, struct processes_run *run, en
 // Resumes all runs that are frozen (suspended). The runner calls this when the network process, which asked
 // for them to be frozen, has exited.
 void processes_thaw_all(struct processes *processes, uint64_t now_ms);
+// Gives cgroups to some of the runs that have lasted PROCESSES_ENCLOSE_MS or were inherited. Call once a
+// second.
+void processes_enclose(struct processes *processes, uint64_t now_ms);
 // Signals the runs whose time limit or grace period has expired.
 void processes_tick(struct processes *processes, uint64_t now_ms);
 // Returns the time at which processes_tick must run next, or UINT64_MAX.

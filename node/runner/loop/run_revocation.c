@@ -4,6 +4,7 @@
 //
 // A run continues if its job was adopted: the current definition may run here and has the same command. A
 // definition with another command does not count, because its signer has not seen what is running.
+#include "node/ledger/service_digest.h"
 #include "node/os/process_log.h"
 #include "node/runner/loop/runner_state.h"
 #include "proto/reason/reason.h"
@@ -52,6 +53,9 @@ static bool is_denied(struct runner *runner, const struct check_context *context
         child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = start.definition});
     else if (run->kind == PROCESSES_KIND_UNKNOWN)
         run->kind = definition_is_service(&check.definition) ? PROCESSES_SERVICE : PROCESSES_FINITE;
+    if (outcome == 0 && hash_is_zero(&run->frame.record) &&
+        hash_equal(&start.definition, &run->frame.start.definition))
+        run->frame.record = service_digest(&check.definition); // 1.0.0 has started it
     if (outcome != CHECK_DENIED || run->kind != PROCESSES_SERVICE)
         return false;
     *ret_reason = reason_make(REASON_STOPPED_DENIED, check.reason.packed);

@@ -512,6 +512,7 @@ static void tick(struct runner *runner)
         resend_zones(runner, now_ms);
         renew_reserve_file(runner, now_ms);
         expire_starts(runner, now_ms);
+        processes_enclose(&runner->processes, now_ms);
         cgroup_tidy(&runner->processes.shared.tree);
         runner_update_watches(runner, now_ms);
         runner_update_streams(runner, now_ms);

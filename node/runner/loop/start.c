@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/ledger/service_digest.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
@@ -137,6 +138,8 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
                                .start = *check->start,
                                .started_ms = wall_ms,
                                .exit_code = -1};
+    if (run.kind == PROCESSES_SERVICE)
+        run.frame.record = service_digest(definition);
     run.has_success_codes = definition->success_codes &&
                             number_list_parse(definition->success_codes, UINT8_MAX, &run.success_codes);
     return run;

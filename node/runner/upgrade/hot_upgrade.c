@@ -254,6 +254,7 @@ bool hot_upgrade_inherit(struct hot_upgrade *upgrade)
     upgrade_state_keep_open(&upgrade->state, false);
     sodium_memzero(encoded.data, encoded.size);
     legacy_output_resume(&legacy);
+    children_guard_legacy(upgrade->state.children);
     cleanup_process_renew(&upgrade->state.processes->shared.cleanup, &upgrade->state.processes->shared.tree);
     return true;
 }

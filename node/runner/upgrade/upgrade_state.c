@@ -113,6 +113,8 @@ static bool supervision(struct wire *wire, struct children_entry *child)
     WIRE_NUMBER(wire, child->command, 1);
     wire_bool(wire, &child->is_lost);
     WIRE_NUMBER(wire, child->legacy.forwarders[1], 4);
+    WIRE_NUMBER(wire, child->legacy.guard, 4);
+    WIRE_NUMBER(wire, child->start_ticks, 8);
     authority(wire, &child->authority);
     supervisor_wire_report(wire, &child->report);
     wire_check(wire, !children_is_starting(child));
@@ -150,7 +152,10 @@ static bool run_section(struct wire *wire, struct processes_run *run, struct chi
     WIRE_NUMBER(wire, run->kind, 1);
     WIRE_NUMBER(wire, run->gpus, 8);
     masker(wire, &run->masker);
-    return supervision(wire, child);
+    if (!supervision(wire, child))
+        return false;
+    WIRE_BYTES(wire, run->frame.record.b);
+    return true;
 }
 
 static void buffer(struct wire *wire, struct buffer *member)

@@ -1,4 +1,5 @@
 # test_exec.py - `katydid exec`: folding, streaming, cancelling, offline nodes, rollouts, permissions and bad input.
+import os
 import pathlib
 import re
 import signal
@@ -150,8 +151,14 @@ class Exec(fleet_case.FleetCase):
         self.assertEqual(self.states("--operator", limited, "--", "true", status=1)[1], {"a": "ok", "b": "not_run"})
         self.exec("--node", "b", "--", *self.b.command("drain", "--undo"))
         self.assertFalse(self.b.status()["drained"])
+        for undo in (), ("--undo",):
+            drain = f"{fleet.BINARY} --dir {os.path.dirname(self.a.directory)}/$KATYDID_NODE drain {' '.join(undo)}"
+            self.assertEqual(self.states("--rolling", "1", "--shell", drain)[1], {"a": "ok", "b": "ok"})
+            self.assertEqual([node.status()["drained"] for node in (self.a, self.b)], 2 * [not undo])
 
     def test_one_node_is_like_ssh(self):
+        self.exec("--", "/no/such/command", status=127)
+        self.exec("--", "/etc/passwd", status=126)
         answer = self.exec("--shell", r"printf 'a\033\0'; echo b >&2; exit 7", status=7)
         self.assertEqual((answer.stdout, answer.stderr), ("a\x1b\0", "b\n"))
         retried = self.exec("--retries", "1", "--retry-delay", "1s", "--shell", "echo $KATYDID_ATTEMPT; [ $KATYDID_ATTEMPT = 2 ]")

@@ -52,6 +52,18 @@ class InheritedRuns(fleet_case.FleetCase):
         self.assertEqual(node.agent.wait(30 * fleet.PATIENCE), 0)
         self.assertFalse(processes.is_running(daemon))
 
+    def test_nothing_outlives_a_killed_agent(self):
+        node = self.fleet.first_node(binary=released.binary("1.0.0"))
+        command = "setsid sleep 1000 & env -i sleep 1000 & wait"
+        node.add("service", "--restart", "always", "--shell", command)
+        node.add("stream", "--node", "one", "--stream", command, "--", "true")  # it never gets a cgroup
+        fleet.wait_until(lambda: [*map(processes.name_of, processes.descendants_of(node.runner))].count("sleep") == 4, 30, "both run")
+        node.binary = None
+        for _ in range(2):
+            node.run("restart")
+            node.wait_ready()
+        node.kill_runner()  # waits for all descendants
+
 
 if __name__ == "__main__":
     fleet_case.main()

@@ -5,6 +5,7 @@ import os
 import pty
 import shlex
 import subprocess
+import unittest
 
 import fleet
 import fleet_case
@@ -107,6 +108,7 @@ class Batches(fleet_case.FleetCase):
         node.run("set", "x:6", "--priority", "90")
         node.run("cancel", "x:1", "x:3-4")
         fleet.wait_until(lambda: "3 cancelled, 4 paused" in node.run("batches", "x").stdout, 60, "the changes apply")
+        fleet.wait_until(lambda: "4 paused" in node.run("status", status=None).stdout, 60, "status shows the pause")
         node.stop()
         os.mkdir(self.gate)
         node.start("--slots", "1")
@@ -137,6 +139,21 @@ class Batches(fleet_case.FleetCase):
         node.run("wait", "long")
         node.run("run", "short", "--wait")
         self.assertEqual(self.seen(), ["0,1", "2", "2", "0"])
+
+    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+    def test_no_task_fails_on_a_node_without_the_account(self):
+        self.node.start()
+        nodes = [self.fleet.join(name, self.node, start=False) for name in ("able", "other")]
+        passwd = self.fleet.path("passwd")
+        mount = f'(cat /etc/passwd; echo rare:x:4321:4321::/:) > {passwd} && mount --bind {passwd} /etc/passwd && exec "$@"'
+        prefix = nodes[0].prefix
+        nodes[0].prefix = [*prefix, "unshare", "--mount", "sh", "-c", mount, "sh"]
+        nodes[0].start(wait=False)
+        nodes[0].prefix = prefix
+        nodes[1].start()
+        for node in self.node, *nodes:
+            fleet.wait_until(lambda: node.run("exec", "--node", "able", *fleet.USER, "--", "true", status=None).returncode == 0, 60, "able is known")
+        self.node.run("submit", "--each-line", "-", "--user", "rare", "--directory", "/", "--wait", "--shell", "[ $KATYDID_ATTEMPT = 1 ]", stdin=40 * "x\n")
 
     def test_key_commands_see_one_off_work(self):
         node = self.node

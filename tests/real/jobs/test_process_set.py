@@ -148,6 +148,18 @@ class ProcessSet(fleet_case.FleetCase):
         node, = self.node.ask("exec", *USER, "--secret-file", "KEY", "--script", str(script))["nodes"]
         self.assertEqual(node["stderr"], "19\n")
 
+    def test_a_lasting_run_gets_a_cgroup_and_needs_no_supervisor_to_end(self):
+        if "frozen by cgroup" not in self.node.log_text():
+            self.skipTest("no cgroup can be made here")
+        pid = self.start("job", *NEVER)
+        fleet.wait_until(lambda: f"-{self.node.runner}-" in pathlib.Path(f"/proc/{pid}/cgroup").read_text(), 30, "it has a cgroup")
+        processes.send(self.node.runner, signal.SIGSTOP)
+        for child in processes.descendants_of(self.node.runner):
+            if processes.name_of(child) == "katydid-run":
+                processes.send(child, signal.SIGKILL)
+        self.node.kill_runner()
+        fleet.wait_until(lambda: not processes.is_running(pid), 30, "the server is killed")
+
 
 if __name__ == "__main__":
     fleet_case.main()

@@ -55,11 +55,25 @@ class Services(fleet_case.FleetCase):
         node.add("uploader", "--restart", "always", "--secret", "TOKEN", "--shell", f"echo $TOKEN >> {log}; exec sleep 999")
         fleet.wait_until(log.read_text, 30, "the service has started")
         node.run("set", "uploader", "--note", "sends the readings", "--prefer", "one", "--keep-for", "3d")
+        for number in range(12):  # the first definition is dropped
+            node.run("set", "uploader", "--note", str(number))
         node.run("secret", "sync", "TOKEN", "--node", "one")
         node.run("restart")
         node.run("secret", "set", "TOKEN", stdin="new-value")
         fleet.wait_until(lambda: "new-value" in log.read_text(), 30, "the service has the new value")
         self.assertEqual([row["reason_code"] for row in node.ended("uploader", "cancelled")], ["service_secret_changed"])
+
+    def test_a_secret_rolls_out_while_a_node_is_offline(self):
+        one, log = self.fleet.first_node("one"), pathlib.Path(self.fleet.path("log"))
+        two = self.fleet.join("two", one)
+        log.touch()
+        fleet.wait_until(lambda: "two" in one.run("secret", "set", "TOKEN", stdin="old-value", status=None).stdout, 30, "both have a key")
+        one.add("uploader", "--restart", "always", "--spread", "all", "--secret", "TOKEN", "--shell", f"echo $TOKEN >> {log}; exec sleep 999")
+        fleet.wait_until(lambda: log.read_text().count("old") == 2, 30, "both run the service")
+        two.stop()
+        fleet.wait_until(lambda: any(row["offline"] for row in one.ask("exec", "--dry-run", *fleet.USER, "--", "true")["nodes"]), 60, "two is offline")
+        one.run("secret", "set", "TOKEN", stdin="new-value")
+        fleet.wait_until(lambda: "new" in log.read_text(), 60, "one has the new value")
 
 
 if __name__ == "__main__":

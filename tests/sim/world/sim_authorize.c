@@ -200,6 +200,10 @@ void sim_authorize_start(struct sim_runner *runner, const struct frame_start *st
                                           .starts = &runner->real->start_limiter};
     struct check check;
     int outcome = check_start(&check, &context, start);
+    if (outcome == 0 && runner->lacks_account && start->may_decline) {
+        check.rule = FRAME_RULE_PENDING;
+        outcome = check_deny(&check, REASON_USER_UNKNOWN, check.user.name);
+    }
     if (outcome == 0)
         outcome = await_conditions_and_votes(runner, &check);
     if (outcome == 0)

@@ -1,4 +1,5 @@
 // sim_processes.c - the runs of a simulated runner: their output, exit and journal entries.
+#include "node/ledger/service_digest.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/invariants/sim_group.h"
@@ -44,6 +45,8 @@ static struct sim_work work_of(const struct definition *definition)
             work.fails = (uint32_t)number;
         else if (strncmp(word, "failing-node=", 13) == 0)
             work.failing_node = (size_t)number;
+        else if (strncmp(word, "bad-gpu-node=", 13) == 0)
+            work.bad_gpu_node = (size_t)number;
         else if (strncmp(word, "signal=", 7) == 0)
             work.signal = (int32_t)number;
         else if (strcmp(word, "oom") == 0)
@@ -149,6 +152,7 @@ static void report_run(struct sim_runner *runner, struct sim_run *run, enum fram
                                 .start = run->start,
                                 .pid = run->pid,
                                 .started_ms = run->started_wall_ms,
+                                .record = run->command,
                                 .consumed = {run->kept_bytes}};
     sim_runner_send(runner, &frame);
     run->is_silent = false;
@@ -304,6 +308,12 @@ static void plan_end(struct sim_runner *runner, struct sim_run *run, uint64_t fo
 {
     const struct sim_work *work = &run->work;
     bool fails = run->start.attempt <= work->fails || work->failing_node == runner->node->index + 1;
+    for (size_t i = runner->open; work->bad_gpu_node == runner->node->index + 1 && runner->runs[i] != run;
+         i++)
+        if (runner->runs[i]->state == SIM_RUN_LIVE && !runner->runs[i]->end_exit) {
+            fails = true;
+            for_ms = TERM_MS;
+        }
     run->end_exit = fails ? 1 : work->exit_code;
     if (work->signal || work->is_oom) {
         run->end_exit = -1;
@@ -394,6 +404,7 @@ void sim_processes_spawn(struct sim_runner *runner, const struct check *check)
         .occurrence = occurrence_id_of(occurrence).hash,
         .start = *check->start,
         .work = work_of(definition),
+        .command = definition_is_service(definition) ? service_digest(definition) : (struct hash){{0}},
         .grace_ms = definition->grace_ms ? definition->grace_ms : (uint64_t)DEFINITION_GRACE_MS_DEFAULT,
         .time_limit_ms = (uint64_t)definition_time_limit_ms(definition),
         .is_judged = definition->total_limit_ms || definition->success_pattern || definition->failure_pattern,

@@ -27,10 +27,11 @@ struct sim_work {
     int32_t exit_code;     // exit=
     uint32_t fails;        // fails=: number of initial attempts that exit with 1
     size_t failing_node;   // failing-node=: number, from 1, of the node on which every attempt exits with 1
-    int32_t signal;        // signal=: it dies of this signal
-    bool is_oom;           // oom: it is killed at its memory limit
-    bool ignores_term;     // deaf: ignores TERM
-    bool crashes_machine;  // deadly: the machine loses power when the run ends
+    size_t bad_gpu_node;  // bad-gpu-node=: number of the node on which every run but the oldest fails at once
+    int32_t signal;       // signal=: it dies of this signal
+    bool is_oom;          // oom: it is killed at its memory limit
+    bool ignores_term;    // deaf: ignores TERM
+    bool crashes_machine; // deadly: the machine loses power when the run ends
 };
 
 enum sim_run_state { SIM_RUN_LIVE, SIM_RUN_OVER, SIM_RUN_ENDED, SIM_RUN_ACKNOWLEDGED };
@@ -38,6 +39,7 @@ enum sim_run_state { SIM_RUN_LIVE, SIM_RUN_OVER, SIM_RUN_ENDED, SIM_RUN_ACKNOWLE
 struct sim_run { // a job's process
     struct run_id id;
     struct hash occurrence;
+    struct hash command; // digest of a service
     struct frame_start start;
     enum sim_run_state state;
     struct sim_work work;
@@ -93,9 +95,10 @@ struct sim_runner {
     uint64_t frame_ms;   // arrival time of the last frame sent; keeps frames in order
     uint64_t receive_ms; // the same for frames from the network process
     bool needs_resume;
-    bool is_stopping; // sim_runner_stop was called
-    bool is_broken;   // cannot write its journal, and so starts no runs
-    bool is_hung;     // paused, while the network process runs on; clear it before sim_runner_thaw()
+    bool is_stopping;   // sim_runner_stop was called
+    bool lacks_account; // it declines every start that it may
+    bool is_broken;     // cannot write its journal, and so starts no runs
+    bool is_hung;       // paused, while the network process runs on; clear it before sim_runner_thaw()
     uint64_t gap_ms, gap_end_ns; // length and end of the last long pause
     uint64_t synced_ms;          // true time up to which the journal is durable
     bool is_dirty;

@@ -295,6 +295,26 @@ void exec_report_selection(const struct exec_report *report)
     print_notice("dry run: %s selected; nothing was run", print_count(nodes->count, "node").text);
 }
 
+// Returns the exit status that a shell would give for the failed command, or 0 if there is none.
+static int shell_status(const struct exec_node *node)
+{
+    switch (reason_code(node->reason.packed)) {
+    case REASON_EXEC_NOT_FOUND:
+    case REASON_EXEC_INTERPRETER_MISSING:
+    case REASON_EXEC_LOADER_MISSING:
+    case REASON_EXEC_CRLF:
+        return 127;
+    case REASON_EXEC_NOT_EXECUTABLE:
+    case REASON_EXEC_OTHER_PROCESSOR:
+    case REASON_EXEC_NO_SHEBANG:
+    case REASON_EXEC_EMPTY_SHEBANG:
+    case REASON_EXEC_ERROR:
+        return 126;
+    default:
+        return has_exit_code(node) ? MIN_OF(node->task.exit_code, UINT8_MAX) : 0;
+    }
+}
+
 int exec_report_finish(const struct exec_report *report)
 {
     const struct exec_nodes *nodes = report->nodes;
@@ -320,8 +340,8 @@ int exec_report_finish(const struct exec_report *report)
     if (is_unknown)
         print_notice("see the rest later with `katydid logs %s`, or stop it with `katydid cancel %s`", job,
                      job);
-    if (nodes->count == 1 && nodes->style != EXEC_JSON && has_exit_code(nodes->items))
-        return MIN_OF(nodes->items->task.exit_code, UINT8_MAX);
+    if (nodes->count == 1 && nodes->style != EXEC_JSON && shell_status(nodes->items))
+        return shell_status(nodes->items);
     if (exec_nodes_count(nodes, EXEC_OK) + offline_count < nodes->count)
         return COMMAND_FAILED;
     return offline_count || incomplete_count ? COMMAND_PARTIAL : COMMAND_DONE;

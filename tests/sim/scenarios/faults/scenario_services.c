@@ -350,6 +350,109 @@ static void only_tasks_of_different_runs_overlap(void **state)
     scenario_end(sim);
 }
 
+// Runs for `seconds`, during which there may be no more than `count` copies. At the end, that many are new.
+static void watch_replacement(struct sim *sim, size_t count, unsigned seconds)
+{
+    for (unsigned i = 0; i < 4 * seconds; i++) {
+        sim_run(sim, 250);
+        assert_in_range(copies_of(sim, "vpn").count, 0, count);
+    }
+    assert_int_equal(copies_of(sim, "vpn").count, count);
+    assert_int_equal(copies_of(sim, "vpn").oldest, count);
+}
+
+static void a_new_copy_waits_for_one_that_was_removed_or_expelled(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *prefer;
+        bool expels;
+    } CASES[] = {{"n2", false}, {"n4", false}, {NULL, false}, {"n2", true}, {"n4", true}};
+    for (size_t i = 0; i < COUNT_OF(CASES); i++) {
+        struct sim *sim = scenario_begin_with_workers(8, 3, 1, "2026-09-22 10:00:20");
+        struct sim_job job = service("vpn");
+        job.work[1] = "deaf";
+        job.grace_ms = 25000;
+        job.prefer = CASES[i].prefer;
+        job.spread = job.prefer ? DEFINITION_SPREAD_ONE : DEFINITION_SPREAD_ALL;
+        sim_run(sim, 15000);
+        scenario_define(sim->nodes[0], &job);
+        sim_run(sim, 10000);
+        if (CASES[i].expels) {
+            scenario_expel(sim->nodes[0], node_of(sim, "vpn"));
+        } else {
+            scenario_delete(sim->nodes[0], "vpn");
+            sim_run(sim, 1500);
+            job.prefer = job.prefer ? "n3" : NULL;
+            scenario_define(sim->nodes[0], &job);
+        }
+        watch_replacement(sim, job.prefer ? 1 : 4, 40);
+        scenario_end(sim);
+    }
+}
+
+static void a_service_outlasts_its_definition_and_its_network_process(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(9, 1, "2026-09-22 10:00:20");
+    struct sim_job job = service("vpn");
+    for (job.priority = 1; job.priority <= 40; job.priority++) {
+        scenario_define(sim->nodes[0], &job);
+        sim_run(sim, 3000);
+    }
+    sim_node_kill_network(sim->nodes[0]);
+    sim_run(sim, 20000);
+    assert_int_equal(scenario_starts(sim, "vpn"), 1);
+    job.work[0] = "for=3000000000";
+    scenario_define(sim->nodes[0], &job);
+    watch_replacement(sim, 1, 10);
+    scenario_end(sim);
+}
+
+static void a_job_that_becomes_a_service_obeys_a_pause(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(10, 1, "2026-09-22 10:00:20");
+    const struct sim_job job = service("vpn");
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "vpn", .every_ms = 10000, .work = {job.work[0]}});
+    sim_run(sim, 15000);
+    scenario_define(sim->nodes[0], &job);
+    watch_replacement(sim, 1, 15);
+    scenario_pause(sim->nodes[0], "vpn");
+    sim_run(sim, 3000);
+    assert_int_equal(copies_of(sim, "vpn").count, 0);
+    scenario_end(sim);
+}
+
+static void drain(struct sim_node *node)
+{
+    sim_answer_free(
+        sim_client_request(node->sim, node, &(struct control_request){.kind = CONTROL_DRAIN, .now = true}));
+}
+
+static void an_edit_passes_nodes_without_a_copy_unless_it_failed_there(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(11, 4, "2026-09-22 10:00:20");
+    sim_runner_break(&sim->nodes[3]->runner); // it never starts the service
+    struct sim_job job = define_everywhere(sim);
+    drain(sim->nodes[2]);
+    sim_run(sim, 5000);
+    job.work[0] = "for=3000000000";
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, 50000);
+    assert_int_equal(scenario_starts(sim, "vpn"), 3 + 2);
+    job.work[0] = "for=3000";
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, 20000);
+    drain(sim->nodes[sim_check_last_start(sim, "vpn")->node]);
+    sim_run(sim, 60000);
+    assert_int_equal(copies_of(sim, "vpn").count, 1);
+    assert_in_range(copies_of(sim, "vpn").oldest, 3, 4);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -361,6 +464,10 @@ int main(void)
         cmocka_unit_test(runs_that_overlap_after_a_stall_are_reported_until_one_ends),
         cmocka_unit_test(a_group_over_its_limit_is_reported_until_a_run_ends),
         cmocka_unit_test(only_tasks_of_different_runs_overlap),
+        cmocka_unit_test(a_new_copy_waits_for_one_that_was_removed_or_expelled),
+        cmocka_unit_test(a_service_outlasts_its_definition_and_its_network_process),
+        cmocka_unit_test(a_job_that_becomes_a_service_obeys_a_pause),
+        cmocka_unit_test(an_edit_passes_nodes_without_a_copy_unless_it_failed_there),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

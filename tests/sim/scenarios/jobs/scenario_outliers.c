@@ -78,7 +78,8 @@ static void submit(struct sim *sim, struct sim_job job)
 {
     static char names[2][NAME_SIZE];
     static struct task_list_item tasks[TASK_COUNT];
-    job.demand = sim->nodes[0]->capacity;
+    if (!job.demand.count)
+        job.demand = sim->nodes[0]->capacity;
     job.parts = (struct spread){.kind = SPREAD_TASKS, .count = CHUNK_TASK_COUNT};
     job.batch = (struct task_list){.name = "sim", .total_count = TASK_COUNT, .count = CHUNK_TASK_COUNT};
     for (uint32_t i = 0; i < TASK_COUNT; i++)
@@ -210,6 +211,82 @@ static void crash_loop_moves(void **state)
     scenario_end(sim);
 }
 
+static void node_without_the_account_costs_no_attempt(void **state)
+{
+    (void)state;
+    for (size_t able = 0; able < 3 * NODE_COUNT; able++) { // a job, shards and a batch on each node
+        struct sim *sim = scenario_begin_with_workers(1, 2, 1, "2026-09-22 10:00:00");
+        sim_run(sim, SECONDS(15));
+        struct sim_job job = {.name = "work",
+                              .workers = DEFINITION_WORKERS_YES,
+                              .at_ms = sim_wall_ms(sim) + 5000,
+                              .on_lost = DEFINITION_ON_LOST_REPORT,
+                              .work = {"for=100"}};
+        const size_t count = (size_t[]){1, 6, TASK_COUNT}[able / NODE_COUNT];
+        for (size_t i = 0; i < NODE_COUNT; i++)
+            sim->nodes[i]->runner.lacks_account = i != able % NODE_COUNT;
+        if (count == 6)
+            job.parts = (struct spread){.kind = SPREAD_SHARDS, .count = 6};
+        if (count == TASK_COUNT)
+            submit(sim,
+                   (struct sim_job){.on_lost = job.on_lost, .workers = job.workers, .work = {"for=100"}});
+        else
+            scenario_define(sim->nodes[0], &job);
+        sim_run(sim, SECONDS(25));
+        assert_int_equal(starts_on(sim->nodes[able % NODE_COUNT]), count);
+        assert_int_equal(sim->check->start_count, count);
+        scenario_end(sim);
+    }
+}
+
+static void account_that_is_missing_everywhere_leaves_no_task_waiting(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        sim->nodes[i]->runner.lacks_account = true;
+    submit(sim, (struct sim_job){0});
+    sim_run(sim, SECONDS(30));
+    assert_int_equal(sim->check->start_count, TASK_COUNT);
+    sim_run(sim, MINUTES(5));
+    assert_true(features_allow_user(&sim->nodes[0]->core->self.features, features_user_tag("nobody")));
+    scenario_end(sim);
+}
+
+static void sound_gpu_does_not_excuse_the_broken_one(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    const struct resources_item half = {"slots",
+                                        resources_capacity(&sim->nodes[0]->core->self.capacity, "slots") / 2};
+    submit(sim, (struct sim_job){.demand = {&half, 1}, .work = {"for=1000", "bad-gpu-node=2"}});
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(sim->check->start_count, TASK_COUNT);
+    assert_in_range(starts_on(sim->nodes[1]), 4, 6);
+    scenario_end(sim);
+}
+
+static void unnamed_batches_learn_from_each_other(void **state)
+{
+    (void)state;
+    static const struct task_list_item TASKS[] = {{.number = 1}, {.number = 2}, {.number = 3}};
+    static char names[8][NAME_SIZE];
+    struct sim *sim = begin();
+    for (unsigned i = 0; i < COUNT_OF(names); i++) {
+        struct sim_job job = {.name = names[i],
+                              .parts = {.kind = SPREAD_TASKS, .count = 3},
+                              .batch = {.items = TASKS, .total_count = 3, .count = 3, .submission = i + 1},
+                              .work = {"for=500", FAILS_ON[1]}};
+        snprintf(job.batch.name, sizeof job.batch.name, TRANSIENT_BATCH "%06u", i);
+        transient_name(job.batch.name, i, sim_wall_ms(sim) + TRANSIENT_SPAN_MS_MAX, names[i]);
+        scenario_define(sim->nodes[0], &job);
+        scenario_run_now(sim->nodes[0], names[i]);
+        sim_run(sim, 1500);
+    }
+    assert_in_range(starts_on(sim->nodes[1]), 3, 4);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -220,6 +297,10 @@ int main(void)
         cmocka_unit_test(retry_moves_unless_the_job_is_pinned),
         cmocka_unit_test(node_that_cannot_be_the_user_gets_nothing),
         cmocka_unit_test(crash_loop_moves),
+        cmocka_unit_test(node_without_the_account_costs_no_attempt),
+        cmocka_unit_test(account_that_is_missing_everywhere_leaves_no_task_waiting),
+        cmocka_unit_test(sound_gpu_does_not_excuse_the_broken_one),
+        cmocka_unit_test(unnamed_batches_learn_from_each_other),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

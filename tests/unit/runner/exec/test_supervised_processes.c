@@ -141,7 +141,8 @@ static void leftover_gets_the_grace_period_and_its_name_and_the_values_are_maske
 static void killed_supervisor_ends_its_run(void **state)
 {
     struct fixture *fixture = *state;
-    struct processes_run *run = start(fixture, "sleep 1000 & echo >&2; wait");
+    struct processes_run *run =
+        start(fixture, "sleep 1000 & env -i setsid sh -c 'echo >&2; exec sleep 1000' & wait");
     await_phase(fixture, SUPERVISOR_RUNNING);
     assert_int_equal(poll(&(struct pollfd){.fd = run->errors, .events = POLLIN}, 1, 60000), 1);
     kill(run->child->pid, SIGKILL);
