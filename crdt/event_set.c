@@ -332,8 +332,6 @@ static int verify(const struct event_set *set, const struct arrival *arrival)
     return event_set_find(set, &arrival->item.id.hash) ? EVENT_SET_KNOWN : 0;
 }
 
-// Validates and inserts an event, running the cheapest checks first. `wall_ms` is non-NULL only for events
-// from a local client.
 void event_set_withdraw(struct event_set *set, const struct hash *id)
 {
     const struct event_set_item *item = event_set_find(set, id);
@@ -356,6 +354,8 @@ static void discard_withdrawn(struct event_set *set, struct arrival *arrival)
     }
 }
 
+// Validates and inserts an event, running the cheapest checks first. `wall_ms` is non-NULL only for events
+// from a local client.
 static int add_event(struct event_set *set, struct arrival *arrival, struct bytes input,
                      const int64_t *wall_ms, struct record_id *ret_id)
 {

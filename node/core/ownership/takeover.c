@@ -3,7 +3,6 @@
 #include "gossip/gossip.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/event_log.h"
-#include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/low_water_mark.h"
@@ -274,25 +273,6 @@ static void complete(struct takeovers *takeovers, struct job *job)
     schedule_job(takeovers->schedule, job);
 }
 
-static bool has_new_open(const struct takeovers *takeovers, const struct job *job)
-{
-    for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_row *due = &job->attempts.items[i];
-        if (attempts_is_unqueried(&job->attempts, due, &job->ownership.epoch) &&
-            takeover_is_unsettled(takeovers, job, due))
-            return true;
-    }
-    return false;
-}
-
-static bool has_declined(const struct takeovers *takeovers, const struct job *job)
-{
-    for (size_t i = 0; i < job->attempts.count; i++)
-        if (placement_is_declined(takeovers->jobs, job, &job->attempts.items[i]))
-            return true;
-    return false;
-}
-
 // Repeats this node's takeover by querying the same nodes again. The new request also lists the unfinished
 // due times that the first replies revealed, so that any node that knows their results sends them.
 static void next_round(struct takeovers *takeovers, struct job *job)
@@ -320,7 +300,7 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
         if (owes_reply(takeovers, &jobs_takeover(job)->peers[i]) && !jobs_takeover(job)->peers[i].is_overdue)
             return;
     if (jobs_takeover(job)->round < TAKEOVER_ROUND_MAX &&
-        (jobs_takeover(job)->has_new_ranges || has_new_open(takeovers, job)))
+        (jobs_takeover(job)->has_new_ranges || takeover_has_new_open(takeovers, job)))
         next_round(takeovers, job);
     else if (!takeovers->jobs->low_water_reads || !low_water_spares_waiting(job))
         complete(takeovers, job);
@@ -530,7 +510,7 @@ static void recheck_job(struct takeovers *takeovers, struct job *job)
 {
     ask_first_ranked(takeovers, job);
     if (job->ownership.role == OWNER_STATE_OWNER && job->row && !job->spec.is_per_node &&
-        (has_new_open(takeovers, job) || has_declined(takeovers, job)))
+        (takeover_has_new_open(takeovers, job) || takeover_has_declined(takeovers, job)))
         takeover_repeat(takeovers, job);
     else
         owner_enqueue(takeovers->jobs, job);

@@ -325,6 +325,10 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
 // still be retried.
 bool takeover_is_unsettled(const struct takeovers *takeovers, const struct job *job,
                            const struct attempts_row *due);
+// Returns true if the job has such an occurrence that the current epoch has not asked about.
+bool takeover_has_new_open(const struct takeovers *takeovers, const struct job *job);
+// Returns true if an executor has declined an attempt (placement_is_declined()).
+bool takeover_has_declined(const struct takeovers *takeovers, const struct job *job);
 bool takeover_is_running_here(const struct takeovers *takeovers, const struct attempts_row *due);
 
 #endif

@@ -1,4 +1,5 @@
 // takeover_unsettled.c - finds the due times without a final outcome, which a takeover asks about.
+#include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/run/local_runs.h"
@@ -40,4 +41,23 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
         is_adjacent = is_open;
     }
     return count;
+}
+
+bool takeover_has_new_open(const struct takeovers *takeovers, const struct job *job)
+{
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (attempts_is_unqueried(&job->attempts, due, &job->ownership.epoch) &&
+            takeover_is_unsettled(takeovers, job, due))
+            return true;
+    }
+    return false;
+}
+
+bool takeover_has_declined(const struct takeovers *takeovers, const struct job *job)
+{
+    for (size_t i = 0; i < job->attempts.count; i++)
+        if (placement_is_declined(takeovers->jobs, job, &job->attempts.items[i]))
+            return true;
+    return false;
 }

@@ -182,7 +182,7 @@ static void worker_refuses_a_job_whose_name_may_be_taken(void **state)
     const struct sim_record record =
         sim_job_define(sim, &(struct sim_job){.name = "new", .every_ms = HOURS(1)});
     assert_int_equal(sim_client_put(sim, sim->nodes[SPY], record), SIM_PUT_REFUSED);
-    assert_int_equal(sim_client_put(sim, sim->nodes[0], record), SIM_PUT_ADDED);
+    assert_false(holds(sim->nodes[SPY], "new"));
     scenario_end(sim);
 }
 
