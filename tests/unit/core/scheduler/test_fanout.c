@@ -115,6 +115,13 @@ static void deliver_success(struct ledger_claim claim)
     ledger_apply_row(&core->ingest, &row);
 }
 
+static void answer_roll_call(struct job *job)
+{
+    for (size_t i = 0; i < core->net.paths.count; i++)
+        paths_on_answer(&core->net, &core->net.paths.items[i]->node);
+    fanout_advance(&core->schedule, job);
+}
+
 // To profile it, set FANOUT_NODES, and FANOUT_PERCENT to the size of a batch (0 for single nodes).
 static void rollout_reaches_each_of_thousands_of_nodes_once(void **state)
 {
@@ -126,7 +133,10 @@ static void rollout_reaches_each_of_thousands_of_nodes_once(void **state)
     struct job *job = begin((struct spread){
         .kind = SPREAD_ROLLING, .canary_count = 1, .batch_percent = percent ? (unsigned)atoi(percent) : 10});
     end_task(job, 0, LEDGER_OK); // the canary is this node
-    for (size_t i = 0; i < core->schedule.remote.count; i++) {
+    for (size_t i = 0; i < count - 1; i++) {
+        if (i == core->schedule.remote.count)
+            answer_roll_call(job);
+        assert_true(i < core->schedule.remote.count);
         support_core_advance(core, 1);
         deliver_success(core->schedule.remote.items[i].claim);
     }
