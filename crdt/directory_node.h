@@ -12,6 +12,8 @@ enum { DIRECTORY_NODE_WEIGHT = 100 }; // weight of a node that has no node recor
 
 struct directory_node {
     struct tree_node by_id; // must be the first member
+    struct tree_node by_name, in_peers;
+    struct directory_node *next, *previous; // in id order
     struct node_id id;
     struct public_key key;
     const char *name;

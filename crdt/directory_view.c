@@ -13,7 +13,22 @@ const struct directory_node *directory_find(const struct directory *directory, c
 const struct directory_node *directory_next(const struct directory *directory,
                                             const struct directory_node *last)
 {
-    return last ? tree_find_after(&directory->nodes, &last->id) : tree_find_first(&directory->nodes);
+    return last ? last->next : tree_find_first(&directory->nodes);
+}
+
+const struct directory_node *directory_next_peer(const struct directory *directory,
+                                                 const struct directory_node *last)
+{
+    void *found = last ? tree_find_after(&directory->peers, &last->id) : tree_find_first(&directory->peers);
+    return found ? CONTAINER_OF(found, struct directory_node, in_peers) : NULL;
+}
+
+const struct directory_node *directory_next_named(const struct directory *directory, const char *name,
+                                                  const struct directory_node *last)
+{
+    void *found = tree_find_after(&directory->names, last ? last : &(struct directory_node){.name = name});
+    const struct directory_node *node = found ? CONTAINER_OF(found, struct directory_node, by_name) : NULL;
+    return node && strcmp(node->name, name) == 0 ? node : NULL;
 }
 
 const struct directory_record *directory_find_record(const struct directory *directory,
@@ -64,8 +79,7 @@ void directory_resolve_names(struct directory *directory)
 {
     AUTO_FREE struct directory_node **nodes = base_alloc(directory->nodes.count + 1, sizeof *nodes);
     size_t count = 0;
-    for (struct directory_node *node = tree_find_first(&directory->nodes); node;
-         node = tree_find_after(&directory->nodes, &node->id)) {
+    for (struct directory_node *node = tree_find_first(&directory->nodes); node; node = node->next) {
         node->has_lost_name = node->shares_use = false;
         if (!node->is_revoked)
             nodes[count++] = node;

@@ -16,10 +16,33 @@ enum {
 
 enum origin { FROM_PEER, FROM_CLIENT, FROM_DISK };
 
+static int compare_peer(const struct tree_node *link, const void *id)
+{
+    return directory_node_compare(&CONTAINER_OF((uintptr_t)link, struct directory_node, in_peers)->by_id, id);
+}
+
+static int compare_named(const struct tree_node *link, const void *key)
+{
+    const struct directory_node *node = CONTAINER_OF((uintptr_t)link, struct directory_node, by_name),
+                                *other = key;
+    const int order = strcmp(node->name, other->name);
+    return order ? order : directory_node_compare(&node->by_id, &other->id);
+}
+
+static void clear_nodes(struct directory *directory)
+{
+    while (directory->nodes.count)
+        free(tree_pop_any(&directory->nodes));
+    tree_init(&directory->names, compare_named);
+    tree_init(&directory->peers, compare_peer);
+    directory->last = NULL;
+}
+
 void directory_init(struct directory *directory)
 {
     *directory = (struct directory){0};
     tree_init(&directory->nodes, directory_node_compare);
+    clear_nodes(directory);
     tree_init(&directory->records, directory_record_compare);
     tree_init(&directory->inactive, directory_record_compare);
 }
@@ -30,8 +53,7 @@ void directory_deinit(struct directory *directory)
         directory_record_free(tree_pop_any(&directory->records));
     while (directory->inactive.count)
         directory_record_free(tree_pop_any(&directory->inactive));
-    while (directory->nodes.count)
-        free(tree_pop_any(&directory->nodes));
+    clear_nodes(directory);
     record_queue_deinit(&directory->dropped);
     share_deinit(&directory->shares);
     free(directory->listed);
@@ -194,6 +216,12 @@ static struct directory_node *node_of(struct directory *directory, const struct 
         node->key =
             record->kind == ENVELOPE_ADMISSION ? record->body.admission.node_key : record->body.node.node_key;
         tree_add(&directory->nodes, &node->by_id, &node->id);
+        node->next = tree_find_after(&directory->nodes, &node->id);
+        struct directory_node **back = node->next ? &node->next->previous : &directory->last;
+        node->previous = *back;
+        *back = node;
+        if (node->previous)
+            node->previous->next = node;
     }
     return node;
 }
@@ -276,7 +304,12 @@ static void apply(struct directory *directory, const struct authority_log *log,
     }
     directory_node_add(node, record);
     directory->expelled_count -= node->is_expelled;
+    if (node->name)
+        tree_remove(&directory->names, node);
     directory_node_update(node, log);
+    tree_add(&directory->names, &node->by_name, node);
+    if (directory_node_may_admit(node) && !tree_find(&directory->peers, &node->id))
+        tree_add(&directory->peers, &node->in_peers, &node->id);
     directory->expelled_count += node->is_expelled;
     if (node->is_expelled)
         release(directory, node);
@@ -325,8 +358,7 @@ static void revive(struct directory *directory, const struct authority_log *log)
 
 void directory_recheck(struct directory *directory, const struct authority_log *log)
 {
-    while (directory->nodes.count)
-        free(tree_pop_any(&directory->nodes));
+    clear_nodes(directory);
     while (directory->records.count)
         deactivate(directory, tree_pop_any(&directory->records));
     directory->final_revocations = NULL;

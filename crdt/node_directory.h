@@ -38,6 +38,9 @@
 
 struct directory {
     struct tree nodes;                          // struct directory_node, by node id
+    struct tree names;                          // the same, by name and then by id
+    struct tree peers;                          // those that are or were peers, by id
+    struct directory_node *last;                // the one with the highest id
     struct tree records;                        // valid records (struct directory_record), by record id
     struct tree inactive;                       // records that are invalid now but may become valid again
     struct directory_record *final_revocations; // list of the valid invites that have `is_final`
@@ -102,6 +105,12 @@ const struct directory_node *directory_find(const struct directory *directory, c
 // Iterates over the nodes in id order. Pass NULL to get the first.
 const struct directory_node *directory_next(const struct directory *directory,
                                             const struct directory_node *last);
+// Like directory_next(), for the nodes that are or were peers, and for those with a name. Neither visits the
+// others.
+const struct directory_node *directory_next_peer(const struct directory *directory,
+                                                 const struct directory_node *last);
+const struct directory_node *directory_next_named(const struct directory *directory, const char *name,
+                                                  const struct directory_node *last);
 const struct directory_record *directory_find_record(const struct directory *directory,
                                                      const struct record_id *id);
 // Pops the id of a discarded record, which the caller should delete from disk. Returns false if there is
