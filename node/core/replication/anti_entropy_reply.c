@@ -24,6 +24,10 @@ static bool holds_few_tasks(struct ledger *ledger, const struct node_id *peer, c
 {
     const struct job *job = jobs_find(ledger->jobs, name);
     struct owner_rank rank;
+    if (fleet_is_attached(ledger->fleet, peer))
+        return job && job->row &&
+               (job->spec.is_per_node || definition_lets_any_peer_own(jobs_definition(ledger->jobs, job))) &&
+               worker_are_many(ledger->jobs, NULL);
     if (sample_population(ledger->jobs, job) <= SAMPLE_POPULATION_MIN)
         return false;
     owner_rank(ledger->jobs, job, NULL, 0, &rank);
@@ -49,6 +53,9 @@ static void query_disk(struct ledger *ledger, const struct node_id *from,
         struct effect_query query =
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, job->job, job->from_ms, compare->moment_ms);
         query.skips_digests = holds_few_tasks(ledger, from, job->job);
+        if (query.skips_digests && fleet_is_attached(ledger->fleet, from))
+            query.limit =
+                0; // one run of the others would fill the limit, and hide what this worker did while offline
         memcpy(scan.digest, job->digest, sizeof scan.digest);
         anti_entropy_begin(ledger, &scan, &query);
         low_water_note_omitted(ledger->jobs, job->job, job->omitted_ms);

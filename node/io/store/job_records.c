@@ -225,9 +225,9 @@ int job_records_start(struct database *database, const struct effect_query *quer
     static const char sql[] =
         "SELECT MAX(last) FROM (SELECT ?2 AS last UNION ALL SELECT last + 1 FROM pruned WHERE job = ?1 "
         "UNION ALL SELECT * FROM (SELECT last FROM item "
-        "WHERE job = ?1 AND last >= ?2 ORDER BY last DESC LIMIT 1 OFFSET ?3) "
+        "WHERE ?3 >= 0 AND job = ?1 AND last >= ?2 ORDER BY last DESC LIMIT 1 OFFSET ?3) "
         "UNION ALL SELECT * FROM (SELECT DISTINCT last FROM item "
-        "WHERE job = ?1 AND last >= ?2 ORDER BY last DESC LIMIT 1 OFFSET ?4))";
+        "WHERE ?3 >= 0 AND job = ?1 AND last >= ?2 ORDER BY last DESC LIMIT 1 OFFSET ?4))";
     int64_t limit = query->limit, kept = query->keep_runs ? query->keep_runs : limit, recent_ms = 0;
     int outcome = query->recent_ms ? find_recent(database, query, &recent_ms) : 0;
     if (outcome)
