@@ -48,14 +48,17 @@ struct survey {
     const struct node_id *latest; // the node that determines the horizon; an expelled one only if no other
 };
 
+static const struct definition *constraints_of(const struct jobs *jobs, const struct job *job)
+{
+    return job->former ? job->former : job->spec.runs_anywhere ? NULL : jobs_definition(jobs, job);
+}
+
 // Returns the time up to which `node` may have been eligible for the job. Earlier definitions and earlier
 // labels are not kept, so any node may have matched them.
 static int64_t eligible_until_ms(const struct jobs *jobs, const struct job *job,
                                  const struct directory_node *node)
 {
-    const struct definition *definition = job->former               ? job->former
-                                          : job->spec.runs_anywhere ? NULL
-                                                                    : jobs_definition(jobs, job);
+    const struct definition *definition = constraints_of(jobs, job);
     if (node->is_worker && !(definition && strcmp(definition->node, node->name) == 0)) {
         // Peers claim every attempt that such a worker runs, but an earlier version may have been pinned to
         // it
@@ -163,11 +166,27 @@ static bool is_skipped(const struct jobs *jobs, const struct job *job, const str
            (survey->skips_online && fleet_is_counted(jobs->fleet, &node->id));
 }
 
+// Iterates over the nodes that can have owned the job: the workers that it is pinned to, and then the peers.
+// If it has been pinned elsewhere before, that is any node.
+static const struct directory_node *next_owner(const struct jobs *jobs, const struct job *job,
+                                               const struct directory_node *last)
+{
+    const struct directory *directory = &jobs->self->directory;
+    const struct definition *definition = constraints_of(jobs, job);
+    if (definition && definition->nodes_since)
+        return directory_next(directory, last);
+    if (definition && (!last || !directory_node_may_admit(last)))
+        while ((last = directory_next_named(directory, definition->node, last)))
+            if (!directory_node_may_admit(last))
+                return last;
+    return directory_next_peer(directory, last);
+}
+
 static struct survey survey_nodes(const struct jobs *jobs, const struct job *job, struct survey survey)
 {
     survey.claim.horizon_ms = survey.claim.lost_ms = survey.awaited_ms = EVIDENCE_COMPLETE;
     for (const struct directory_node *node = NULL;
-         !job->spec.is_per_node && (node = directory_next(&jobs->self->directory, node));) {
+         !job->spec.is_per_node && (node = next_owner(jobs, job, node));) {
         if (is_skipped(jobs, job, &survey, node))
             continue;
         const struct contact_span span = contact_history_get(jobs->fleet, &node->id);

@@ -71,6 +71,12 @@ bool placement_is_needed(const struct jobs *jobs, const struct job *job, const s
             (attempt > 1 && jobs_definition(jobs, job)->retry_on == DEFINITION_RETRY_ON_OTHER));
 }
 
+// Returns the nodes among which the job's executors are chosen.
+static const struct owner_view *view_of(struct jobs *jobs, const struct job *job)
+{
+    return job->row && !job->row->allows_workers ? owner_view_peers(jobs) : owner_view_get(jobs);
+}
+
 // --- nodes to avoid ---
 
 struct handicap { // what speaks against a node; lower is better
@@ -124,7 +130,7 @@ bool placement_avoids(struct jobs *jobs, const struct job *job, const struct att
     // The owner cannot tell whether a condition will ever hold on another node.
     if (!own.is_other_user && !job->spec.fanout_kind && jobs_definition(jobs, job)->when.count)
         return false;
-    const struct owner_view *view = owner_view_get(jobs);
+    const struct owner_view *view = view_of(jobs, job);
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     const enum profile profile = fleet_profile(jobs->fleet, node);
     for (size_t i = 0; i < view->count; i++) {
@@ -297,7 +303,7 @@ static struct hash key_of(const struct job *job, const struct attempts_key *key)
 bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *request,
                       struct node_id *ret_node)
 {
-    const struct owner_view *view = owner_view_get(jobs);
+    const struct owner_view *view = view_of(jobs, job);
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     const struct definition *definition = jobs_definition(jobs, job);
     struct choice choice = {.jobs = jobs,

@@ -275,10 +275,10 @@ const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job)
 
 bool jobs_awaits_reply(const struct job *job, const struct node_id *id)
 {
-    for (size_t i = 0; i < jobs_takeover(job)->peer_count; i++)
-        if (node_id_equal(&jobs_takeover(job)->peers[i].id, id))
-            return !jobs_takeover(job)->peers[i].answered;
-    return false;
+    const struct job_takeover *takeover = jobs_takeover(job);
+    size_t at;
+    return sorted_find(SORTED(takeover->peers, takeover->peer_count, sorted_by_node), id, &at) &&
+           !takeover->peers[at].answered;
 }
 
 bool jobs_pause_holds(const struct job *job, int64_t caused_ms)

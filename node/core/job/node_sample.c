@@ -24,10 +24,11 @@ size_t sample_population(struct jobs *jobs, const struct job *job)
 bool sample_choose(struct jobs *jobs, const struct job *job, struct owner_rank *ret_sample)
 {
     struct owner_rank replicas, sample = {0};
-    if (sample_population(jobs, job) <= SAMPLE_POPULATION_MIN)
+    if (owner_view_peers(jobs)->count < 2 * OWNER_REPLICA_COUNT ||
+        sample_population(jobs, job) <= SAMPLE_POPULATION_MIN)
         return false;
     owner_rank(jobs, job, NULL, 0, &replicas);
-    const struct owner_view *view = owner_view_get(jobs);
+    const struct owner_view *view = owner_view_peers(jobs);
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     const size_t first = (size_t)random_below(&jobs->self->random, view->count);
     for (size_t i = 0; i < view->count; i++) {

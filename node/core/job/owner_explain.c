@@ -74,6 +74,8 @@ struct reason owner_explain_clock(const struct jobs *jobs, const struct job *job
 static bool is_zone_unknown(const struct jobs *jobs, const struct job *job)
 {
     size_t unknown_count = 0;
+    if (!job->spec.zone_tag)
+        return false;
     for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
         if (node->is_revoked || !fleet_may_own(jobs->fleet, &node->id) || !jobs_runs_on(jobs, job, &node->id))
             continue;
@@ -194,8 +196,10 @@ struct reason owner_explain(const struct jobs *jobs, const struct job *job)
             return state.reasons;
     for (int matching = 1; matching >= 0; matching--)
         for (const struct directory_node *node = NULL;
-             (node = directory_next(&jobs->self->directory, node));) {
-            if (!is_member(jobs, node) || !is_named(&state, node))
+             (node = definition->node[0]
+                         ? directory_next_named(&jobs->self->directory, definition->node, node)
+                         : directory_next(&jobs->self->directory, node));) {
+            if (!is_member(jobs, node))
                 continue;
             is_found = true;
             if (matching == !find_missing(node, &definition->where))

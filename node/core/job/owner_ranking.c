@@ -94,22 +94,60 @@ struct ranking { // inputs shared by all candidates
     const struct job *job;
     struct jobs_reach reach;
     bool has_worker; // a worker can run the job now, so a peer that cannot is still a useful owner
+    const struct owner_view *peers;
+    struct owner_view_node pinned; // the other worker that the job is pinned to
+    size_t count;                  // candidates: the peers, and then that worker if there is one
 };
+
+static bool is_able_worker(struct jobs *jobs, const struct ranking *ranking,
+                           const struct directory_node *entry)
+{
+    struct owner_view_node node;
+    jobs->self->effort.scores++;
+    return entry && entry->is_worker && jobs_selects(&ranking->reach, entry) &&
+           owner_view_describe(jobs, entry, &node) && owner_may_run(ranking->job, &ranking->reach, &node);
+}
+
+// Returns true if a worker can run the job now. Tries the one that was found last before all others.
+static bool has_worker(struct jobs *jobs, const struct ranking *ranking, const struct node_id *without,
+                       size_t without_count)
+{
+    const struct directory *directory = &jobs->self->directory;
+    struct owners *owners = &jobs->owners;
+    while (owners->worker_count <= ranking->job->index)
+        *APPEND(owners->workers, owners->worker_count, owners->worker_capacity) = (struct node_id){0};
+    struct node_id *hint = &owners->workers[ranking->job->index];
+    if (is_able_worker(jobs, ranking, directory_find(directory, hint)) &&
+        !node_id_is_among(hint, without, without_count))
+        return true;
+    for (const struct directory_node *entry = NULL; (entry = directory_next(directory, entry));)
+        if (is_able_worker(jobs, ranking, entry) && !node_id_is_among(&entry->id, without, without_count)) {
+            *hint = entry->id;
+            return true;
+        }
+    return false;
+}
 
 static struct ranking ranking_of(struct jobs *jobs, const struct job *job, const struct node_id *without,
                                  size_t without_count)
 {
-    const struct owner_view *view = owner_view_get(jobs);
-    struct ranking ranking = {.job = job, .reach = jobs_reach_of(jobs, job)};
-    if (!ranking.reach.definition || !definition_lets_any_peer_own(ranking.reach.definition))
-        return ranking;
-    for (size_t i = 0; i < view->count && !ranking.has_worker; i++) {
-        const struct owner_view_node *node = &view->nodes[i];
-        ranking.has_worker = node->entry->is_worker && owner_may_run(job, &ranking.reach, node) &&
-                             !node_id_is_among(&node->rank.id, without, without_count);
-        jobs->self->effort.scores++;
-    }
+    struct ranking ranking = {.job = job, .reach = jobs_reach_of(jobs, job), .peers = owner_view_peers(jobs)};
+    const struct definition *definition = ranking.reach.definition;
+    bool is_pinned = false;
+    for (const struct directory_node *entry = NULL;
+         definition && !is_pinned &&
+         (entry = directory_next_named(&jobs->self->directory, definition->node, entry));)
+        is_pinned = entry->is_worker && !node_id_equal(&entry->id, &jobs->self->id) &&
+                    jobs_selects(&ranking.reach, entry) && owner_view_describe(jobs, entry, &ranking.pinned);
+    ranking.count = ranking.peers->count + is_pinned;
+    ranking.has_worker = definition && definition_lets_any_peer_own(definition) &&
+                         has_worker(jobs, &ranking, without, without_count);
     return ranking;
+}
+
+static const struct owner_view_node *node_at(const struct ranking *ranking, size_t index)
+{
+    return index < ranking->peers->count ? &ranking->peers->nodes[index] : &ranking->pinned;
 }
 
 struct candidate {
@@ -176,12 +214,11 @@ static void spare_metered(struct first *first)
 void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *without, size_t without_count,
                 struct owner_rank *ret_rank)
 {
-    const struct owner_view *view = owner_view_get(jobs);
     const struct ranking ranking = ranking_of(jobs, job, without, without_count);
     const struct hash key = key_of(job);
     struct first first = {0};
-    for (size_t i = 0; i < view->count; i++) {
-        const struct owner_view_node *node = &view->nodes[i];
+    for (size_t i = 0; i < ranking.count; i++) {
+        const struct owner_view_node *node = node_at(&ranking, i);
         struct candidate candidate = candidate_of(&ranking, node);
         bool is_behind =
             first.count == OWNER_REPLICA_COUNT && candidate.class > first.items[first.count - 1].class;
@@ -205,7 +242,6 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
 static bool is_outranked(struct jobs *jobs, const struct job *job, const struct owner_view_node *node,
                          size_t count, enum owner_class worst)
 {
-    const struct owner_view *view = owner_view_get(jobs);
     const struct ranking ranking = ranking_of(jobs, job, NULL, 0);
     const struct hash key = key_of(job);
     struct candidate own = {.class = CLASS_REPLICA};
@@ -213,12 +249,12 @@ static bool is_outranked(struct jobs *jobs, const struct job *job, const struct 
         own = candidate_of(&ranking, node);
         own.place = rendezvous_draw(&key, &node->rank);
     }
-    for (size_t i = 0; i < view->count; i++) {
-        struct candidate other = candidate_of(&ranking, &view->nodes[i]);
+    for (size_t i = 0; i < ranking.count; i++) {
+        struct candidate other = candidate_of(&ranking, node_at(&ranking, i));
         jobs->self->effort.scores++;
         if (other.class > MIN_OF(own.class, worst))
             continue;
-        other.place = rendezvous_draw(&key, &view->nodes[i].rank);
+        other.place = rendezvous_draw(&key, &node_at(&ranking, i)->rank);
         if (comes_before(&other, &own) && --count == 0)
             return true;
     }
@@ -227,14 +263,14 @@ static bool is_outranked(struct jobs *jobs, const struct job *job, const struct 
 
 bool owner_is_another(struct jobs *jobs, const struct job *job)
 {
-    return is_outranked(jobs, job, owner_view_get(jobs)->own, 1, CLASS_LAST_ELIGIBLE);
+    return is_outranked(jobs, job, owner_view_peers(jobs)->own, 1, CLASS_LAST_ELIGIBLE);
 }
 
 bool owner_is_replica(struct jobs *jobs, const struct job *job)
 {
     if (fleet_is_worker(jobs->fleet, &jobs->self->id))
         return !job->spec.is_per_node && jobs_may_own(jobs, job, &jobs->self->id);
-    if (is_outranked(jobs, job, owner_view_get(jobs)->own, OWNER_REPLICA_COUNT, CLASS_NO_DISK))
+    if (is_outranked(jobs, job, owner_view_peers(jobs)->own, OWNER_REPLICA_COUNT, CLASS_NO_DISK))
         return false;
     if (jobs->self->profile != PROFILE_METERED)
         return true;
@@ -260,7 +296,8 @@ bool owner_may_store(const struct jobs *jobs, const struct job *job, const struc
     struct first first = {0};
     if (fleet_is_worker(jobs->fleet, id))
         return jobs_runs_on(jobs, job, id);
-    for (const struct directory_node *node = NULL; (node = directory_next(&jobs->self->directory, node));) {
+    for (const struct directory_node *node = NULL;
+         (node = directory_next_peer(&jobs->self->directory, node));) {
         if (fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT || node->is_worker ||
             !jobs_reaches(&reach, node))
             continue;
@@ -311,6 +348,8 @@ bool owner_has_work(const struct jobs *jobs)
 void owners_deinit(struct owners *owners)
 {
     free(owners->view.nodes);
+    free(owners->peers.nodes);
+    free(owners->workers);
     free(owners->queue);
     *owners = (struct owners){0};
 }

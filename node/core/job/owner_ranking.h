@@ -53,7 +53,9 @@ struct owners {
     size_t next, end, capacity;
     struct hash fingerprint; // fingerprint of the membership view at the last check
     uint64_t next_ms;        // earliest monotonic time at which membership changes are checked again
-    struct owner_view view;
+    struct owner_view view, peers;
+    struct node_id *workers; // owned; by job index, the worker that could last run the job. Only a hint.
+    size_t worker_count, worker_capacity;
 };
 
 // Computes the job's owner and replicas in this node's view, ignoring the nodes in `without`.

@@ -43,18 +43,21 @@ static uint64_t returning_until_ms(const struct jobs *jobs, const struct members
     if (!member || member->confirmed_ms <= returned_ms + OWNER_SETTLE_MS)
         return 0;
     uint64_t until_ms = member->confirmed_ms + fleet_returning_ms(jobs->fleet);
+    if (member->is_attached) // a crowd that returns causes one ranking per second
+        until_ms = timer_next_second_ms(until_ms);
     return until_ms > jobs->self->now_ms ? until_ms : 0;
 }
 
-static void add(struct jobs *jobs, struct owner_view *view, const struct directory_node *entry,
-                uint64_t returned_ms)
+// Returns false if the node takes no part in the ranking. Lowers `until_ms` of the view to the end of its
+// return.
+static bool describe(struct jobs *jobs, struct owner_view *view, const struct directory_node *entry,
+                     struct owner_view_node *node)
 {
     bool is_self = node_id_equal(&entry->id, &jobs->self->id);
     const struct members_node *member = is_self ? NULL : gossip_find(jobs->fleet->gossip, &entry->id);
-    if (!is_self && (!member || !members_is_counted(member)))
-        return;
-    uint64_t until_ms = returning_until_ms(jobs, member, returned_ms);
-    struct owner_view_node *node = APPEND(view->nodes, view->count, view->capacity);
+    if (entry->is_revoked || (!is_self && (!member || !members_is_counted(member))))
+        return false;
+    uint64_t until_ms = returning_until_ms(jobs, member, view->returned_ms);
     *node = (struct owner_view_node){
         .entry = entry,
         .rank = {.id = entry->id, .weight = entry->weight},
@@ -71,6 +74,8 @@ static void add(struct jobs *jobs, struct owner_view *view, const struct directo
     memcpy(node->rank.salt, entry->salt, sizeof node->rank.salt);
     if (until_ms)
         view->until_ms = MIN_OF(view->until_ms, until_ms);
+    jobs->fleet->recheck_ms = MIN_OF(jobs->fleet->recheck_ms, view->until_ms);
+    return true;
 }
 
 static void hash_member(const struct jobs *jobs, const struct members_node *member, struct hasher *hasher)
@@ -120,7 +125,7 @@ static struct hash hash_view(const struct jobs *jobs, bool has_workers)
     if (has_workers)
         hasher_add_u64(&hasher, jobs->self->directory.generation);
     for (const struct directory_node *node = NULL;
-         !has_workers && (node = directory_next(&jobs->self->directory, node));)
+         !has_workers && (node = directory_next_peer(&jobs->self->directory, node));)
         if (!node->is_worker && !node->is_revoked)
             hasher_add(&hasher, &node->record, sizeof node->record);
     hasher_add_u64(&hasher, jobs->self->table.secret_generation);
@@ -162,9 +167,20 @@ const struct owner_view_node *owner_view_find(const struct owner_view *view, con
                                                                                      : NULL;
 }
 
-const struct owner_view *owner_view_get(struct jobs *jobs)
+static void add(struct jobs *jobs, struct owner_view *view, const struct directory_node *entry)
 {
-    struct owner_view *view = &jobs->owners.view;
+    struct owner_view_node node;
+    size_t at = view->count;
+    if (!describe(jobs, view, entry, &node))
+        return;
+    while (at && compare_view_node(&view->nodes[at - 1], &entry->id) > 0)
+        at--;
+    *SORTED_INSERT(view->nodes, view->count, view->capacity, at) = node;
+}
+
+static const struct owner_view *refresh(struct jobs *jobs, struct owner_view *view, bool has_workers)
+{
+    const struct directory *directory = &jobs->self->directory;
     const struct owner_view_key key = {.members = gossip_members(jobs->fleet->gossip)->change_count,
                                        .directory = jobs->self->directory.generation,
                                        .returned_ms = jobs->fleet->returned_ms,
@@ -178,14 +194,30 @@ const struct owner_view *owner_view_get(struct jobs *jobs)
     view->key = key;
     view->count = 0;
     view->until_ms = UINT64_MAX;
-    const uint64_t returned_ms = own_return_ms(jobs);
-    for (const struct directory_node *entry = NULL; (entry = directory_next(&jobs->self->directory, entry));)
-        if (!entry->is_revoked)
-            add(jobs, view, entry, returned_ms);
-    jobs->fleet->recheck_ms = MIN_OF(jobs->fleet->recheck_ms, view->until_ms);
-    view->own = NULL;
-    for (size_t i = 0; i < view->count; i++)
-        if (node_id_equal(&view->nodes[i].rank.id, &jobs->self->id))
-            view->own = &view->nodes[i];
+    view->returned_ms = own_return_ms(jobs);
+    const struct directory_node *own = directory_find(directory, &jobs->self->id), *entry = NULL;
+    while ((entry = has_workers ? directory_next(directory, entry) : directory_next_peer(directory, entry)))
+        if (entry != own && (has_workers || !entry->is_worker))
+            add(jobs, view, entry);
+    if (own)
+        add(jobs, view, own);
+    view->own = owner_view_find(view, &jobs->self->id);
     return view;
+}
+
+const struct owner_view *owner_view_get(struct jobs *jobs)
+{
+    return refresh(jobs, &jobs->owners.view, true);
+}
+
+const struct owner_view *owner_view_peers(struct jobs *jobs)
+{
+    return refresh(jobs, &jobs->owners.peers, false);
+}
+
+bool owner_view_describe(struct jobs *jobs, const struct directory_node *entry,
+                         struct owner_view_node *ret_node)
+{
+    (void)owner_view_peers(jobs);
+    return entry && describe(jobs, &jobs->owners.peers, entry, ret_node);
 }

@@ -32,7 +32,8 @@ struct owner_view {
     size_t count, capacity;
     // This node's entry, or NULL if this node does not take part in the ranking
     const struct owner_view_node *own;
-    uint64_t until_ms; // monotonic time at which the first node stops being `is_returning`
+    uint64_t returned_ms; // when this node itself came back
+    uint64_t until_ms;    // monotonic time at which the first node stops being `is_returning`
     // Cache key: the view is rebuilt when any of these inputs changes.
     struct owner_view_key {
         uint64_t members, directory, returned_ms, clock_error_ms;
@@ -48,6 +49,11 @@ struct hash owner_view_peers_hash(const struct jobs *jobs);
 // Returns the cached list of the nodes that take part in owner ranking, rebuilding it if it is out of date.
 // The next call may invalidate the result.
 const struct owner_view *owner_view_get(struct jobs *jobs);
+// The same for only the peers and this node, at a cost that does not depend on the number of workers.
+const struct owner_view *owner_view_peers(struct jobs *jobs);
+// Computes the entry of one node. Returns false if `entry` is NULL or takes no part in the ranking.
+bool owner_view_describe(struct jobs *jobs, const struct directory_node *entry,
+                         struct owner_view_node *ret_node);
 const struct owner_view_node *owner_view_find(const struct owner_view *view, const struct node_id *id);
 
 #endif

@@ -170,7 +170,12 @@ const struct directory_node *jobs_next_node(const struct jobs *jobs, const struc
                                             const struct directory_node *last)
 {
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
-    while ((last = directory_next(&jobs->self->directory, last)))
+    const struct directory *directory = &jobs->self->directory;
+    const char *pin = reach.definition ? reach.definition->node : "";
+    const bool has_workers = reach.definition && definition_allows_workers(reach.definition);
+    while ((last = pin[0]        ? directory_next_named(directory, pin, last)
+                   : has_workers ? directory_next(directory, last)
+                                 : directory_next_peer(directory, last)))
         if (jobs_selects(&reach, last) && fleet_state_of(jobs->fleet, &last->id) != FLEET_LEFT &&
             !fleet_is_obsolete(jobs->fleet, last))
             break;

@@ -204,7 +204,8 @@ struct contact_span contact_history_get(const struct fleet *fleet, const struct 
 static bool reaches_half(const struct fleet *fleet)
 {
     size_t count = 0, reached = 0;
-    for (const struct directory_node *node = NULL; (node = directory_next(&fleet->self->directory, node));) {
+    for (const struct directory_node *node = NULL;
+         (node = directory_next_peer(&fleet->self->directory, node));) {
         count += !node->is_worker && fleet_state_of(fleet, &node->id) != FLEET_LEFT;
         reached += !node->is_worker && fleet_is_counted(fleet, &node->id);
     }

@@ -62,7 +62,7 @@ bool fleet_is_old_peer(const struct fleet *fleet, const struct directory_node *n
 const struct directory_node *fleet_find_old_peer(const struct fleet *fleet)
 {
     const struct directory_node *node = NULL;
-    while ((node = directory_next(&fleet->self->directory, node)) && !fleet_is_old_peer(fleet, node))
+    while ((node = directory_next_peer(&fleet->self->directory, node)) && !fleet_is_old_peer(fleet, node))
         continue;
     return node;
 }
@@ -325,9 +325,7 @@ bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id
 {
     bool is_found = false, is_here = false;
     for (const struct directory_node *node = NULL;
-         !is_here && (node = directory_next(&fleet->self->directory, node));) {
-        if (strcmp(node->name, name) != 0)
-            continue;
+         !is_here && (node = directory_next_named(&fleet->self->directory, name, node));) {
         *ret_id = node->id;
         is_found = true;
         is_here = !is_absent(state_of(fleet, &node->id));

@@ -133,7 +133,7 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
     else if (!is_first && must_yield(takeovers, job))
         takeover_drop(takeovers, job);
     if (!is_first && !rank.none_eligible && job->ownership.role == OWNER_STATE_OWNER &&
-        takeovers->self->directory.nodes.count > JOBS_QUERIED_MAX)
+        takeovers->self->directory.peers.count > JOBS_QUERIED_MAX)
         owner_recheck_later(takeovers->jobs, job); // in case no takeover request comes
     takeover_check(takeovers, job);
     if (job->ownership.role == OWNER_STATE_OWNER)
@@ -173,7 +173,7 @@ void owner_all(struct takeovers *takeovers)
     takeovers->fleet->recheck_ms = UINT64_MAX;
     throttle(takeovers);
     // Force a rebuild of the cached view, including which nodes have only just come back online.
-    takeovers->jobs->owners.view.count = 0;
+    takeovers->jobs->owners.view.count = takeovers->jobs->owners.peers.count = 0;
     for (size_t i = 0; i < takeovers->jobs->count; i++)
         owner_enqueue(takeovers->jobs, takeovers->jobs->items[i]);
 }

@@ -131,7 +131,7 @@ static void add_rival(struct takeovers *takeovers, struct job *job, const struct
 // Returns true if a takeover cannot query all the nodes that may have returned, and so may overlook an owner.
 static bool may_overlook_owner(const struct takeovers *takeovers)
 {
-    return takeovers->self->directory.nodes.count > JOBS_QUERIED_MAX;
+    return takeovers->self->directory.peers.count > JOBS_QUERIED_MAX;
 }
 
 void takeover_ask(struct takeovers *takeovers, struct job *job, const struct node_id *id)

@@ -330,7 +330,7 @@ static bool may_lack_reports(const struct schedule *schedule, const struct job *
     const int64_t age_ms = self->wall_ms - services_revised_ms(schedule->jobs, job);
     const uint64_t online_ms = self->now_ms - schedule->fleet->returned_ms;
     size_t online_count = 0, lost_count = 0;
-    for (const struct directory_node *node = NULL; (node = directory_next(&self->directory, node));) {
+    for (const struct directory_node *node = NULL; (node = directory_next_peer(&self->directory, node));) {
         const bool is_offline = fleet_is_offline(schedule->fleet, &node->id);
         online_count += !node->is_worker && !is_offline;
         lost_count +=

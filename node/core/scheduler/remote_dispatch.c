@@ -358,11 +358,17 @@ static bool advance_item(struct schedule *schedule, struct remote_dispatch_item 
 void remote_dispatch_send(struct schedule *schedule)
 {
     struct remote_dispatch *remote = &schedule->remote;
+    enum { ITEMS_PER_MS = 128 }; // thousands of tasks must not be visited after each of their results
     size_t kept = 0;
+    if (schedule->self->now_ms < remote->pause_end_ms) {
+        timer_start(&schedule->self->timers, &remote->pause_timer, remote->pause_end_ms, NULL, NULL);
+        return;
+    }
     for (size_t i = 0; i < remote->count; i++)
         if (advance_item(schedule, &remote->items[i]) && kept++ != i)
             remote->items[kept - 1] = remote->items[i];
     remote->count = kept;
+    remote->pause_end_ms = schedule->self->now_ms + kept / ITEMS_PER_MS;
 }
 
 // --- executors without a path ---

@@ -70,8 +70,9 @@ struct remote_dispatch {
     size_t count, capacity;
     struct node_id *unreachable; // owned; live nodes that were given up as executors for lack of a path
     size_t unreachable_count, unreachable_capacity;
-    uint64_t search_ms; // monotonic time of the next search for paths to those nodes
-    struct timeout search_timer, offer_timer;
+    uint64_t search_ms;    // monotonic time of the next search for paths to those nodes
+    uint64_t pause_end_ms; // monotonic time before which `items` is not gone through again
+    struct timeout search_timer, offer_timer, pause_timer;
 };
 
 void remote_dispatch_deinit(struct remote_dispatch *remote);

@@ -247,10 +247,9 @@ static const struct view_set *peers_of(struct worker_views *views)
         return &views->peers;
     views->directory_generation = directory->generation;
     views->peers.count = 0;
-    views->effort += directory->nodes.count;
-    for (const struct directory_node *node = NULL; (node = directory_next(directory, node));)
-        if (directory_node_may_admit(node))
-            add_proof(views->self, &views->peers, &node->id);
+    views->effort += directory->peers.count;
+    for (const struct directory_node *node = NULL; (node = directory_next_peer(directory, node));)
+        add_proof(views->self, &views->peers, &node->id);
     sort(&views->peers);
     return &views->peers;
 }

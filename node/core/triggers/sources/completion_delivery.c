@@ -23,8 +23,9 @@ struct holders {
 
 static void add_holder(struct holders *holders, const struct node_id *id)
 {
-    if (!node_id_is_among(id, holders->ids, holders->count))
-        *APPEND(holders->ids, holders->count, holders->capacity) = *id;
+    size_t at;
+    if (!sorted_find(SORTED(holders->ids, holders->count, sorted_by_node), id, &at))
+        *SORTED_INSERT(holders->ids, holders->count, holders->capacity, at) = *id;
 }
 
 // Adds the job's owner and replicas to `holders` and, for a per-node job, every node that runs it.
