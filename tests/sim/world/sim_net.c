@@ -75,8 +75,10 @@ void sim_net_free(struct sim_net *net)
     for (size_t i = 0; i < net->streams.count; i++)
         if (net->streams.items[i])
             stream_free(net->streams.items[i]);
-    for (size_t i = 0; i < net->node_count; i++)
+    for (size_t i = 0; i < net->node_count; i++) {
         free(net->of_node[i].items);
+        hash_index_deinit(&net->of_node[i].numbers);
+    }
     free(net->streams.items);
     free(net->of_node);
     free(net->cuts);
@@ -182,10 +184,24 @@ static int end_of(const struct sim_stream *stream, const struct sim_node *node, 
     return -1;
 }
 
+enum { SCANNED_COUNT = 64 }; // a node's further streams are indexed
+
+static void index_end(struct sim_stream *stream, int end)
+{
+    const struct sim_node *node = stream->nodes[end];
+    struct sim_streams *streams = &node->sim->net->of_node[node->index];
+    if (streams->count > SCANNED_COUNT)
+        hash_index_put(&streams->numbers, node->process << 40 ^ stream->numbers[end], stream->number / 2);
+}
+
 static struct sim_stream *find(const struct sim_node *node, uint64_t number, int *ret_end)
 {
     const struct sim_streams *streams = &node->sim->net->of_node[node->index];
-    for (size_t i = streams->count; i-- > 0;) {
+    const size_t at = hash_index_get(&streams->numbers, node->process << 40 ^ number);
+    struct sim_stream *indexed = at ? node->sim->net->streams.items[at] : NULL;
+    if (indexed && (*ret_end = end_of(indexed, node, number)) >= 0)
+        return indexed;
+    for (size_t i = 0; i < streams->count; i++) {
         struct sim_stream *stream = streams->items[i];
         int end = end_of(stream, node, number);
         if (end < 0)
@@ -201,6 +217,8 @@ static bool has_socket(const struct sim_node *node, int new_end)
 {
     const struct sim_streams *streams = &node->sim->net->of_node[node->index];
     size_t counts[2] = {0};
+    if (streams->count + LIMIT_DIALED_STREAM_COUNT < node->sim->net->stream_count_max)
+        return true;
     for (size_t i = 0; i < streams->count; i++)
         for (int end = 0; end < 2; end++)
             counts[end] += streams->items[i]->nodes[end] == node && streams->items[i]->is_open[end];
@@ -321,6 +339,7 @@ static void accept_stream(struct sim *sim, struct sim_stream *stream)
     stream->numbers[1] = stream->number;
     stream->processes[1] = stream->nodes[1]->process;
     stream->is_open[1] = true;
+    index_end(stream, 1);
     stream->used_ms = sim->now_ms;
     post(stream, 1, delay_ms, (struct event){.kind = EVENT_STREAM_OPENED, .is.stream.accepted = true},
          (struct bytes){0});
@@ -402,6 +421,7 @@ void sim_net_open(struct sim_node *from, uint64_t number, const struct address *
     add_to(&sim->net->of_node[from->index], stream);
     if (stream->nodes[1] != from)
         add_to(&sim->net->of_node[stream->nodes[1]->index], stream);
+    index_end(stream, 0);
     if (can_dial)
         send_syn(sim, NULL, stream->number);
     else

@@ -12,6 +12,7 @@
 
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
+#include "proto/base/hash_index.h"
 
 struct sim;
 struct sim_node;
@@ -20,6 +21,7 @@ struct sim_stream;
 struct sim_streams {
     struct sim_stream **items;
     size_t count, capacity;
+    struct hash_index numbers; // of a node: its own number for a stream -> the index in `sim_net.streams`
 };
 
 struct sim_net {
