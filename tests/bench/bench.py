@@ -26,6 +26,7 @@ import ad_hoc  # noqa: E402
 import at_most_once  # noqa: E402
 import batches  # noqa: E402
 import budgets  # noqa: E402
+import devices  # noqa: E402
 import failover  # noqa: E402
 import flash  # noqa: E402
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
@@ -317,6 +318,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "output": transfer.measure_output, "catch-up": transfer.measure_catch_up,
          "successor": measure_successor, "http": serving.measure,
          "metered": metered.measure, "scale": scale.measure, "budgets": budgets.measure,
+         "devices": devices.measure, "thousand": scale.measure_thousand,
          "at-most-once": functools.partial(at_most_once.measure, build=BUILD),
          "outbound": failover.measure_outbound, "drain": failover.measure_drain, "regression": regression.measure,
          "kill": regression.measure_kill}

@@ -50,3 +50,10 @@ def measure(table, _rounds):
     plot(curves, os.path.join(ROOT, "build", "scale.png"))
     peak_gb = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss * 1024 / 1e9
     table.remark(f"scale: the plot is in build/scale.png; the largest simulation took {peak_gb:.1f} GB")
+
+
+def measure_thousand(table, _rounds):
+    before_s = os.times().children_user
+    process = subprocess.run([os.path.join(os.path.dirname(PROGRAM), "scenario_hundreds"), "1000", "extra_*"], check=False)
+    table.add("scenarios on 1,000 simulated peers: CPU", os.times().children_user - before_s, None, "s")
+    table.remark(f"thousand: the scenarios {'FAILED' if process.returncode else 'passed'}")

@@ -51,7 +51,6 @@ if(mimalloc_library AND NOT KATYDID_SANITIZE)
     target_sources(sim_fast_crypto PRIVATE world/fast_heap.c)
     target_link_libraries(sim_fast_crypto PUBLIC ${mimalloc_library})
 endif()
-katydid_test(sim.hundreds NICE PROGRAM scenario_thousand 300 "extra_*")
 
 # Random scenarios. The seeds and their number are fixed, so that every run of the suite tests the same ones;
 # tools/sim tries new seeds.

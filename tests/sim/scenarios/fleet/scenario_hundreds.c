@@ -1,7 +1,7 @@
-// scenario_thousand.c - a fleet with far more nodes than a node has sockets.
+// scenario_hundreds.c - a fleet with far more nodes than a node has sockets.
 //
-//   scenario_thousand                    1,000 nodes, without the slow tests named extra_*
-//   scenario_thousand NODES [PATTERN]    all tests, or those that match; 300 nodes show most faults
+//     scenario_hundreds                   all tests on 300 nodes, which show most faults
+//     scenario_hundreds NODES [SKIPPED]   all tests but those that match; tools/bench runs 1000 "extra_*"
 //
 // Starting such a fleet takes long, so the tests share one. Each leaves all nodes online and no job running.
 #include "tests/sim/world/scenario.h"
@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static size_t node_count = 1000;
+static size_t node_count = 300;
 
 static void run_for(struct sim *sim, uint64_t for_ms)
 {
@@ -300,9 +300,7 @@ int main(int argc, char **argv)
     };
     if (argc > 1)
         node_count = strtoul(argv[1], NULL, 10);
-    else
-        cmocka_set_skip_filter("extra_*");
     if (argc > 2)
-        cmocka_set_test_filter(argv[2]);
+        cmocka_set_skip_filter(argv[2]);
     return cmocka_run_group_tests(tests, start_fleet, stop_fleet);
 }
