@@ -54,6 +54,7 @@ static enum signer_verdict judge_by_versions(const struct table_job *versions, u
 {
     enum signer_verdict verdict = SIGNER_REFUSED;
     int64_t until_ms = INT64_MAX, unknown_ms = 0, recreated_ms = 0, selected_ms = 0, created_ms = 0;
+    int64_t deleted_ms = 0;
     const uint64_t subject = incarnation ? incarnation : versions->incarnation;
     const struct table_record *newer = NULL;
     for (const struct table_record *record = NULL;
@@ -66,6 +67,7 @@ static enum signer_verdict judge_by_versions(const struct table_job *versions, u
             unknown_ms = MAX_OF(unknown_ms, selected_ms);
         if (record->incarnation >= subject)
             recreated_ms = record->incarnation > subject ? signed_ms : 0;
+        deleted_ms = recreated_ms ? recreated_ms : deleted_ms;
         selected_ms = 0;
         if (record->kind == TABLE_RECORD_DEFINITION && record->incarnation >= incarnation) {
             CLEANUP(arena_deinit) struct arena arena = {0};
@@ -82,12 +84,13 @@ static enum signer_verdict judge_by_versions(const struct table_job *versions, u
         newer = record;
     }
     unknown_ms = MAX_OF(unknown_ms, MAX_OF(selected_ms, recreated_ms));
-    const enum signer_verdict by_unknown = signer_judge(statement, signer, NULL, unknown_ms);
+    if (directory_node_matched_until_ms(signer, is_peer, NULL) > created_ms)
+        return MAX_OF(verdict, signer_judge(statement, signer, NULL, unknown_ms));
     // A node that was never a peer while the job existed gets no benefit of the doubt, but is not reported
-    // either.
-    if (directory_node_matched_until_ms(signer, is_peer, NULL) <= created_ms)
-        return verdict == SIGNER_REFUSED && by_unknown != SIGNER_REFUSED ? SIGNER_NOT_YET : verdict;
-    return MAX_OF(verdict, by_unknown);
+    // either. A deletion does not say whether this node has missed the last versions.
+    const enum signer_verdict by_unknown =
+        signer_judge(statement, signer, NULL, MAX_OF(unknown_ms, deleted_ms));
+    return verdict == SIGNER_REFUSED && by_unknown != SIGNER_REFUSED ? SIGNER_NOT_YET : verdict;
 }
 
 static enum signer_verdict judge_worker(const struct jobs *jobs, const char *name, uint64_t incarnation,

@@ -213,6 +213,23 @@ static void labels_selectors_and_roles_bring_and_remove_jobs(void **state)
     scenario_end(sim);
 }
 
+static void peer_that_missed_a_deleted_version_blames_no_worker(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3);
+    define(sim, (struct sim_job){.name = "job", .node = "n4"});
+    sim_run(sim, SECONDS(5));
+    sim_node_power_cut(sim->nodes[1]);
+    define(sim, (struct sim_job){.name = "job", .node = "n5", .nodes_since_ms = sim_wall_ms(sim)});
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(starts_on(sim, "job", 4), 1);
+    scenario_delete(sim->nodes[0], "job");
+    define(sim, (struct sim_job){.name = "job", .node = "n1"});
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(3));
+    scenario_end(sim);
+}
+
 static void withdrawal_lasts_and_loses_no_history(void **state)
 {
     (void)state;
@@ -382,6 +399,7 @@ int main(int count, char **arguments)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(worker_sees_nothing_of_other_nodes_work),
         cmocka_unit_test(worker_refuses_a_job_whose_name_may_be_taken),
+        cmocka_unit_test(peer_that_missed_a_deleted_version_blames_no_worker),
         cmocka_unit_test(labels_selectors_and_roles_bring_and_remove_jobs),
         cmocka_unit_test(withdrawal_lasts_and_loses_no_history),
         cmocka_unit_test(causes_pass_between_workers),
