@@ -229,5 +229,6 @@ bool signer_was_unaware(const struct jobs *jobs, const char *job, const struct n
         return false;
     statement.began_ms = statement.written_ms =
         0; // asks whether the statement would have counted at any time
-    return judge_by_versions(versions, of ? of->incarnation : 0, &statement, signer) != SIGNER_REFUSED;
+    // A message may be about any incarnation, including one that this node never saw.
+    return judge_by_versions(versions, of ? of->incarnation : 1, &statement, signer) != SIGNER_REFUSED;
 }

@@ -5,6 +5,7 @@
 #include "node/core/core_state.h"
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
 #include "proto/base/arena.h"
 #include "proto/base/bytes.h"
@@ -73,7 +74,10 @@ static void check_refusals(struct sim *sim, const struct core *core)
             FIND_BY(core->fleet.refusals.items, core->fleet.refusals.count, node, &identity->id);
         if (sim->nodes[i]->is_malicious || !node || directory_node_may_admit(node))
             continue;
-        if (entry && (entry->kind || entry->job[0]))
+        // A worker may have known an edit before this node. `status` too judges such a job again.
+        if (entry &&
+            (entry->kind || (entry->job[0] && signer_check_executor(&core->jobs, entry->job, &identity->id) !=
+                                                  SIGNER_SELECTED)))
             sim_fail(sim, "honest worker %s was refused: %s", identity->name,
                      entry->kind ? entry->kind : entry->job);
         for (size_t k = 0; k < core->ingest.held.count; k++)

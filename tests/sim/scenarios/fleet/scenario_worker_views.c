@@ -294,6 +294,49 @@ static void causes_pass_between_workers(void **state)
     scenario_end(sim);
 }
 
+static void event_arrives_although_other_workers_have_filled_the_set(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(4);
+    struct event_set *events = &home_of(sim->nodes[SPY])->core->self.events;
+    events->shares.entry_counts[SHARE_WORKER] += LIMIT_EVENT_COUNT_MAX;
+    for (size_t i = 0; i <= EVENT_SET_WORKER_COUNT_MIN; i++)
+        emit(sim->nodes[SPY], true, "go");
+    sim_run(sim, SECONDS(2));
+    assert_int_equal(events->count, EVENT_SET_WORKER_COUNT_MIN);
+    scenario_end(sim);
+}
+
+static void count_overload(const struct control_reply *reply, void *count)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.problem_count; i++) {
+        const enum reason_code code = reason_code(reply->is.status.problems[i]);
+        *(size_t *)count += code == REASON_FINDING_OVERLOADED || code == REASON_FINDING_SOCKETS_FULL;
+    }
+}
+
+static void peer_with_few_sockets_admits_a_crowd_and_says_so(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(1, 1, 260, "2026-09-22 10:00:00");
+    size_t count = 0;
+    define(sim, (struct sim_job){
+                    .name = "all", .at_ms = sim_wall_ms(sim) + 4000, .spread = DEFINITION_SPREAD_ALL});
+    sim_run(sim, SECONDS(4) + 500);
+    assert_int_equal(scenario_starts(sim, "all"), sim->node_count);
+    for (size_t i = 1; i < sim->node_count; i++) // all call at once, without their usual jitter
+        (void)!links_dial(&sim->nodes[i]->core->net, &sim->nodes[0]->identity->id);
+    sim_node_stop(sim->nodes[0]);
+    sim_run(sim, SECONDS(1));
+    sim_node_continue(sim->nodes[0]);
+    sim_run(sim, SECONDS(6));
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = ""},
+                     count_overload, &count);
+    assert_int_equal(count, 2);
+    assert_true(scenario_all_connected(sim, NULL));
+    scenario_end(sim);
+}
+
 static bool sees_dead_worker(struct sim *sim, void *peer)
 {
     for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
@@ -372,26 +415,31 @@ static void do_something(struct sim *sim)
         define(sim, job);
 }
 
+static void run_at_random(uint64_t seed)
+{
+    struct sim *sim = begin(seed);
+    sim_firewall_set(sim->nodes[4], SIM_FIREWALL_NAT);
+    for (size_t i = 0; i < 40 && !sim->failure[0]; i++) {
+        do_something(sim);
+        sim_run(sim, sim_random(sim, SECONDS(8)));
+    }
+    sim_net_heal_all(sim);
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        if (!sim->nodes[i]->is_on)
+            sim_node_switch_on(sim->nodes[i]);
+    sim_run(sim, MINUTES(2));
+    expect_agreement(sim);
+    scenario_end(sim);
+}
+
 // SIM_SEEDS sets the number of random runs.
 static void views_and_rosters_converge_after_random_changes(void **state)
 {
     (void)state;
     const char *count = getenv("SIM_SEEDS");
-    for (uint64_t seed = 0; seed < (count ? strtoull(count, NULL, 10) : 12); seed++) {
-        struct sim *sim = begin(seed);
-        sim_firewall_set(sim->nodes[4], SIM_FIREWALL_NAT);
-        for (size_t i = 0; i < 40 && !sim->failure[0]; i++) {
-            do_something(sim);
-            sim_run(sim, sim_random(sim, SECONDS(8)));
-        }
-        sim_net_heal_all(sim);
-        for (size_t i = 0; i < NODE_COUNT; i++)
-            if (!sim->nodes[i]->is_on)
-                sim_node_switch_on(sim->nodes[i]);
-        sim_run(sim, MINUTES(2));
-        expect_agreement(sim);
-        scenario_end(sim);
-    }
+    run_at_random(98); // a worker returns with a deleted job that a peer has missed
+    for (uint64_t seed = count ? strtoull(count, NULL, 10) : 12; seed-- > 0;)
+        run_at_random(seed);
 }
 
 int main(int count, char **arguments)
@@ -400,6 +448,8 @@ int main(int count, char **arguments)
         cmocka_unit_test(worker_sees_nothing_of_other_nodes_work),
         cmocka_unit_test(worker_refuses_a_job_whose_name_may_be_taken),
         cmocka_unit_test(peer_that_missed_a_deleted_version_blames_no_worker),
+        cmocka_unit_test(event_arrives_although_other_workers_have_filled_the_set),
+        cmocka_unit_test(peer_with_few_sockets_admits_a_crowd_and_says_so),
         cmocka_unit_test(labels_selectors_and_roles_bring_and_remove_jobs),
         cmocka_unit_test(withdrawal_lasts_and_loses_no_history),
         cmocka_unit_test(causes_pass_between_workers),
