@@ -250,7 +250,9 @@ void sim_ownership_stepped(struct sim *sim, struct sim_node *node)
         track_job(sim, node, node->core->jobs.items[i]);
     for (size_t i = 0; node->identity->is_worker && i < MIN_OF(sim->jobs->name_count, (size_t)TRACKED_MAX);
          i++)
-        if (has_left_view(node, sim->jobs->names[i].full))
+        if (i * sim->node_count < sim->check->hold_count &&
+            sim->check->holds[i * sim->node_count + node->index].was_withdrawn &&
+            has_left_view(node, sim->jobs->names[i].full))
             *hold_of(sim, sim->jobs->names[i].full, node->index) =
                 (struct sim_ownership){.was_withdrawn = true};
 }

@@ -1,12 +1,13 @@
 // worker_fleet.c - five peers and many workers: checks that every task is accounted for, and measures the
 // costs.
 //
-//     sim_worker_fleet WORKERS [--lan]     prints lines of "phase role quantity value"
+//     sim_worker_fleet WORKERS [--lan | --jobs]     prints lines of "phase role quantity value"
 //
 // All nodes boot at once. After an idle phase come a scheduled job on all nodes and a rollout, during which
 // the rollout's owner and a tenth of the workers lose power. The workers are behind NAT and have the profile
 // `wan`, unless --lan puts them on the peers' subnet. The phases have fixed lengths, so that fleets of
-// different sizes can be compared.
+// different sizes can be compared. With --jobs there are also 1,000 jobs of the peers and one that is pinned
+// to each worker, none of them due.
 //
 // Values are means over the nodes of a role. Traffic is bytes per second, sent and received, with IPv4, UDP
 // and TCP headers. Memory is the heap of the core in MB. CPU is ms per second in core_step(), without
@@ -200,6 +201,21 @@ static void define(struct sim_job job, uint64_t due_in_ms)
     scenario_define(sim->nodes[0], &job);
 }
 
+static void define_resting_jobs(void)
+{
+    enum { PEER_JOB_COUNT = 1000 };
+    static char names[LIMIT_MEMBER_COUNT_MAX + PEER_JOB_COUNT][NAME_SIZE];
+    for (size_t i = PEER_COUNT; i < sim->node_count + PEER_JOB_COUNT; i++) {
+        struct sim_job job = {.name = names[i], .at_ms = sim_wall_ms(sim) + (int64_t)HOURS(24)};
+        snprintf(names[i], sizeof names[i], "rest-%zu", i);
+        if (i < sim->node_count) {
+            job.node = sim->nodes[i]->identity->name;
+            job.workers = DEFINITION_WORKERS_YES;
+        }
+        scenario_define(sim->nodes[0], &job);
+    }
+}
+
 static void run_on_all(void)
 {
     define((struct sim_job){.name = "each", .spread = DEFINITION_SPREAD_ALL}, SECONDS(20));
@@ -238,6 +254,8 @@ int main(int argc, char **argv)
     struct rusage usage;
     setvbuf(stdout, NULL, _IOLBF, 0);
     boot(argc > 1 ? strtoul(argv[1], NULL, 10) : 100, argc > 2 && strcmp(argv[2], "--lan") == 0);
+    if (argc > 2 && strcmp(argv[2], "--jobs") == 0)
+        define_resting_jobs();
     end_phase("boot", MINUTES(2));
     end_phase("idle", MINUTES(1));
     run_on_all();

@@ -9,7 +9,7 @@
 
 enum {
     FIRST_DESCRIPTOR = -1000, // descriptors count down from here
-    DIRECTORY_COUNT_MAX = 4096,
+    DIRECTORY_COUNT_MAX = 32768,
     FILE_COUNT_MAX = 8,
 };
 
