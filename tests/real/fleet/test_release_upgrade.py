@@ -98,7 +98,8 @@ class ReleaseUpgrade(fleet_case.FleetCase):
         editor.run("set", "cron", "--env", f"EDIT={value}")
         editor.run("set", "edited", "--env", f"EDIT={value}")
         for node in self.fleet.nodes.values():
-            fleet.wait_until(lambda: node.run("export").stdout.count(value) == 2, 60, f"{node} has {value}")
+            count = 1 if node is self.w and not any(other.binary for other in self.fleet.nodes.values()) else 2
+            fleet.wait_until(lambda: node.run("export").stdout.count(value) == count, 60, f"{node} has {value}")
         editor.run("run", "edited", "--on", executor.name, "--wait")
         self.assertEqual(self.starts("edited")[-1][:3], ("edited", value, executor.name))
 

@@ -89,9 +89,9 @@ def open_files_of(pid):
 def notes_on_open_files_of(pid):
     """Returns the kernel's fdinfo text for each open file, which includes the offset and any inotify watches."""
     notes = []
-    for name in os.listdir(f"/proc/{pid}/fdinfo"):
+    for path in glob.glob(f"/proc/{pid}/fdinfo/*"):
         try:
-            with open(f"/proc/{pid}/fdinfo/{name}", encoding="ascii") as file:
+            with open(path, encoding="ascii") as file:
                 notes.append(file.read())
         except OSError:
             pass  # the file was closed in the meantime
