@@ -42,6 +42,7 @@ import serving  # noqa: E402
 import starts  # noqa: E402
 import tables  # noqa: E402
 import transfer  # noqa: E402
+import workers  # noqa: E402
 
 RUN_COUNT = 1000
 TRUE = "/bin/true"
@@ -309,7 +310,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "heap": measure_heap, "queue": measure_queue, "waiting": measure_waiting,
          "slots": tables.measure_slots, "spawn": measure_spawn, "converge": membership.measure_convergence,
          "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
-         "history": queries.measure_history,
+         "history": queries.measure_history, "worker": workers.measure_cost, "mass-start": workers.measure_start,
          "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure, "endurance": batches.measure_endurance,
          "batch": batches.measure_size,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
@@ -328,7 +329,7 @@ def main():
     parser = argparse.ArgumentParser(description="compares katydid with minimal baseline programs")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--soak-minutes", type=float, default=25, help="for drain: how long faults are injected first")
-    parser.add_argument("--nodes", type=int, default=300, help="for fleet: the number of agents")
+    parser.add_argument("--nodes", type=int, default=300, help="for fleet and mass-start: the number of agents")
     parser.add_argument("--tasks", type=int, default=500000, help="for endurance: the number of tasks")
     parser.add_argument("--runs", type=int, default=20000, help="for history: the number of runs")
     parser.add_argument("--against", default="1.0.0", metavar="VERSION|PROGRAM", help="for regression and batch: the baseline")
@@ -344,6 +345,7 @@ def main():
     parts["kill"] = functools.partial(PARTS["kill"], against=options.against)
     parts["batch"] = functools.partial(PARTS["batch"], against=options.against)
     parts["fleet"] = functools.partial(PARTS["fleet"], node_count=options.nodes)
+    parts["mass-start"] = functools.partial(PARTS["mass-start"], node_count=options.nodes)
     parts["history"] = functools.partial(PARTS["history"], run_count=options.runs, build=BUILD)
     parts["endurance"] = functools.partial(PARTS["endurance"], build=BUILD, task_count=options.tasks)
     for name in options.parts or parts:
