@@ -164,6 +164,8 @@ void api_status_done(struct api *api, struct answer *answer)
 
 void api_member_reply(struct api *api, uint64_t client, const struct directory_node *node)
 {
+    if (fleet_is_stranger(api->fleet, &node->id)) // known only as the signer of a cause
+        return;
     char address[ADDRESS_TEXT_SIZE], copy[ADDRESS_TEXT_SIZE] = "";
     struct control_reply reply = {.kind = CONTROL_REPLY_MEMBER};
     const struct members_node *member = gossip_find(api->fleet->gossip, &node->id);

@@ -148,6 +148,7 @@ class WorkerViews(fleet_case.FleetCase):
 
         self.await_jobs(old, "private", "first", "second", "third")
         run_chain(1)
+        self.assertEqual({row["name"] for row in new.ask("members")["items"]}, {"peer", "new"})
         self.assertEqual((self.search_memory(old), self.search_memory(new)), ({"script", "data"}, set()))
         old.binary = None
         old.run("restart")
