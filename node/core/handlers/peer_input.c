@@ -279,13 +279,14 @@ static bool is_request(uint8_t type)
 
 static bool has_to_wait(const struct core *core, const struct link *link, uint8_t type)
 {
-    return links_is_full(&core->net, link) ||
+    return links_is_full(&core->net, link) || link->replies.size ||
            (message_is_query(type) && peer_query_is_busy(&core->ingest, &link->node));
 }
 
 static void serve_link(struct core *core, struct link *link)
 {
     size_t served = 0;
+    links_flush_replies(&core->net, link);
     struct reader reader = reader_of(buffer_view(&link->requests));
     while (reader.rest.size && !has_to_wait(core, link, reader.rest.data[0])) {
         uint8_t type = reader_u8(&reader);
@@ -298,7 +299,7 @@ static void serve_link(struct core *core, struct link *link)
         served = link->requests.size - reader.rest.size;
     }
     buffer_drop_front(&link->requests, served);
-    if (link->requests.size)
+    if (link->requests.size || link->replies.size)
         return;
     buffer_deinit(&link->requests);
     link_table_unindex(&core->net.links, link, LINK_DEFERRING);

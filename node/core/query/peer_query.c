@@ -280,7 +280,7 @@ static void send_reply(struct ingest *ingest, const struct peer_query_incoming *
     CLEANUP(buffer_deinit) struct buffer body = {0};
     reply->number = incoming->number;
     message_reply_encode(reply, &body);
-    links_send(ingest->net, &incoming->from, MESSAGE_REPLY, buffer_view(&body));
+    links_send_reply(ingest->net, &incoming->from, buffer_view(&body));
 }
 
 // Returns true if a reply to a status query must include the summary. For `katydid status`, a healthy job is

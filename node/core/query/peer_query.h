@@ -21,6 +21,7 @@ struct job;
 enum {
     PEER_QUERY_LATEST_COUNT = BOUND(256, 2),       // maximum jobs per reply message
     PEER_QUERY_HELD_SIZE = BOUND(48 * 1024, 1024), // bytes of records buffered per reply message
+    PEER_QUERY_LONG_MS = 60 * 1000,                // time for a reply that keeps arriving
     PEER_QUERY_OF_NODE_MAX = 2, // concurrent queries served per peer; further ones are queued
 };
 

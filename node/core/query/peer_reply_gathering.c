@@ -7,6 +7,7 @@
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/query/query_targets.h"
 #include "node/core/query/query_window.h"
@@ -271,7 +272,10 @@ bool peer_reply_received(struct api *api, const struct node_id *from, struct byt
     api->answers->peers[at].resends_left = 0; // a second reply would repeat the rows of this one
     struct answer *answer = answer_find(api->answers, reply.number);
     // A count that reports progress restarts its timeout; the report itself is a sign of life after that.
-    if (answer && answer->kind == CONTROL_COUNTS && run_counter_has_time(api, answer))
+    // So does each full message of a peer's long reply.
+    const bool is_long = answer && reply.envelopes.count && body.size >= PEER_QUERY_HELD_SIZE / 2 &&
+                         !is_limited(api, from) && api->self->now_ms < answer->asked_ms + PEER_QUERY_LONG_MS;
+    if (is_long || (answer && answer->kind == CONTROL_COUNTS && run_counter_has_time(api, answer)))
         api->answers->peers[at].sent_ms = api->self->now_ms - 1;
     if (answer && api->answers->peers[at].is_replica && !is_limited(api, from))
         targets_follow(api->ingest, answer, &reply);

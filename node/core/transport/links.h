@@ -60,6 +60,7 @@ struct link {
     // Bytes written since the link's send queue was last empty; for a relayed link, bytes not yet confirmed
     size_t unread_size;
     struct buffer requests; // deferred requests as {type u8, size u32, body}* (handlers/peer_input.h)
+    struct buffer replies;  // owned; see links_send_reply(). Each is size u32 | body
     unsigned topics; // bit mask of the enum sync_topic values that table_sync.c has requested over this link
     uint64_t queried_ms;   // time of the last request for the member list
     size_t takeover_count; // unanswered takeover requests (ownership/takeover.c)
@@ -154,5 +155,10 @@ uint64_t links_next_id(struct net *net);
 bool links_reserve_socket(struct net *net, const struct node_id *node);
 // Closes another link if the inbound `link`, which has just opened, exceeds the budget.
 void links_enforce_budget(struct net *net, const struct link *link);
+
+// Sends a MESSAGE_REPLY, or keeps it with the link while that is congested: the tasks of one run can exceed
+// what a socket may buffer.
+void links_send_reply(struct net *net, const struct node_id *node, struct bytes body);
+void links_flush_replies(struct net *net, struct link *link); // sends as many of those as fit now
 
 #endif

@@ -235,6 +235,28 @@ static void record_with_many_rows_is_sent_once(void **state)
     assert_int_equal(core->ingest.query_count, 0);
 }
 
+static void long_reply_waits_for_the_link_to_drain(void **state)
+{
+    (void)state;
+    static const uint8_t filling[40000];
+    receive_query(MESSAGE_QUERY_RUNS);
+    const uint64_t query = support_core_next(core, EFFECT_QUERY)->is.query.query;
+    struct link *link = links_add(&core->net, 2, false);
+    links_set_open(&core->net, link, &other);
+    link->unread_size = (size_t)3 * LINKS_FLOOD_BYTES;
+    for (uint8_t i = 0; i < 3; i++)
+        peer_query_row(&core->ingest, query,
+                       &(struct event_row){.kind = EVENT_ROW_RESULT,
+                                           .record = {{i}},
+                                           .envelope = bytes_of(filling, sizeof filling)});
+    peer_query_rows_done(&core->ingest, query, false);
+    links_flush_replies(&core->net, link);
+    assert_true(link->replies.size > 3 * sizeof filling);
+    links_drained(&core->net, link->id);
+    links_flush_replies(&core->net, link);
+    assert_int_equal(link->replies.size, 0);
+}
+
 static void only_the_owner_and_replicas_report_a_failure(void **state)
 {
     (void)state;
@@ -305,6 +327,7 @@ int main(void)
         TEST(query_is_repeated_a_few_times_if_its_link_breaks),
         TEST(unknown_job_has_no_history),
         TEST(record_with_many_rows_is_sent_once),
+        TEST(long_reply_waits_for_the_link_to_drain),
         TEST(only_the_owner_and_replicas_report_a_failure),
         TEST(concurrent_queries_per_node_are_limited),
         TEST(an_owner_that_lacks_a_feature_is_named_on_a_node_that_has_it),
