@@ -387,8 +387,11 @@ void paths_on_closed(struct net *net, const struct link *link)
         return;
     if (socket_was_peer_busy(net, link)) {
         path->busy_count = (uint8_t)(path->busy_count + is_merely_busy(net, path));
-        path->busy_until_ms = random_time_ms(
-            net, overload_interval_ms(net->fleet->gossip, backoff_after_ms(&BUSY, path->busy_count)));
+        // A worker backs off by a factor of four, because thousands may be waiting and it pays for each try.
+        const unsigned step =
+            fleet_is_worker(net->fleet, &net->self->id) ? 2U * path->busy_count - 1 : path->busy_count;
+        path->busy_until_ms =
+            random_time_ms(net, overload_interval_ms(net->fleet->gossip, backoff_after_ms(&BUSY, step)));
         if (path->count && is_merely_busy(net, path)) {
             postpone(net, path, path->busy_until_ms);
             return;
