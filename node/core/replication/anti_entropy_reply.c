@@ -53,9 +53,9 @@ static void query_disk(struct ledger *ledger, const struct node_id *from,
         struct effect_query query =
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, job->job, job->from_ms, compare->moment_ms);
         query.skips_digests = holds_few_tasks(ledger, from, job->job);
+        // One run of the others would fill the limit, and hide what a worker did while it was offline.
         if (query.skips_digests && fleet_is_attached(ledger->fleet, from))
-            query.limit =
-                0; // one run of the others would fill the limit, and hide what this worker did while offline
+            query.keep_runs = 0;
         memcpy(scan.digest, job->digest, sizeof scan.digest);
         anti_entropy_begin(ledger, &scan, &query);
         low_water_note_omitted(ledger->jobs, job->job, job->omitted_ms);

@@ -228,7 +228,8 @@ int job_records_start(struct database *database, const struct effect_query *quer
         "WHERE ?3 >= 0 AND job = ?1 AND last >= ?2 ORDER BY last DESC LIMIT 1 OFFSET ?3) "
         "UNION ALL SELECT * FROM (SELECT DISTINCT last FROM item "
         "WHERE ?3 >= 0 AND job = ?1 AND last >= ?2 ORDER BY last DESC LIMIT 1 OFFSET ?4))";
-    int64_t limit = query->limit, kept = query->keep_runs ? query->keep_runs : limit, recent_ms = 0;
+    const int64_t limit = query->skips_digests && !query->keep_runs ? 0 : query->limit;
+    int64_t kept = query->keep_runs ? query->keep_runs : limit, recent_ms = 0;
     int outcome = query->recent_ms ? find_recent(database, query, &recent_ms) : 0;
     if (outcome)
         return outcome;

@@ -19,8 +19,8 @@ int job_records_ids(struct result_set *set, const struct effect_query *query) WA
 int job_records_digests(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 
 // Finds the oldest due time that the two queries above include: the latest of `since_ms`, the end of pruned
-// history, the due time of the `limit`th newest item, and the `keep_runs`th newest due time; without a
-// `limit`, neither is counted. `recent_ms` may make it later still.
+// history, the due time of the `limit`th newest item, and the `keep_runs`th newest due time; with
+// `skips_digests` and no `keep_runs`, neither is counted. `recent_ms` may make it later still.
 int job_records_start(struct database *database, const struct effect_query *query,
                       int64_t *ret_from_ms) WARN_UNUSED;
 
