@@ -179,7 +179,10 @@ static void send_beacons(void *context, struct timeout *timer)
         // A node that knows no peers sends beacons too, because it may belong to a larger fleet: it may have
         // been restored from an old backup or be a clone (clone/clone_detection.h).
         live_count <= 1) {
-        broadcast(net, is_isolated);
+        // A worker's peers are more likely busy than elsewhere, and all other workers would receive its
+        // broadcast.
+        if (!fleet_is_attached(net->fleet, &net->self->id) || discovery->wait_ms >= DISCOVERY_LATE_WAIT_MS)
+            broadcast(net, is_isolated);
         if (is_isolated)
             try_old_addresses(net);
         timer_start(&net->timers, timer, net->self->now_ms + discovery->wait_ms, send_beacons, net);
