@@ -42,8 +42,9 @@ def measure(table, _rounds):
     curves = collections.defaultdict(list)
     for size in SIZES:
         for line in simulate(size):
-            phase, role, quantity, value = line.split()
-            curves[phase, role, quantity].append(float(value))
+            phase, role, quantity, value, *_ = line.split()
+            if phase != "sim:":
+                curves[phase, role, quantity].append(float(value))
     for (phase, role, quantity), values in curves.items():
         table.add(f"{SIZES[-1]:,} workers, {phase}: {quantity.replace('_', ' ')} of a {role}", values[-1], values[0],
                   UNITS[quantity], {"worker": "<= 1.2", "simulator": "<= 12,000 MB"}.get(role, ""))
