@@ -28,7 +28,7 @@ def plot(curves, path):
               "set xlabel 'workers'", f"set xrange [{SIZES[0] / 1.3}:{SIZES[-1] * 1.3}]", "set pointsize 0.6",
               "set lmargin 10", "set format y '%.10g'"]
     for role, quantity in PANELS:
-        top = 1.6 * max(max(curves[phase, role, quantity]) for phase in PHASES)
+        top = 2 * max(max(curves[phase, role, quantity]) for phase in PHASES)
         script += [f"unset logscale y; set yrange [0:{top}]" if role == "worker" else "set yrange [*:*]; set logscale y",
                    f"set title '{quantity.replace('_', ' ')} of a {role} ({UNITS[quantity]})'",
                    "plot " + ", ".join(f"'-' with linespoints linewidth 2 linecolor {style} title '{phase}'"

@@ -143,7 +143,7 @@ target_link_options(sim_fleet_cost PRIVATE ${measured})
 add_executable(sim_worker_fleet random/worker_fleet.c)
 target_link_libraries(sim_worker_fleet PRIVATE sim_fast_crypto)
 target_link_options(sim_worker_fleet PRIVATE LINKER:--wrap=core_step LINKER:--wrap=free)
-katydid_test(sim.worker_fleet NICE PROGRAM sim_worker_fleet 300)
+katydid_test(sim.worker_fleet NICE PROGRAM sim_worker_fleet 200)
 add_dependencies(benchmarks sim_steps sim_fleet_cost sim_worker_fleet)
 
 # Known bugs, injected by wrapping these functions of the core. The simulator must find each of them.
