@@ -199,6 +199,14 @@ static void advance_rollouts(void *context, struct timeout *timer)
             fanout_advance(schedule, schedule->jobs->items[i]);
 }
 
+void fanout_on_result(struct schedule *schedule, const struct job *job, const struct attempts_key *ended)
+{
+    struct self *self = schedule->self;
+    if (job->has_open_fanout && timer_expiry_ms(&self->timers, &schedule->roll_call_timer) > self->now_ms &&
+        !rollout_awaits_others(&job->attempts, jobs_definition(schedule->jobs, job), ended))
+        timer_start(&self->timers, &schedule->roll_call_timer, self->now_ms, advance_rollouts, schedule);
+}
+
 // Claims a rollout's next `count` tasks, except those of nodes that are offline or miss the roll call.
 static void claim_batch(struct fanout *fanout, size_t count)
 {

@@ -31,6 +31,9 @@ bool fanout_resume(struct schedule *schedule, struct job *job, const struct atte
 // Claims the next tasks and ends the fan-out runs that have none left. Called when a task ends, and once per
 // second.
 void fanout_advance(struct schedule *schedule, struct job *job);
+// Has a rollout advanced at the end of the step if `ended` was its last open task. A step may bring thousands
+// of results.
+void fanout_on_result(struct schedule *schedule, const struct job *job, const struct attempts_key *ended);
 // Records all of the job's fan-out runs that are in progress as skipped with `reason` if the job was deleted,
 // and as missed if it was edited.
 void fanout_abandon(struct schedule *schedule, struct job *job, const char *reason);

@@ -410,9 +410,10 @@ static void wake(struct schedule *schedule, struct job *job, const struct attemp
             claim_trigger(schedule, job, &job->triggers[i]);
         vote_wait_for_causes(schedule, job);
         admit_pending(schedule, job);
-        if (!ended || job->spec.fanout_kind != SPREAD_ROLLING ||
-            !rollout_awaits_others(&job->attempts, jobs_definition(schedule->jobs, job), ended))
+        if (!ended || job->spec.fanout_kind != SPREAD_ROLLING)
             fanout_advance(schedule, job);
+        else
+            fanout_on_result(schedule, job, ended);
         backlog_wake(&schedule->backlogs, job, 0);
     }
     schedule_job(schedule, job);

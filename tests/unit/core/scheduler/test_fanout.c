@@ -117,6 +117,7 @@ static void deliver_success(struct ledger_claim claim)
 
 static void answer_roll_call(struct job *job)
 {
+    fanout_advance(&core->schedule, job);
     for (size_t i = 0; i < core->net.paths.count; i++)
         paths_on_answer(&core->net, &core->net.paths.items[i]->node);
     fanout_advance(&core->schedule, job);
@@ -140,6 +141,7 @@ static void rollout_reaches_each_of_thousands_of_nodes_once(void **state)
         support_core_advance(core, 1);
         deliver_success(core->schedule.remote.items[i].claim);
     }
+    fanout_advance(&core->schedule, job);
     assert_int_equal(core->schedule.remote.count, count - 1);
     assert_result(LEDGER_OK, reason_text(reason_make(REASON_TASKS_OK, count, count, "nodes").packed).text);
 }
