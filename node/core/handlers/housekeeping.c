@@ -143,6 +143,8 @@ static void maintain_job(struct core *core, struct job *job)
     JOBS_WORK_ON(&core->jobs, job);
     poison_guard_review(&core->schedule, job);
     live_reports_review(&core->schedule, job);
+    if (job->row && job->spec.is_service)
+        remote_dispatch_cancel_superseded(&core->schedule, job);
     uint64_t next_ms = late_claims_maintain(&core->ingest, job);
     lower(&next_ms, takeover_maintain(&core->takeovers, job));
     health_report_tick_job(&core->schedule, job);

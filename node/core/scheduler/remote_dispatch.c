@@ -5,6 +5,7 @@
 #include "node/core/job/event_log.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/services.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/replication.h"
@@ -94,6 +95,28 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
         sync_send(schedule->net, &item->claim.executor, &item->claim.definition);
     message_dispatch_encode(&message, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, buffer_view(&body));
+}
+
+void remote_dispatch_cancel_superseded(struct schedule *schedule, struct job *job)
+{
+    for (size_t i = 0; job->ownership.role == OWNER_STATE_OWNER && i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        for (size_t k = 0; k < due->attempt_count; k++) {
+            const struct attempt *attempt = &due->attempts[k];
+            const struct node_id *node = &attempt->executor;
+            if (attempt->status != LEDGER_OPEN || !attempts_is_remote(attempt) ||
+                !fleet_is_worker(schedule->fleet, node) ||
+                !services_is_superseded(job, &due->key, &attempt->run) ||
+                (services_node_reports(schedule->jobs, node) && !services_newest_wins(schedule->jobs, job)))
+                continue;
+            struct remote_dispatch_item item = {.claim = claim_for(schedule, job, &due->key, attempt)};
+            if (!fleet_is_offline(schedule->fleet, node))
+                remote_dispatch_send_message(schedule, job, &item, MESSAGE_DISPATCH_CANCEL);
+            if (attempt->generation ==
+                fleet_generation(schedule->fleet, node)) // otherwise it may never answer
+                jobs_wake(schedule->jobs, job);
+        }
+    }
 }
 
 // Decrements the node's estimated free slots, until its next ping reports the real number.

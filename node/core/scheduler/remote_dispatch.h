@@ -96,6 +96,10 @@ bool remote_dispatch_is_unreachable(const struct schedule *schedule, const struc
 // Cancels attempts and tasks of the job that this node, as owner, assigned to other nodes. Cancels those of
 // the due time that `run` belongs to, or all of them if `run` is NULL.
 void remote_dispatch_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
+// Cancels the copies of a service that this owner has given up on workers, if the newest copy must win
+// (job/services.h). A worker is not sent the records that would tell it so. Wakes the job until they have
+// ended.
+void remote_dispatch_cancel_superseded(struct schedule *schedule, struct job *job);
 // Handles, on the job's owner, the reply of a node that was asked to run an attempt. Returns true if the node
 // refused. The owner must then repeat its takeover of the job, which is the only way to get the attempt back.
 bool remote_dispatch_on_reply(struct schedule *schedule, struct job *job,

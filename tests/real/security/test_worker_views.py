@@ -159,6 +159,22 @@ class WorkerViews(fleet_case.FleetCase):
         database, mirror = (f"{old.directory}/net/{name}" for name in ("katydid.db", "mirror"))
         self.assertNotIn("script", markers_in([*leak_search.database_cells(database), leak_search.read(mirror)]))
 
+    def test_service_has_one_copy_when_old_or_new_worker_returns(self):
+        peer = self.fleet.first_node("peer")
+        workers = [self.fleet.join("old", peer, "--worker", binary=released.binary("1.0.0")), self.fleet.join("new", peer, "--worker")]
+        self.await_members(peer)
+        peer.add("service", "--workers", "--not-node", "peer", "--restart", "always", "--", "sleep", "3600")
+
+        def hosts():
+            return [node for node in workers if "sleep" in map(processes.name_of, processes.descendants_of(node.runner))]
+
+        for _ in workers:
+            host = fleet.wait_until(hosts, 60, "the service runs")[0]
+            host.freeze()
+            fleet.wait_until(lambda: len(hosts()) == 2, 90, "the service has failed over")
+            host.thaw()
+            fleet.wait_until(lambda: host not in hosts(), 60, f"the copy on {host} has ended")
+
 
 if __name__ == "__main__":
     fleet_case.main()
