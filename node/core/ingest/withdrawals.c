@@ -48,12 +48,15 @@ static bool delete_jobs(struct ingest *ingest)
     const struct anti_entropy *repair = &ingest->ledger->anti_entropy;
     const bool is_delivered = !repair->is_walking && !repair->is_wanted && !fleet_lacks_peer(ingest->fleet) &&
                               !replication_is_pending(ingest->ledger);
+    const struct node_id *home = gossip_home(ingest->fleet->gossip);
     bool is_done = true;
     for (struct table_job *row = NULL; (row = table_next_job(table, row));) {
         const struct table_job_key key = table_job_get_key(row);
         char name[NAME_JOB_SIZE];
         name_join_job(key.namespace_name, key.name, name);
         const struct job *job = jobs_find(ingest->jobs, name);
+        if (row->is_withdrawn && row->active && job && job->run_count && !node_id_is_zero(home))
+            sync_send(ingest->net, home, &row->active->id.hash); // the reply has any cancellations
         if (!row->is_withdrawn || !is_delivered || (job && job->run_count)) {
             is_done &= !row->is_withdrawn;
             continue;

@@ -155,6 +155,19 @@ static void send_deletion(struct net *net, const struct node_id *to, const struc
             (void)links_send_record(net, to, MESSAGE_RECORDS, table_record_bytes(record));
 }
 
+// Sends the cancellations of such a job, because a run may have outlasted its withdrawal.
+static void send_cancellations(struct net *net, const struct node_id *to,
+                               const struct table_record_fields *fields)
+{
+    char name[NAME_JOB_SIZE];
+    name_join_job(fields->namespace_name, fields->name, name);
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_request_of(&net->self->table, name, RUN_REQUEST_CANCEL, row));)
+        if (row->body.incarnation == fields->incarnation &&
+            (!row->body.target_count || node_id_is_among(to, row->body.targets, row->body.target_count)))
+            (void)links_send_record(net, to, MESSAGE_RECORDS, table_record_bytes(row->record));
+}
+
 // Sends the final revocations of the token of an invite that the worker holds. They may have unseated a peer.
 static void send_revocations(struct net *net, const struct node_id *to, const struct record_id *id)
 {
@@ -178,8 +191,10 @@ void view_sync_on_upload(struct net *net, const struct node_id *from, const stru
         send_revocations(net, from, id);
         return;
     }
-    if (fields.kind == TABLE_RECORD_DEFINITION)
+    if (fields.kind == TABLE_RECORD_DEFINITION) {
+        send_cancellations(net, from, &fields);
         send_deletion(net, from, &fields);
+    }
     const bool is_cause = event || fields.kind == TABLE_RECORD_RUN_REQUEST;
     // A full disk drops such records, and the worker's copy may be the only other.
     if (sync->upload_count == UPLOAD_COUNT_MAX || (is_cause && net->self->storage != EVENT_STORAGE_OK))

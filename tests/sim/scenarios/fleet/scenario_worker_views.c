@@ -337,6 +337,26 @@ static void peer_with_few_sockets_admits_a_crowd_and_says_so(void **state)
     scenario_end(sim);
 }
 
+static void cancellation_reaches_a_withdrawn_job(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    define(sim, (struct sim_job){.name = "long",
+                                 .where = {&NUMBER_4, 1},
+                                 .spread = DEFINITION_SPREAD_ALL,
+                                 .work = {"for=900000"}});
+    scenario_until(sim, "2026-09-22 10:01:10");
+    scenario_relabel(sim->nodes[0], sim->nodes[SPY], true, SITE);
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(sim->check->starts[0].status, LEDGER_OPEN);
+    scenario_cancel(sim->nodes[0], "long");
+    sim_run(sim, SECONDS(15));
+    assert_int_not_equal(sim->check->starts[0].status, LEDGER_OPEN);
+    sim_run(sim, SECONDS(30));
+    expect_agreement(sim);
+    scenario_end(sim);
+}
+
 static bool sees_dead_worker(struct sim *sim, void *peer)
 {
     for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
@@ -453,6 +473,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(labels_selectors_and_roles_bring_and_remove_jobs),
         cmocka_unit_test(withdrawal_lasts_and_loses_no_history),
         cmocka_unit_test(causes_pass_between_workers),
+        cmocka_unit_test(cancellation_reaches_a_withdrawn_job),
         cmocka_unit_test(workers_outlive_their_home_and_move_back),
         cmocka_unit_test(packet_loss_kills_no_worker),
         cmocka_unit_test(views_and_rosters_converge_after_random_changes),
