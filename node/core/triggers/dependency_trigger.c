@@ -96,12 +96,29 @@ static bool has_old_node(const struct schedule *schedule, const struct job *job)
     return false;
 }
 
+// An attached worker cannot search other nodes' jobs for a cycle. It goes by the effect instead: one upstream
+// job has ended again and again in the same chain.
+static bool seems_in_cycle(const struct schedule *schedule, const struct backlog_row *row)
+{
+    const struct completions *store = &schedule->sources->completions;
+    const struct upstream_result *cause = NULL;
+    size_t count = 0;
+    for (size_t i = fleet_is_attached(schedule->fleet, &schedule->self->id) ? store->count : 0; i-- > 0;) {
+        const struct upstream_result *result = &store->items[i]->result;
+        if (hash_equal(&result->occurrence.hash, &row->key.cause))
+            cause = result;
+        else if (cause && upstream_has_key(result, &(struct upstream_key){.root = cause->root}))
+            count += strcmp(result->job, cause->job) == 0;
+    }
+    return count >= DEFINITION_RATE_DEFAULT;
+}
+
 // Without a `rate` there is no limit. The default still applies in a cycle, which concurrent edits can
 // create.
 static size_t budget(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
     const uint32_t given = jobs_definition(schedule->jobs, job)->rate;
-    if (!given && !completions_is_in_cycle(schedule->sources, job) &&
+    if (!given && !completions_is_in_cycle(schedule->sources, job) && !seems_in_cycle(schedule, row) &&
         (job->spec.is_per_node || !has_old_node(schedule, job)))
         return SIZE_MAX;
     const size_t rate = given ? given : DEFINITION_RATE_DEFAULT;

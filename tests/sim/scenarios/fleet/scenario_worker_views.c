@@ -357,6 +357,24 @@ static void cancellation_reaches_a_withdrawn_job(void **state)
     scenario_end(sim);
 }
 
+static const char *const A_AND_B[] = {"main/a", "main/b"};
+static const struct definition_trigger AFTER_A = {
+    .kind = DEFINITION_AFTER, .jobs = A_AND_B, .job_count = 1, .outcome = DEFINITION_OUTCOME_ANY};
+static const struct definition_trigger AFTER_B = {
+    .kind = DEFINITION_AFTER, .jobs = A_AND_B + 1, .job_count = 1};
+
+static void cycle_across_workers_is_throttled(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    define(sim, (struct sim_job){.name = "a", .node = "n4", .waits = &AFTER_B});
+    define(sim, (struct sim_job){.name = "b", .node = "n5", .waits = &AFTER_A});
+    scenario_run_now(sim->nodes[0], "a");
+    sim_run(sim, SECONDS(30));
+    assert_in_range(scenario_starts(sim, "b"), DEFINITION_RATE_DEFAULT, DEFINITION_RATE_DEFAULT + 1);
+    scenario_end(sim);
+}
+
 static bool sees_dead_worker(struct sim *sim, void *peer)
 {
     for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
@@ -474,6 +492,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(withdrawal_lasts_and_loses_no_history),
         cmocka_unit_test(causes_pass_between_workers),
         cmocka_unit_test(cancellation_reaches_a_withdrawn_job),
+        cmocka_unit_test(cycle_across_workers_is_throttled),
         cmocka_unit_test(workers_outlive_their_home_and_move_back),
         cmocka_unit_test(packet_loss_kills_no_worker),
         cmocka_unit_test(views_and_rosters_converge_after_random_changes),
