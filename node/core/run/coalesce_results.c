@@ -1,6 +1,7 @@
 #include "node/core/run/coalesce_results.h"
 
 #include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
 #include "node/core/run/local_runs.h"
@@ -199,7 +200,9 @@ void coalesce_skip(struct runs *runs, const struct ledger_skip *skip, uint64_t s
 {
     struct coalesce *held = &runs->held;
     assert(skip->count == 1 || !step_ms);
-    if (!step_ms || completions_is_awaited(runs->sources, skip->occurrence.job, skip->status)) {
+    // Only the first due time of a range triggers anything, and an attached worker may not know who waits.
+    if (!step_ms || fleet_is_attached(runs->jobs->fleet, &runs->self->id) ||
+        completions_is_awaited(runs->sources, skip->occurrence.job, skip->status)) {
         ledger_writer_write_skip(runs->ledger, skip);
         return;
     }

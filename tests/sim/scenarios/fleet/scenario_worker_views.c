@@ -375,6 +375,25 @@ static void cycle_across_workers_is_throttled(void **state)
     scenario_end(sim);
 }
 
+static void each_skipped_run_of_a_worker_triggers(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    define(sim, (struct sim_job){.name = "b", .node = "n1", .waits = &AFTER_A});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "a",
+                                                     .node = "n4",
+                                                     .workers = DEFINITION_WORKERS_YES,
+                                                     .every_ms = SECONDS(2),
+                                                     .work = {"for=900000"}});
+    sim_run(sim, SECONDS(5));
+    sim_net_isolate(sim, SPY);
+    sim_run(sim, SECONDS(40));
+    sim_net_heal_all(sim);
+    sim_run(sim, SECONDS(35));
+    assert_in_range(scenario_starts(sim, "b"), 38, 40);
+    scenario_end(sim);
+}
+
 static bool sees_dead_worker(struct sim *sim, void *peer)
 {
     for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
@@ -493,6 +512,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(causes_pass_between_workers),
         cmocka_unit_test(cancellation_reaches_a_withdrawn_job),
         cmocka_unit_test(cycle_across_workers_is_throttled),
+        cmocka_unit_test(each_skipped_run_of_a_worker_triggers),
         cmocka_unit_test(workers_outlive_their_home_and_move_back),
         cmocka_unit_test(packet_loss_kills_no_worker),
         cmocka_unit_test(views_and_rosters_converge_after_random_changes),
