@@ -49,8 +49,7 @@ static bool find_missing_upstream(const struct schedule *schedule, const struct 
 {
     struct joins_wait wait = {0};
     if (job->spec.is_paused || job->spec.expect_within_ms == DEFINITION_EXPECT_MS_NONE ||
-        !joins_find_wait(schedule->sources, job, &wait) || !wait.is_missing ||
-        fleet_is_attached(schedule->fleet, &schedule->self->id))
+        !joins_find_wait(schedule->sources, job, &wait) || !wait.is_missing)
         return false;
     *ret = reason_make(REASON_UPSTREAM_MISSING, wait.upstream);
     return true;

@@ -266,6 +266,9 @@ static void find_open_join(struct search *search)
         wait.due_ms > search->wall_ms)
         return;
     const struct job *upstream = jobs_find(search->schedule->jobs, wait.upstream);
+    if (!upstream || !upstream->row || upstream->row->is_withdrawn ||
+        (search->job->spec.is_per_node && upstream->spec.is_per_node && !search->view->is_owner))
+        return; // only other nodes can tell
     const struct estimate *usual = &outcomes_of(upstream)->estimate;
     const int64_t since_ms = MAX_OF(wait.since_ms, wait.due_ms);
     const int64_t run_ms = usual->ended_ms || wait.has_window
@@ -277,6 +280,22 @@ static void find_open_join(struct search *search)
         outcomes_of(search->job)->served_ms < since_ms &&
         !(upstream->trigger_count && blackout_until_ms(upstream->triggers, wait.since_ms)))
         add(search, since_ms, reason_make(REASON_OVERDUE_JOIN, wait.upstream).packed);
+}
+
+// Examines a join on every node in place of its workers, which may not know the upstream jobs. The replicas
+// receive the same results.
+static void find_open_join_of_workers(struct search *search)
+{
+    const struct job *job = search->job;
+    if (!job->spec.has_dependencies || !job->evidence.replica_ms ||
+        !definition_allows_workers(jobs_definition(search->schedule->jobs, job)))
+        return;
+    const uint64_t age_ms = search->schedule->self->now_ms - job->evidence.replica_ms;
+    const struct overdue_view view = {.since_ms = search->wall_ms - (int64_t)age_ms};
+    struct search as_replica = *search;
+    as_replica.view = &view;
+    find_open_join(&as_replica);
+    search->found = as_replica.found;
 }
 
 // Finds a node that cannot report on its own tasks, because it has been offline for longer than the grace. A
@@ -341,6 +360,8 @@ bool overdue_find(const struct schedule *schedule, const struct job *job, const 
         find_open_join(&search);
         find_unclaimed(&search, self->wall_ms - (int64_t)up_ms);
     }
+    if (!view->is_owner && job->spec.is_per_node && !search.found.since_ms)
+        find_open_join_of_workers(&search);
     if (view->has_offline_tasks && job->spec.is_per_node && !search.found.since_ms)
         find_offline_task(&search);
     if (job->spec.is_per_node && !search.found.since_ms)

@@ -219,6 +219,8 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
 {
     const struct definition *definition =
         job->row && job->spec.has_dependencies ? jobs_definition(sources->jobs, job) : NULL;
+    const bool is_partial =
+        fleet_is_attached(sources->fleet, &sources->self->id); // it lacks other nodes' jobs
     struct joins_wait wait = {0};
     for (size_t i = 0; definition && i < job->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
@@ -227,7 +229,7 @@ bool joins_find_wait(const struct trigger_sources *sources, const struct job *jo
             join = join->next;
         for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++) {
             const struct job *upstream = jobs_find(sources->jobs, trigger->jobs[k]);
-            if ((upstream && upstream->row) || strpbrk(trigger->jobs[k], "*?"))
+            if ((upstream && upstream->row) || strpbrk(trigger->jobs[k], "*?") || is_partial)
                 continue;
             *ret = (struct joins_wait){.is_missing = true};
             snprintf(ret->upstream, sizeof ret->upstream, "%s", trigger->jobs[k]);

@@ -394,6 +394,35 @@ static void each_skipped_run_of_a_worker_triggers(void **state)
     scenario_end(sim);
 }
 
+static void note_overdue(const struct control_reply *reply, void *is_overdue)
+{
+    *(bool *)is_overdue |= reply->kind == CONTROL_REPLY_JOB && reply->is.job.health == HEALTH_OVERDUE;
+}
+
+static void peers_report_an_overdue_join_of_workers(void **state)
+{
+    (void)state;
+    static const struct definition_trigger join = {
+        .kind = DEFINITION_AFTER, .jobs = A_AND_B, .job_count = 2, .all = true, .period_ms = MINUTES(1)};
+    struct sim *sim = begin(1);
+    define(sim, (struct sim_job){.name = "a", .node = "n1"});
+    define(sim, (struct sim_job){.name = "b", .node = "n5", .work = {"exit=1"}});
+    define(sim, (struct sim_job){.name = "join",
+                                 .where = {&NUMBER_4, 1},
+                                 .spread = DEFINITION_SPREAD_ALL,
+                                 .waits = &join,
+                                 .expect_within_ms = SECONDS(30)});
+    for (size_t i = 0; i < 2; i++) {
+        bool is_overdue = false;
+        sim_run(sim, MINUTES(4));
+        scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_JOBS}, note_overdue,
+                         &is_overdue);
+        assert_int_equal(is_overdue, i == 0);
+        define(sim, (struct sim_job){.name = "b", .node = "n5"});
+    }
+    scenario_end(sim);
+}
+
 static bool sees_dead_worker(struct sim *sim, void *peer)
 {
     for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
@@ -513,6 +542,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(cancellation_reaches_a_withdrawn_job),
         cmocka_unit_test(cycle_across_workers_is_throttled),
         cmocka_unit_test(each_skipped_run_of_a_worker_triggers),
+        cmocka_unit_test(peers_report_an_overdue_join_of_workers),
         cmocka_unit_test(workers_outlive_their_home_and_move_back),
         cmocka_unit_test(packet_loss_kills_no_worker),
         cmocka_unit_test(views_and_rosters_converge_after_random_changes),
