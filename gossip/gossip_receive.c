@@ -168,8 +168,10 @@ static void handle_worker_packet(struct gossip *gossip, const struct packet_buil
     handle_items(gossip, &peer->node, packet->items);
     if (packet->type == PACKET_PING || packet->type == PACKET_ACK)
         roster_on_heartbeat(gossip, node, peer->over_stream);
-    if (packet->type == PACKET_PING)
+    if (packet->type == PACKET_PING) {
+        roster_read_clock(gossip, node, packet->items);
         packet_builder_ack(gossip, peer, packet);
+    }
     if (packet->type == PACKET_PING_REQ)
         relay_begin(gossip, peer, packet);
 }

@@ -4,6 +4,7 @@
 #include "gossip/state.h"
 #include "proto/record/signed_envelope.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -195,6 +196,18 @@ static void draft_piggyback(struct draft *draft, const struct members_node *node
         draft_add_rumors(draft, false);
 }
 
+// Peers do not probe an attached worker, so it reports what it has measured itself.
+static void draft_add_clock(struct draft *draft, const struct members_node *to)
+{
+    uint8_t data[sizeof(int32_t)];
+    if (!draft->gossip->home.is_active || !to || !to->clock.known ||
+        (uint64_t)llabs(to->clock.offset_ms) < 1000 + to->clock.uncertainty_ms)
+        return;
+    const int64_t offset_s = (to->clock.offset_ms + (to->clock.offset_ms < 0 ? -500 : 500)) / -1000;
+    bytes_store((uint32_t)MIN_OF(MAX_OF(offset_s, INT32_MIN), INT32_MAX), data, sizeof data);
+    draft_add(draft, PACKET_CLOCK, bytes_of(data, sizeof data));
+}
+
 void packet_builder_ping(struct gossip *gossip, const struct packet_builder_target *target, uint32_t sequence)
 {
     const struct members_node *node = members_find(&gossip->members, &target->node);
@@ -214,6 +227,7 @@ void packet_builder_ping(struct gossip *gossip, const struct packet_builder_targ
     draft_add_load(&draft);
     draft_add_roster(&draft, node);
     draft_add_dependence(&draft);
+    draft_add_clock(&draft, node);
     if (target->challenge.size)
         draft_add(&draft, PACKET_CHALLENGE, target->challenge);
     // Include our alive record, because the peer may not know this node or its address.

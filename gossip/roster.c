@@ -152,6 +152,17 @@ void roster_on_heartbeat(struct gossip *gossip, struct members_node *node, bool 
     set_timer(gossip, node, gossip->now_ms + overdue_ms(gossip, node));
 }
 
+void roster_read_clock(struct gossip *gossip, struct members_node *node, struct bytes items)
+{
+    struct bytes item;
+    const bool has_item = packet_find_item(items, PACKET_CLOCK, &item) && item.size == sizeof(int32_t);
+    const int32_t clock_s = has_item ? (int32_t)bytes_load(item.data, item.size) : 0;
+    if (!roster_is_own(gossip, node) || clock_s == node->worker.clock_s)
+        return;
+    node->worker.clock_s = clock_s;
+    queue_change(gossip, node);
+}
+
 void roster_ping(struct gossip *gossip, struct members_node *node, const struct address *at)
 {
     struct packet_builder_target target = {.node = node->id};
@@ -231,6 +242,7 @@ bool roster_describe(const struct gossip *gossip, const struct members_node *nod
                  : node->state == MEMBERS_ALIVE ? ROSTER_ONLINE
                                                 : ROSTER_SUSPECT,
         .free_slots = node->worker.free_slots,
+        .clock_s = node->worker.clock_s,
         .silent_ms = (uint32_t)MIN_OF(gossip->now_ms - node->contact_ms, (uint64_t)UINT32_MAX),
         .record = buffer_view(&node->record)};
     // Every peer lists the workers that have left, because a new peer cannot learn of them otherwise.
@@ -284,6 +296,7 @@ static void apply_entry(struct gossip *gossip, struct members_node *peer, const 
     members_move(&gossip->members, node, entry->state == ROSTER_ONLINE ? MEMBERS_ALIVE : MEMBERS_SUSPECT,
                  gossip->now_ms);
     node->free_slots = node->worker.free_slots = entry->free_slots;
+    node->worker.clock_s = entry->clock_s;
     set_roster(gossip, node, peer);
     timers_remove(&gossip->members.timers, &node->timer);
 }

@@ -26,6 +26,7 @@ struct roster_worker {
     uint64_t lease_end_ms;
     struct packet_fingerprint
         view;            // digest of the records that it should hold, or zero; see roster_set_view()
+    int32_t clock_s;     // its clock minus its home's, by its own word; for display only
     uint8_t free_slots;  // as last reported; the member's own field is an estimate
     bool is_queued;      // in `roster.changes`
     bool has_new_record; // the next report must carry its alive record
@@ -65,6 +66,7 @@ void roster_apply(struct gossip *gossip, const struct node_id *from, const struc
 // --- for gossip/ ---
 
 void roster_on_heartbeat(struct gossip *gossip, struct members_node *node, bool over_stream);
+void roster_read_clock(struct gossip *gossip, struct members_node *node, struct bytes items); // of its ping
 // Call after an attached worker's record or state was changed elsewhere, or its role.
 void roster_on_change(struct gossip *gossip, struct members_node *node);
 void roster_remove(struct gossip *gossip, struct members_node *node);      // members_remove() for any worker

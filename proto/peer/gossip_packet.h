@@ -62,6 +62,9 @@ enum packet_class {
     PACKET_DEPENDS, // empty; in a PING, ACK or PING_REQ: the sender uses the receiver as a relay
     PACKET_ROSTER,  // since 1.1; in a PING or ACK between peers: digest of the sender's workers, 8 bytes;
                     // absent if 0
+    // Since 1.1; in a PING of an attached worker: its clock minus the receiver's in seconds, i32; absent if
+    // they agree
+    PACKET_CLOCK,
 };
 
 struct packet_fingerprint {

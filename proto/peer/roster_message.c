@@ -23,6 +23,7 @@ bool roster_message_decode(struct bytes body, struct roster_message *ret)
             return false;
         entry->state = (enum roster_state)state;
         entry->free_slots = reader_u8(&reader);
+        entry->clock_s = (int32_t)reader_u32(&reader);
         entry->silent_ms = reader_u32(&reader);
         entry->record = reader_bytes(&reader, reader_u16(&reader));
     }
@@ -41,6 +42,7 @@ void roster_message_encode(const struct roster_message *message, struct buffer *
         buffer_add_u64(out, entry->version);
         buffer_add_u8(out, (uint8_t)entry->state);
         buffer_add_u8(out, entry->free_slots);
+        buffer_add_u32(out, (uint32_t)entry->clock_s);
         buffer_add_u32(out, entry->silent_ms);
         buffer_add_u16(out, (uint16_t)size);
         buffer_add(out, entry->record.data, size);

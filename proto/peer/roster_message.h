@@ -2,7 +2,8 @@
 // (gossip/roster.h).
 //
 //   kind u8 | after 16 | count u16 | entries
-//   entry: id 16 | version u64 | state u8 | free slots u8 | silent ms u32 | record size u16 | record
+//   entry: id 16 | version u64 | state u8 | free slots u8 | clock s i32 | silent ms u32 |
+//          record size u16 | record
 #ifndef PROTO_PEER_ROSTER_MESSAGE_H
 #define PROTO_PEER_ROSTER_MESSAGE_H
 
@@ -25,6 +26,7 @@ struct roster_entry {
     uint64_t version; // members_version_digest() of the record to which the entry refers
     enum roster_state state;
     uint8_t free_slots;
+    int32_t clock_s;    // see PACKET_CLOCK
     uint32_t silent_ms; // time since the worker's last heartbeat
     struct bytes
         record; // its alive or leave record, or empty if that was reported before; a view into the body

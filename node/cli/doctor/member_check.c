@@ -223,12 +223,13 @@ struct clocks {
     int64_t spread_ms;
 };
 
+// Leaves out other attached workers, since only those with a wrong clock report it.
 static struct clocks compare_clocks(const struct doctor_context *doctor)
 {
     int64_t *offsets = base_alloc(doctor->member_count + 1, sizeof *offsets);
     size_t count = 0;
     for (size_t i = 0; i < doctor->member_count; i++)
-        if (has_clock(&doctor->members[i]))
+        if (has_clock(&doctor->members[i]) && (doctor->members[i].self || !doctor->members[i].is_attached))
             offsets[count++] = offset_ms(&doctor->members[i]);
     qsort(offsets, count, sizeof *offsets, compare_offset);
     const size_t last = count ? count - 1 : 0;
@@ -273,7 +274,7 @@ static void check_clocks(struct doctor_context *doctor)
             add_clock(doctor, member, apart_ms, clocks.count > 2 ? "the others" : "this one");
     }
     add_remainder(doctor, CLOCK, wrong, "clocks are off");
-    if (clocks.count < 2)
+    if (clocks.count < 2 && !wrong)
         report_skipped(&doctor->report, "the clock (no other node to compare with)");
     else if (!report_has_kind(&doctor->report, CLOCK.kind))
         report_ok(&doctor->report, "%zu clocks within %s", clocks.count,

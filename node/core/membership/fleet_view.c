@@ -404,8 +404,10 @@ static void show_other(const struct fleet *fleet, const struct members_node *nod
     member->silent_ms = fleet_silent_ms(fleet, &node->id);
     member->is_tcp_only = node->stream_acks > loss_max;
     member->lacks_zones = lacks_zones(&node->zones);
-    member->clock_known = node->clock.known;
-    member->clock_offset_ms = node->clock.known ? node->clock.offset_ms : 0;
+    const struct members_node *measured = node->is_attached ? gossip_find(fleet->gossip, &node->home) : node;
+    const int64_t reported_ms = node->is_attached ? node->worker.clock_s * INT64_C(1000) : 0;
+    member->clock_known = node->is_attached ? measured && reported_ms : node->clock.known;
+    member->clock_offset_ms = measured && member->clock_known ? measured->clock.offset_ms + reported_ms : 0;
 }
 
 void fleet_show_member(const struct fleet *fleet, const struct directory_node *node,

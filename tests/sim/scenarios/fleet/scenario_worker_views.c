@@ -423,6 +423,27 @@ static void peers_report_an_overdue_join_of_workers(void **state)
     scenario_end(sim);
 }
 
+static void peers_show_the_wrong_clock_of_a_worker(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    sim_node_set_time_source(sim->nodes[SPY], false);
+    for (int64_t offset_ms = -40000; offset_ms <= 40000; offset_ms += 40000) {
+        sim_node_step_clock(sim->nodes[SPY], offset_ms - sim->nodes[SPY]->wall_offset_ms);
+        sim_run(sim, SECONDS(10));
+        for (size_t i = 0; i < PEER_COUNT; i++) {
+            struct core *peer = sim->nodes[i]->core;
+            struct control_member member;
+            char address[ADDRESS_TEXT_SIZE];
+            fleet_show_member(&peer->fleet,
+                              directory_find(&peer->self.directory, &sim->nodes[SPY]->identity->id), &member,
+                              address);
+            assert_true(llabs(member.clock_offset_ms - offset_ms) < 1000);
+        }
+    }
+    scenario_end(sim);
+}
+
 static bool sees_dead_worker(struct sim *sim, void *peer)
 {
     for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
@@ -543,6 +564,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(cycle_across_workers_is_throttled),
         cmocka_unit_test(each_skipped_run_of_a_worker_triggers),
         cmocka_unit_test(peers_report_an_overdue_join_of_workers),
+        cmocka_unit_test(peers_show_the_wrong_clock_of_a_worker),
         cmocka_unit_test(workers_outlive_their_home_and_move_back),
         cmocka_unit_test(packet_loss_kills_no_worker),
         cmocka_unit_test(views_and_rosters_converge_after_random_changes),
