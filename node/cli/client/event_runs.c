@@ -147,7 +147,7 @@ void event_runs_notice_unheard(struct session *session, const struct event_recor
 {
     CLEANUP(waiting_deinit) struct waiting waiting = {.event = event};
     if (job_view_each(&session->client, &session->trust, add_listener, &waiting) == COMMAND_DONE &&
-        !waiting.count)
+        !waiting.count && !session->client.is_own_only)
         print_notice("no job listens for the event %s; `katydid jobs` shows the triggers", event->name);
 }
 
@@ -158,6 +158,8 @@ int event_runs_wait(struct session *session, const struct event_record *event, c
     struct waiting waiting = {.client = &session->client, .event = event, .id = id->hash, .items = items};
     int status = COMMAND_DONE;
     RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, add_listener, &waiting));
+    if (!waiting.count && session->client.is_own_only)
+        return print_failure("the event %s was emitted, but this worker has no job to wait for", event->name);
     if (!waiting.count)
         return print_failure("no job listens for the event %s; add one with --event", event->name);
     for (size_t i = 0; i < waiting.count; i++) {

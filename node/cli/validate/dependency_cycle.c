@@ -253,6 +253,7 @@ int cycle_check(struct session *session, const struct definition *definition)
     cycle_add(&cycle, definition);
     if (cycle_find(&cycle, name, path))
         return cycle_refuse(name, path);
-    cycle_notice_missing(&cycle, name);
+    if (!session->client.is_own_only)
+        cycle_notice_missing(&cycle, name);
     return cycle_check_guarantees(&cycle);
 }

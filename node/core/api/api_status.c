@@ -187,7 +187,8 @@ void api_members(struct api *api, uint64_t client, const struct control_request 
     (void)request;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         bool is_expelled_peer = node->is_revoked && !node_id_equal(&node->id, &api->self->id);
-        if (!is_expelled_peer && !fleet_is_obsolete(api->fleet, node))
+        if (!is_expelled_peer && !fleet_is_obsolete(api->fleet, node) &&
+            !fleet_is_stranger(api->fleet, &node->id))
             api_member_reply(api, client, node);
     }
     answer_last(api->answers, client, 0, "%s", "");

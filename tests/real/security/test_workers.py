@@ -82,10 +82,10 @@ class Workers(fleet_case.FleetCase):
         w1, w2 = (self.fleet.join(name, peer, "--worker", "--label", "site=field") for name in ("w1", "w2"))
         fleet.wait_until(lambda: len(self.roles(peer)) == 3, 60, "the peer sees both workers")
         peer.add("private", "--every", "30d", "--", "echo", "for peers only")
-        peer.add("build", "--every", "30d", "--", "echo", "built")
+        peer.add("build", "--every", "30d", "--node", "w2", "--", "echo", "built")
         peer.add("deploy", "--depends-on", "build", "--node", "w1", "--", "true")
         peer.run(*documented("add disk"))
-        for node, count in ((w1, 2), (w2, 1)):
+        for node, count in ((w1, 2), (w2, 2)):
             fleet.wait_until(lambda: len(node.ask("jobs")) == count, 60, "the worker knows its jobs")
         for job in ("private", "build", "disk"):
             peer.run("run", job, "--wait")
@@ -98,6 +98,10 @@ class Workers(fleet_case.FleetCase):
         self.assertIn("ask a peer", w1.run("logs", "private", status=fleet.NOT_FOUND).stderr)
         fleet.wait_until(lambda: w1.ended("deploy", "ok"), 60, "the worker has the upstream result")
         self.assertIn("ask a peer", w1.run("logs", "build", status=None).stderr)
+        self.assertNotIn("w2", w1.run("members").stdout)
+        self.assertNotIn("missing", w1.run("graph").stdout)
+        self.assertNotIn("no such job", w1.run("set", "deploy", "--timeout", "1m").stderr)
+        self.assertNotIn("no job listens", w1.run("emit", "go").stderr)
 
         self.assertIn("workers get only their own jobs", " ".join(peer.run("doctor", status=None).stdout.split()))
 

@@ -18,6 +18,7 @@ struct vertex { // a job, or a pattern or missing job that a trigger names
     const char *name;
     const struct graph_job *job; // NULL unless it is a job
     bool is_shown, is_printed, has_upstream;
+    bool may_exist; // a worker does not know the jobs of other nodes
 };
 
 struct edge {
@@ -103,7 +104,7 @@ static void choose(struct drawing *drawing, const struct graph_job *job)
 
 static bool is_missing(const struct vertex *vertex)
 {
-    return !vertex->job && !strpbrk(vertex->name, "*?");
+    return !vertex->job && !vertex->may_exist && !strpbrk(vertex->name, "*?");
 }
 
 static const char *state_of(const struct vertex *vertex)
@@ -121,9 +122,10 @@ static const char *state_of(const struct vertex *vertex)
 
 static const char *when_of(const struct vertex *vertex)
 {
-    return vertex->job          ? vertex->job->when
-           : is_missing(vertex) ? "there is no such job"
-                                : "any job that matches";
+    return vertex->job                   ? vertex->job->when
+           : is_missing(vertex)          ? "there is no such job"
+           : strpbrk(vertex->name, "*?") ? "any job that matches"
+                                         : "not on this worker";
 }
 
 // ---- text ----
@@ -282,6 +284,8 @@ int commands_graph(const struct command_line *line)
     session.client.folds_last = true;
     RETURN_IF_ERROR(graph_load(&drawing.graph, &session));
     build(&drawing);
+    for (size_t i = 0; i < drawing.vertex_count; i++)
+        drawing.vertices[i].may_exist = session.client.is_own_only;
     choose(&drawing, graph_find(&drawing.graph, session.view.job));
     if (command_line_has(line, "json"))
         print_document(&drawing);
