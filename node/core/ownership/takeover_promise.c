@@ -1,10 +1,12 @@
 // takeover_promise.c - decides on a peer's takeover request: promises its epoch, refuses it, or defers it.
 #include "node/core/ownership/takeover.h"
 
+#include "crdt/hlc_stamp.h"
 #include "crdt/table_job_merge.h"
 #include "gossip/gossip.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/live_runs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
@@ -90,6 +92,24 @@ static struct job *find_job(const struct takeovers *takeovers, const struct take
     return job->row->is_withdrawn || jobs_may_own(takeovers->jobs, job, &waiting->from) ? job : NULL;
 }
 
+// Returns true if the worker's takeover must wait for a run on another node. A worker cannot follow such a
+// run, and would repeat it. The claim counts until the executor has had time to report (job/live_runs.h).
+static bool awaits_run(const struct takeovers *takeovers, const struct job *job, const struct node_id *worker)
+{
+    enum { REPORT_MS = 10 * 1000 };
+    const struct live_run *live = live_runs_find_oldest(takeovers->jobs, job, LIVE_RUN_RUNNING);
+    const int64_t moved_ms = stamp_wall_ms(jobs_definition(takeovers->jobs, job)->nodes_since);
+    for (size_t i = 0; llabs(takeovers->self->wall_ms - moved_ms) < REPORT_MS && i < job->attempts.count;
+         i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
+        if (open && due->key.due_ms <= moved_ms && !node_id_equal(&open->executor, worker) &&
+            !fleet_is_offline(takeovers->fleet, &open->executor))
+            return true;
+    }
+    return live && !node_id_equal(&live->report.node, worker);
+}
+
 static void answer_request(struct takeovers *takeovers, const struct node_id *from,
                            const struct message_takeover *message, uint64_t until_ms)
 {
@@ -119,9 +139,15 @@ static void answer_request(struct takeovers *takeovers, const struct node_id *fr
             defer_request(takeovers, &waiting);
         if (outcome != PROMISE_GIVEN)
             continue;
-        items[item_count++] =
-            (struct takeover_item){.request = *request, .previous_owner = job->ownership.promised.node};
-        promise(takeovers, job, &epoch);
+        const bool must_wait = fleet_is_worker(takeovers->fleet, from) && awaits_run(takeovers, job, from);
+        if (must_wait) // the reply of an owner that does not yield
+            refused[refused_count++] = takeover_reply_entry(
+                request, &(struct ledger_epoch){.number = epoch.number - 1, .node = takeovers->self->id});
+        else
+            items[item_count++] =
+                (struct takeover_item){.request = *request, .previous_owner = job->ownership.promised.node};
+        if (!must_wait || ledger_epoch_compare(&job->ownership.promised, &epoch))
+            promise(takeovers, job, &epoch);
     }
     assert(item_count + refused_count <= message->count);
     takeover_send_entries(takeovers, from, refused, refused_count);

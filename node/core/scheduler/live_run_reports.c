@@ -257,12 +257,6 @@ static void begin_reports(struct schedule *schedule, struct job *job)
     job->live->reporter.is_active = true;
 }
 
-void live_reports_review(struct schedule *schedule, struct job *job)
-{
-    if (job->row && job->spec.is_service && (job->run_count || is_wanted_here(schedule, job)))
-        begin_reports(schedule, job);
-}
-
 static bool has_predecessor(const struct schedule *schedule, const struct job *job)
 {
     for (size_t i = 0; i < schedule->runs->count; i++) {
@@ -288,6 +282,16 @@ static bool can_overlap(const struct schedule *schedule, const struct job *job)
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     return !job->spec.is_per_node && !transient_is_job(job->name) &&
            (definition->busy != DEFINITION_BUSY_ALLOW || definition->max_parallel);
+}
+
+void live_reports_review(struct schedule *schedule, struct job *job)
+{
+    if (!job->row)
+        return;
+    if (job->spec.is_service ? job->run_count || is_wanted_here(schedule, job)
+                             : job->run_count && !jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
+                                   can_overlap(schedule, job))
+        begin_reports(schedule, job);
 }
 
 void live_reports_follow_fleet(struct schedule *schedule)

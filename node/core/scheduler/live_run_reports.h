@@ -20,7 +20,8 @@
 struct job;
 struct schedule;
 
-// Begins the reports on a service that runs on this node, or should. Call when the job's state has changed.
+// Begins the reports on a service that runs on this node, or should, and on a run whose job has moved away.
+// Call when the job's state has changed.
 void live_reports_review(struct schedule *schedule, struct job *job);
 // Holds back a service that was removed and added again while its old copy is still stopping on this node.
 void live_reports_announce_predecessor(struct schedule *schedule, struct job *job);

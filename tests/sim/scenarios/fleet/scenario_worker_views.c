@@ -444,6 +444,31 @@ static void peers_show_the_wrong_clock_of_a_worker(void **state)
     scenario_end(sim);
 }
 
+static void moving_a_job_to_a_worker_repeats_no_run(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        const bool dies = i >= 2;
+        struct sim *sim = begin(i);
+        struct sim_node *former = sim->nodes[i % 2 ? 1 : 4];
+        struct sim_job job = {
+            .name = "a", .node = former->identity->name, .waits = &AFTER_B, .work = {"for=100000"}};
+        define(sim, job);
+        scenario_run_now(sim->nodes[0], "a");
+        sim_run(sim, SECONDS(10));
+        job.node = "n4";
+        job.nodes_since_ms = sim_wall_ms(sim);
+        define(sim, job);
+        sim_run(sim, SECONDS(30));
+        if (dies)
+            sim_node_power_cut(former);
+        sim_run(sim, MINUTES(3));
+        assert_int_equal(starts_on(sim, "a", SPY), dies);
+        assert_ptr_equal(scenario_owner(sim, "a"), sim->nodes[SPY]);
+        scenario_end(sim);
+    }
+}
+
 static bool sees_dead_worker(struct sim *sim, void *peer)
 {
     for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
@@ -565,6 +590,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(each_skipped_run_of_a_worker_triggers),
         cmocka_unit_test(peers_report_an_overdue_join_of_workers),
         cmocka_unit_test(peers_show_the_wrong_clock_of_a_worker),
+        cmocka_unit_test(moving_a_job_to_a_worker_repeats_no_run),
         cmocka_unit_test(workers_outlive_their_home_and_move_back),
         cmocka_unit_test(packet_loss_kills_no_worker),
         cmocka_unit_test(views_and_rosters_converge_after_random_changes),
