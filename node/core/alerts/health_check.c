@@ -43,8 +43,7 @@ static bool may_sleep(const struct schedule *schedule, const struct job *job)
 
 // --- problems ---
 
-// Finds a job that this one depends on by name and that does not exist. An attached worker cannot tell, as it
-// holds only its own jobs.
+// Finds a job that this one depends on by name and that does not exist.
 static bool find_missing_upstream(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
     struct joins_wait wait = {0};
