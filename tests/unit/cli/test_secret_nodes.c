@@ -22,6 +22,7 @@ static void make_fleet(size_t count)
         snprintf(names[i], sizeof names[i], "n%u", (uint16_t)i);
         nodes[i] = (struct directory_node){
             .id = {{(uint8_t)(i >> 8), (uint8_t)i}}, .name = names[i], .runner_key = {{9}}};
+        nodes[i].next = i + 1 < count ? &nodes[i + 1] : NULL;
         tree_add(&command.session.directory.nodes, &nodes[i].by_id, &nodes[i].id);
     }
 }
