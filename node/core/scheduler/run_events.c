@@ -360,9 +360,7 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
             withdraw(schedule, run);
         return;
     }
-    // A request is too early if the clock was set back after its run was claimed.
-    if (frame->rule == FRAME_RULE_NOT_NOW || frame->rule == FRAME_RULE_PENDING ||
-        reason_code(frame->reason) == REASON_REQUEST_TOO_EARLY) {
+    if (frame->rule == FRAME_RULE_NOT_NOW || frame->rule == FRAME_RULE_PENDING) {
         handle_held(schedule, run, frame);
         return;
     }

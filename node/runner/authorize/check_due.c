@@ -124,8 +124,10 @@ static int verify_request(struct check *check, int64_t extra_ms)
         return check_deny(check, REASON_REQUEST_OTHER_JOB);
     if (request->incarnation != definition->incarnation)
         return check_deny(check, REASON_REQUEST_OTHER_INCARNATION);
-    if (wall_ms < request->not_before_ms)
+    if (wall_ms < request->not_before_ms) { // not final: the clock may have been set back since the claim
+        check->rule = FRAME_RULE_PENDING;
         return check_deny(check, REASON_REQUEST_TOO_EARLY);
+    }
     if (wall_ms > request->not_after_ms + check_waiting_ms(check) + extra_ms)
         return check_deny(check, REASON_REQUEST_EXPIRED);
     return 0;

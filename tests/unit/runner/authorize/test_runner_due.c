@@ -430,7 +430,7 @@ static void run_request_is_bound_to_job_nodes_and_window(void **state)
     request = some_request("job");
     request.not_before_ms += 300000;
     start = request_start(runner, &request, &job);
-    support_attack_denied(runner, &start, 4, "for a later time");
+    support_attack_denied(runner, &start, FRAME_RULE_PENDING, "for a later time");
     request = some_request("job");
     request.not_before_ms -= 600000;
     request.not_after_ms = clock_wall_ms() - 1000;
