@@ -15,7 +15,9 @@ JOB_QUERIES = ("show", "runs", "logs", "why", "owner")
 
 
 def markers_in(pieces):
-    return {marker.decode().lower()[7:-2] for piece in pieces if piece.strip(b"\0") for marker in MARKER.findall(piece)}
+    found = {marker.decode().lower()[7:-2] for piece in pieces if piece.strip(b"\0") for marker in MARKER.findall(piece)}
+    # Overlapping copies in reused memory spell names that this file never planted.
+    return found & set(re.findall("[a-z]+", leak_search.read(__file__).decode().lower()))
 
 
 class WorkerViews(fleet_case.FleetCase):
