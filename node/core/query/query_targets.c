@@ -141,12 +141,21 @@ static bool may_ask(const struct ingest *ingest, const struct answer *answer,
            worker_may_be_asked(ingest->jobs, &node->id, answer->targets.type, answer->job);
 }
 
+// Like fleet_state_of(), but a restarted node that has opened a link can answer before gossip confirms it.
+static enum fleet_state state_of(const struct ingest *ingest, const struct node_id *id)
+{
+    const enum fleet_state state = fleet_state_of(ingest->fleet, id);
+    return state == FLEET_UNHEARD && gossip_find(ingest->fleet->gossip, id) && links_is_open(ingest->net, id)
+               ? FLEET_ALIVE
+               : state;
+}
+
 // Sends the query to the node. Returns NULL if the node is offline, may not be asked, or has been asked.
 static struct answer_peer *send_query(struct ingest *ingest, struct answer *answer, const struct node_id *id)
 {
     struct answer_targets *targets = &answer->targets;
     const struct directory_node *node = directory_find(&ingest->self->directory, id);
-    const enum fleet_state state = fleet_state_of(ingest->fleet, id);
+    const enum fleet_state state = state_of(ingest, id);
     size_t at;
     if (!node || (state != FLEET_ALIVE && state != FLEET_SUSPECT) || !may_ask(ingest, answer, node) ||
         sorted_find(SORTED(targets->nodes, targets->count, sorted_by_node), id, &at))
@@ -432,7 +441,7 @@ static void report_offline(struct ingest *ingest, struct answer *answer, const s
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
         if (node->is_attached && !only_count && answer->unreachable_count >= WORKER_ASKED_COUNT_MAX)
             continue; // the client is shown only the first names
-        const enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
+        const enum fleet_state state = state_of(ingest, &node->id);
         if ((state != FLEET_DEAD && state != FLEET_UNHEARD) || !may_ask(ingest, answer, node) ||
             (only_count && !node_id_is_among(&node->id, only, only_count)))
             continue;

@@ -166,8 +166,11 @@ class Node:
 
     def ended(self, job, outcome=None):
         """Returns the finished runs of `job` (None: all jobs), or an empty list if this node does not know the job
-        yet."""
-        answer = self.run("--json", "runs", *([job] if job else []), "--limit", "10000", status=None)
+        yet. Waits for a complete answer, because a node that has just started may not have reached this one."""
+        def complete_answer():
+            answer = self.run("--json", "runs", *([job] if job else []), "--limit", "10000", status=None)
+            return answer.returncode != PARTIAL and answer
+        answer = wait_until(complete_answer, 30, f"`runs {job}` on {self.name} reaches all nodes")
         if answer.returncode == NOT_FOUND:
             return []
         if answer.returncode != DONE:

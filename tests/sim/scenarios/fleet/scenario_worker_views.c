@@ -1,4 +1,5 @@
 // scenario_worker_views.c - what attached workers hold and are sent, and how peers follow their liveness.
+#include "gossip/state.h"
 #include "node/core/core_state.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/arena.h"
@@ -337,6 +338,26 @@ static void peer_with_few_sockets_admits_a_crowd_and_says_so(void **state)
     scenario_end(sim);
 }
 
+static void restarted_worker_is_asked_before_its_first_heartbeat(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(1, 1, 1, "2026-09-22 10:00:00");
+    const struct core *peer = sim->nodes[0]->core;
+    const struct node_id *id = &sim->nodes[1]->identity->id;
+    define(sim, (struct sim_job){.name = "all", .spread = DEFINITION_SPREAD_ALL});
+    sim_run(sim, 500);
+    assert_true(links_is_open(&peer->net, id));
+    // The state after the worker's new alive record has arrived over the link
+    members_find(&peer->fleet.gossip->members, id)->confirmed = false;
+    struct sim_answer *answer = sim_client_send(
+        sim, sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/all"});
+    sim_run(sim, SECONDS(3));
+    assert_true(answer->is_done);
+    assert_int_equal(answer->exit_status, 0);
+    sim_client_hang_up(sim, answer);
+    scenario_end(sim);
+}
+
 static void cancellation_reaches_a_withdrawn_job(void **state)
 {
     (void)state;
@@ -585,6 +606,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(labels_selectors_and_roles_bring_and_remove_jobs),
         cmocka_unit_test(withdrawal_lasts_and_loses_no_history),
         cmocka_unit_test(causes_pass_between_workers),
+        cmocka_unit_test(restarted_worker_is_asked_before_its_first_heartbeat),
         cmocka_unit_test(cancellation_reaches_a_withdrawn_job),
         cmocka_unit_test(cycle_across_workers_is_throttled),
         cmocka_unit_test(each_skipped_run_of_a_worker_triggers),
