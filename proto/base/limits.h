@@ -60,6 +60,7 @@ enum {
     LIMIT_CLAIM_COUNT_MAX = 60, // due times in one claim
     LIMIT_COMPARED_JOB_COUNT_MAX = 64,
     LIMIT_EVENT_DATA_SIZE_MAX = 4096,
+    LIMIT_PAYLOAD_SIZE_MAX = 1024 * 1024,    // the data of a delivery
     LIMIT_CAUSE_RECORD_SIZE_MAX = 28 * 1024, // an event or run request within a result
     LIMIT_VALUES_SIZE_MAX = 4096,            // what one run writes to $KATYDID_OUTPUT
     LIMIT_INPUT_COUNT_MAX = 32,

@@ -212,8 +212,42 @@ static const struct codec_field EVENT_FIELDS[] = {
     CODEC_COUNTER(7, struct event_record, authority_number),
     CODEC_ANY(660, struct event_record, is_webhook),
     CODEC_ID_OR_ZERO(661, struct event_record, delivery),
+    CODEC_COUNTER(8, struct event_record, position.series),
+    CODEC_NUMBER(9, struct event_record, position.offset, 0, INT64_MAX / 2),
+    CODEC_COUNTER(10, struct event_record, incarnation),
+    CODEC_ID_OR_ZERO(11, struct event_record, payload.hash),
+    CODEC_NUMBER(12, struct event_record, payload.size_bytes, 0, LIMIT_PAYLOAD_SIZE_MAX),
+    CODEC_ANY(13, struct event_record, is_repeat),
+    CODEC_ID_OR_ZERO(14, struct event_record, seal),
 };
 static const struct codec_record EVENT = {CODEC_ROWS(EVENT_FIELDS, struct event_record),
                                           .descriptor = &katydid__change__event__descriptor};
 
 CODEC_FUNCTIONS(event_record, struct event_record, EVENT);
+
+enum {
+    SERIES_RANDOM_BITS = 19,
+    SERIES_OPEN_MS = 7 * 24 * 3600 * 1000,
+    ROW_SIZE = 768, // of a stored delivery without data, with its indexes
+};
+
+uint64_t event_series_new(int64_t wall_ms, uint32_t random)
+{
+    return (uint64_t)MAX_OF(wall_ms, 1) << SERIES_RANDOM_BITS | random >> (32 - SERIES_RANDOM_BITS);
+}
+
+bool event_series_is_open(uint64_t series, int64_t wall_ms)
+{
+    const int64_t began_ms = (int64_t)(series >> SERIES_RANDOM_BITS);
+    return series && wall_ms >= began_ms && wall_ms < began_ms + SERIES_OPEN_MS;
+}
+
+int64_t event_series_expires_ms(uint64_t series)
+{
+    return (int64_t)(series >> SERIES_RANDOM_BITS) + SERIES_OPEN_MS + LIMIT_EVENT_MS_MAX;
+}
+
+uint64_t event_record_weight(const struct event_record *event)
+{
+    return ROW_SIZE + event->data.size + event->payload.size_bytes;
+}

@@ -7,6 +7,7 @@
 #define PROTO_RECORD_CHANGE_RECORDS_H
 
 #include "proto/record/authority_records.h"
+#include "proto/record/content_ref.h"
 #include "proto/record/ledger_records.h"
 
 enum {
@@ -110,6 +111,14 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
 
 bool run_request_has_context(const struct run_request *request, const char *entry);
 
+// The place of a delivery among those of its job. A sender numbers its deliveries like the bytes of a TCP
+// stream: each covers event_record_weight() positions from `offset` on. Sets of deliveries are thus a few
+// ranges, whose length is their cost on disk.
+struct event_position {
+    uint64_t series; // event_series_new(); 0 if the event is no delivery
+    uint64_t offset;
+};
+
 struct event_record { // kind 0x50: a custom event
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
@@ -120,7 +129,22 @@ struct event_record { // kind 0x50: a custom event
     uint64_t authority_number; // 0 for an event that a node signed
     bool is_webhook;           // a gateway received this for the job of the same name; it fires no other job
     struct hash delivery;      // equal for repetitions of one webhook request; zero if the sender gave no id
+
+    // The rest is set only in a delivery: a webhook request or a stream's line
+    // (node/core/deliveries/inbox.h).
+    struct event_position position;
+    uint64_t incarnation;       // of the job
+    struct content_ref payload; // takes the place of `data` if that would be too large
+    bool is_repeat;             // the gateway has seen `delivery` before
+    struct hash seal;           // for a line: the MAC by which the runner that has read it recognizes it
 };
+
+// Returns the id of a series that begins at the Unix time `wall_ms`. A sender begins one when its process
+// starts, and whenever event_series_is_open() is false.
+uint64_t event_series_new(int64_t wall_ms, uint32_t random);
+bool event_series_is_open(uint64_t series, int64_t wall_ms);
+int64_t event_series_expires_ms(uint64_t series); // Unix time by which all its deliveries have expired
+uint64_t event_record_weight(const struct event_record *event); // in bytes; part of the protocol
 
 int pause_decode(struct bytes body, struct arena *arena, struct pause *ret) WARN_UNUSED;
 void pause_encode(const struct pause *pause, struct buffer *out);

@@ -13,6 +13,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_LIVE_RUNS,
                                         FEATURES_SECRET_PAGES,
                                         FEATURES_VIEWS,
+                                        FEATURES_DELIVERIES,
 #ifdef KATYDID_TESTING
                                         "test-feature",
 #endif

@@ -20,6 +20,8 @@ struct definition;
 #define FEATURES_VIEWS         "views"         // since 1.1: a peer can be the home of attached workers
 #define FEATURES_TASK_CHANGES  "task-changes"  // since 1.1: struct task_change
 #define FEATURES_SECRET_PAGES  "secret-pages"  // since 1.1: struct secret_page
+#define FEATURES_DELIVERIES                                                                                  \
+    "deliveries" // since 1.1: MESSAGE_INBOX, payloads, and the new settings of webhooks
 
 enum { FEATURES_COUNT_MAX = 32 };
 
