@@ -282,6 +282,7 @@ static int parse_event(struct arrival *arrival, struct bytes input)
     item->envelope_size = input.size & 0xffffff;
     item->expires_ms = event.expires_ms;
     item->is_webhook = event.is_webhook;
+    item->is_pinned = event.position.series != 0;
     item->has_delivery = !hash_is_zero(&event.delivery);
     arrival->delivery = event.delivery;
     name_join_job(event.namespace_name, event.name, arrival->name);
@@ -354,12 +355,47 @@ static void discard_withdrawn(struct event_set *set, struct arrival *arrival)
     }
 }
 
+static struct event_set_item *index_item(struct event_set *set, const struct arrival *arrival,
+                                         struct bytes input)
+{
+    const size_t name_size = strlen(arrival->name) + 1;
+    const size_t delivery_size = arrival->item.has_delivery ? sizeof arrival->delivery : 0;
+    struct event_set_item *item = base_alloc(1, sizeof *item + input.size + delivery_size + name_size);
+    *item = arrival->item;
+    char *tail = memcpy(item + 1, input.data, input.size);
+    memcpy(tail + input.size, &arrival->delivery, delivery_size);
+    item->name = memcpy(tail + input.size + delivery_size, arrival->name, name_size);
+    tree_add(&set->by_id, &item->by_id, &item->id);
+    return item;
+}
+
+void event_set_pin(struct event_set *set, const struct hash *id, struct bytes envelope)
+{
+    struct arrival arrival = {.item = {.id = {*id}, .is_from_node = true}};
+    if (event_set_find(set, id) || parse_event(&arrival, envelope))
+        return;
+    assert(arrival.item.is_pinned);
+    struct event_set_item *item = index_item(set, &arrival, envelope);
+    item->next_copy = item;
+}
+
+void event_set_unpin(struct event_set *set, const struct hash *id)
+{
+    struct event_set_item *item = tree_find(&set->by_id, id);
+    if (!item || !item->is_pinned)
+        return;
+    tree_remove(&set->by_id, &item->id);
+    free(item);
+}
+
 // Validates and inserts an event, running the cheapest checks first. `wall_ms` is non-NULL only for events
 // from a local client.
 static int add_event(struct event_set *set, struct arrival *arrival, struct bytes input,
                      const int64_t *wall_ms, struct record_id *ret_id)
 {
     int outcome = parse_event(arrival, input);
+    if (arrival->item.is_pinned)
+        outcome = EVENT_SET_MALFORMED;
     const bool is_expired = !outcome && kept_until_ms(&arrival->item) <= set->pruned_ms;
     if (is_expired && (identify(set, arrival) || !is_wanted(set, &arrival->item.id.hash)))
         outcome = EVENT_SET_EXPIRED;
@@ -379,14 +415,7 @@ static int add_event(struct event_set *set, struct arrival *arrival, struct byte
         *ret_id = arrival->item.id;
     if (outcome)
         return outcome;
-    const size_t name_size = strlen(arrival->name) + 1;
-    const size_t delivery_size = arrival->item.has_delivery ? sizeof arrival->delivery : 0;
-    struct event_set_item *item = base_alloc(1, sizeof *item + input.size + delivery_size + name_size);
-    *item = arrival->item;
-    char *tail = memcpy(item + 1, input.data, input.size);
-    memcpy(tail + input.size, &arrival->delivery, delivery_size);
-    item->name = memcpy(tail + input.size + delivery_size, arrival->name, name_size);
-    tree_add(&set->by_id, &item->by_id, &item->id);
+    struct event_set_item *item = index_item(set, arrival, input);
     item->is_needed = is_expired;
     (is_expired ? retire : insert_item)(set, item);
     return 0;

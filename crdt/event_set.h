@@ -45,6 +45,7 @@ struct event_set_item {
     bool is_denied : 1;    // the signer has since lost permission, so the event triggers nothing
     bool is_needed : 1;    // survives the next pruning
     bool is_retired : 1;   // expired, and kept only for a run that has begun
+    bool is_pinned : 1;    // see event_set_pin()
 };
 
 enum { EVENT_SET_WORKER_COUNT_MIN = 8 }; // a fleet may have more workers than LIMIT_EVENT_COUNT_MAX
@@ -114,6 +115,11 @@ void event_set_keep(struct event_set *set, const struct hash *id);
 
 // For a node that holds only part of the set: treats the event as expired, until it is added again.
 void event_set_withdraw(struct event_set *set, const struct hash *id);
+// Lets event_set_find() return a verified delivery (struct event_position) until it is unpinned. Deliveries
+// are no members of the replicated set.
+void event_set_pin(struct event_set *set, const struct hash *id, struct bytes envelope);
+void event_set_unpin(struct event_set *set, const struct hash *id); // ignores other events
+
 // Returns the event with this record id, or NULL.
 const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id);
 // Returns the signed record of an item in the set. It is valid for as long as the item.

@@ -243,9 +243,8 @@ static const struct command COMMANDS[] = {
     COMMAND("emit", commands_emit, "NAME [-]", 1, 2,
             "emit an event, which starts the jobs that listen for it", .example = "emit deploy --data v42",
             COMMAND_OPTIONS(EMIT),
-            .details = "Jobs listen with --event NAME. Unless a job sets --rate or --throttle, events start "
-                       "it at most 60 "
-                       "times an hour."),
+            .details = "Jobs listen with --event NAME. A job that accepts the events of nodes starts at most "
+                       "60 times an hour, unless it sets --rate or --throttle."),
     COMMAND("hook", commands_hook, "add JOB|list|set JOB|rotate JOB|rm JOB", 1, 2,
             "start a job with an HTTP request (webhook)", .example = "hook add deploy --field ref",
             COMMAND_OPTIONS(HOOK),

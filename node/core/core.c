@@ -6,6 +6,7 @@
 #include "node/core/clone/clone_detection.h"
 #include "node/core/clone/clone_state.h"
 #include "node/core/core_state.h"
+#include "node/core/deliveries/inbox_arrivals.h"
 #include "node/core/event.h"
 #include "node/core/handlers/address_change.h"
 #include "node/core/handlers/housekeeping.h"
@@ -117,6 +118,8 @@ static void load_row(struct core *core, const struct event_row *row)
         core->self.drained = row->is.meta.value.size > 0;
     else if (strncmp(row->is.meta.key, "epoch/", 6) == 0)
         takeover_load(&core->takeovers, row->is.meta.key, row->is.meta.value);
+    else if (strcmp(row->is.meta.key, DELIVERY_META) == 0)
+        inbox_load(&core->sources.deliveries, row->is.meta.value);
     else if (strcmp(row->is.meta.key, BACKLOG_META) == 0)
         backlog_load(&core->schedule.backlogs, row->is.meta.value);
     else if (strncmp(row->is.meta.key, WITHDRAWALS_META_PREFIX, strlen(WITHDRAWALS_META_PREFIX)) == 0)
@@ -314,6 +317,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_ZONE_REQUEST:
     case FRAME_RESUME:
     case FRAME_VOTES:
+    case FRAME_WEBHOOK_SECRET:
     case FRAME_KIND_COUNT:
         return; // these frames are sent to the runner, never by it
     }
@@ -329,6 +333,7 @@ static void storage_changed(struct core *core, enum event_storage storage)
     event_log_announce(&core->self, storage == EVENT_STORAGE_OK ? EFFECT_INFO : EFFECT_ERROR, NULL, NULL,
                        reason_make(CODES[storage]).packed);
     takeover_settled(&core->takeovers);
+    inbox_arrivals_on_stored(&core->sources.deliveries);
     if (storage == EVENT_STORAGE_FAILED)
         api_disk_failed(&core->api);
     fleet_renew(&core->fleet);
@@ -353,8 +358,10 @@ static void handle_stored(struct core *core, uint64_t ticket)
     core->self.settled_ticket = MAX_OF(core->self.settled_ticket, ticket);
     api_settled(&core->api);
     runs_settled(&core->runs);
+    content_settled(&core->ledger.contents);
     replication_settled(&core->ledger);
     takeover_settled(&core->takeovers);
+    inbox_arrivals_on_stored(&core->sources.deliveries);
     join_server_settled(&core->ingest);
 }
 

@@ -6,6 +6,7 @@
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
 #include "node/core/core_state.h"
+#include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/handlers/membership_change.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/join/join_sessions.h"
@@ -56,6 +57,7 @@ static void connect(struct core *core)
     core->schedule.permits = &core->groups.permits;
     voter_init(&core->voter, &core->net, &core->jobs);
     core->schedule.voter = &core->voter;
+    content_init(&core->ledger.contents, &core->net, &core->jobs);
     triggers_init(&core->schedule);
     reconciler_init(&core->api);
     core->answers.on_continue = api_continue_request;
@@ -92,6 +94,7 @@ void core_free(struct core *core)
     replication_deinit(&core->ledger.replication);
     anti_entropy_deinit(&core->ledger.anti_entropy);
     catch_up_deinit(&core->ledger.catch_up);
+    content_deinit(&core->ledger.contents);
     provisional_deinit(&core->ledger.provisional);
     peer_query_deinit(&core->ingest);
     coalesce_deinit(&core->runs.held);
@@ -103,6 +106,7 @@ void core_free(struct core *core)
     completions_deinit(&core->sources.completions);
     stored_joins_deinit(&core->sources);
     health_deinit(&core->sources.health);
+    inbox_upkeep_deinit(&core->sources.deliveries);
     backlogs_deinit(&core->schedule.backlogs);
     custom_events_deinit(&core->sources.custom_events);
     owners_deinit(&core->jobs.owners);

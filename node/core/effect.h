@@ -48,7 +48,9 @@ enum effect_write_kind {
     EFFECT_WRITE_BACKLOG, // store the row, unless its run has a result
     EFFECT_WRITE_BACKLOG_DROP,
     EFFECT_WRITE_BACKLOG_DROP_LANE,
-    EFFECT_WRITE_TOMBSTONE, // store the tombstone in `value` (ledger/join_tombstone.h)
+    EFFECT_WRITE_TOMBSTONE,  // store the tombstone in `value` (ledger/join_tombstone.h)
+    EFFECT_WRITE_DELIVERIES, // gives the span in `value` its new state (ledger/delivery_row.h)
+    EFFECT_WRITE_CHUNK,      // store `value`, whose hash is `record`, as a part of `content` of `job`
 };
 
 // What happens to a write when the disk is full: EFFECT_WRITE_MAY is refused immediately, while
@@ -72,6 +74,10 @@ struct effect_write {
     bool joins_previous; // the write is atomic with the previous one
     bool can_wait;       // peers also have the record, so the write may be batched for seconds
     struct event_log_entry log_entry;
+    struct hash content;
+    struct effect_extent { // set by the store, in place of `value`, once a chunk is in a file
+        uint32_t pack, offset, size;
+    } extent;
     const char *key; // used by META
     struct bytes value;
     const char *job; // job name, for RETAIN, UNDO, OMITTED and FORGET
@@ -121,6 +127,16 @@ enum effect_query_kind {
     // `since_ms`
     EFFECT_QUERY_JOIN,
     EFFECT_QUERY_ROOT, // returns the outcomes of `job` and `target` whose root may have the time `since_ms`
+    // Returns rows of the backlog as lists: the delivery `cause`, or if that is zero, about `limit` bytes of
+    // those in the span `ids`
+    EFFECT_QUERY_DELIVERIES,
+    // Returns a list of one byte: the enum delivery_precedent for the delivery `cause`, which has the
+    // delivery id `ids` and the Unix time `until_ms`. It goes by the runs of `target`, or with `failed` by
+    // the worst task.
+    EFFECT_QUERY_DELIVERY_ID,
+    // Returns one list: the chunk of `job` whose hash is `cause`, not verified. It is empty only if no such
+    // chunk was stored.
+    EFFECT_QUERY_CHUNK,
 };
 
 struct effect_query {

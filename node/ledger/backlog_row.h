@@ -15,6 +15,9 @@ enum backlog_kind { // the database stores these numbers
     BACKLOG_REQUEST,
     BACKLOG_BOOT,
     BACKLOG_FILE,
+    // `origin` is an enum inbox_source, and `proof` the signed event. The row outlives edits, so its lane
+    // does not depend on the schedule, and only the cause of its key is stored.
+    BACKLOG_DELIVERY,
     BACKLOG_KIND_COUNT,
 };
 

@@ -28,6 +28,7 @@ struct disk_budget disk_budget_of(int directory)
         .store_reserve_bytes = 2 * unit,
         .transaction_bytes = unit,
         .wal_bytes = wal_bytes,
+        .content_bytes = share / 4,
         .redo_log_bytes = unit / 2,
         .runner_reserve_bytes = unit / 2,
         .log_step_bytes = MAX_OF(unit / (64 * KIB), UINT64_C(1)) * 4 * KIB,

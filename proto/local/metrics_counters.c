@@ -86,6 +86,9 @@ enum metrics_class metrics_class_of(uint8_t message_type)
     case MESSAGE_STORED:
     case MESSAGE_CATCH_UP:
     case MESSAGE_PROVISIONAL:
+    case MESSAGE_INBOX:
+    case MESSAGE_CHUNK_WANT:
+    case MESSAGE_CHUNK:
         return METRICS_LEDGER;
     case MESSAGE_OFFER:
     case MESSAGE_MISSING:

@@ -264,6 +264,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_VOTES] = {data},
     [FRAME_FILE_CANCEL] = {due, data},
     [FRAME_WITHDRAW] = {record, ok},
+    [FRAME_WEBHOOK_SECRET] = {record, cause, reason, data},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

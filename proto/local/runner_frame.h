@@ -74,6 +74,10 @@ enum frame_kind {
     FRAME_FILE_CANCEL, // cancels the files and lines of the job named in `data` that were seen by
                        // `start.due_ms`
     FRAME_WITHDRAW,    // the definition `record` is no longer in this worker's view, or with `ok`, is again
+    // The network process asks for the secret of the webhook in the definition `record`. The runner's reply
+    // has the
+    // same kind, `record` and `cause`, and the value in `data` unless there is a `reason`.
+    FRAME_WEBHOOK_SECRET,
     FRAME_KIND_COUNT,
 };
 

@@ -96,6 +96,9 @@ enum message_type {
     MESSAGE_ROSTER,   // since 1.1 (proto/peer/roster_message.h)
     // Since 1.1. Body: the id of an attached worker | the body of its MESSAGE_HEALTH.
     MESSAGE_HEALTH_FORWARDED,
+    MESSAGE_INBOX,      // since 1.1 (proto/peer/inbox_message.h)
+    MESSAGE_CHUNK_WANT, // since 1.1, like its reply (proto/peer/chunk_message.h)
+    MESSAGE_CHUNK,
     MESSAGE_TYPE_COUNT,
 };
 

@@ -72,6 +72,13 @@
         "use `katydid hook set {job:job} --gateway NODE`") \
     ROW(WEBHOOK_REFUSED, OTHER, \
         "webhook requests refused by {node}: {count:number} (HTTP {status:number}: {cause})") \
+    ROW(DELIVERIES_ORPHANED, OTHER, \
+        "{job} lost its webhook or stream here while requests or lines were waiting: {count:number}") \
+    ROW(DELIVERIES_IN_DOUBT, OTHER, \
+        "older webhook requests wait for {node}, which may have run them; they run after a day, or when " \
+        "it is expelled") \
+    ROW(WEBHOOK_FILTERED, OTHER, "webhook requests that did not match the filter on {node}: {count:number}") \
+    ROW(WEBHOOK_NO_SECRET, OTHER, "gateway {node} cannot verify signatures, and refuses all requests: {cause:reason}") \
     ROW(EVENTS_QUEUED, OTHER, \
         "rate limit reached: more than {limit:number} {event:job} events an hour; further events wait or " \
         "expire (--rate)") \

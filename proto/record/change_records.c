@@ -5,6 +5,7 @@
 #include "proto/base/text.h"
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/change_records.pb-c.h"
+#include "proto/record/signed_envelope.h"
 
 _Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
@@ -217,7 +218,7 @@ static const struct codec_field EVENT_FIELDS[] = {
     CODEC_COUNTER(10, struct event_record, incarnation),
     CODEC_ID_OR_ZERO(11, struct event_record, payload.hash),
     CODEC_NUMBER(12, struct event_record, payload.size_bytes, 0, LIMIT_PAYLOAD_SIZE_MAX),
-    CODEC_ANY(13, struct event_record, is_repeat),
+    CODEC_NUMBER(13, struct event_record, repeat, 0, EVENT_REPEAT_OF_FAILED),
     CODEC_ID_OR_ZERO(14, struct event_record, seal),
 };
 static const struct codec_record EVENT = {CODEC_ROWS(EVENT_FIELDS, struct event_record),
@@ -250,4 +251,21 @@ int64_t event_series_expires_ms(uint64_t series)
 uint64_t event_record_weight(const struct event_record *event)
 {
     return ROW_SIZE + event->data.size + event->payload.size_bytes;
+}
+
+struct range event_record_range(const struct event_record *event)
+{
+    return (struct range){event->position.series, event->position.offset,
+                          event->position.offset + event_record_weight(event)};
+}
+
+struct content_ref event_record_find_payload(struct bytes envelope)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope parsed;
+    struct event_record event;
+    if (envelope_parse(envelope, &parsed) || parsed.kind != ENVELOPE_EVENT ||
+        event_record_decode(parsed.body, &arena, &event))
+        return (struct content_ref){0};
+    return event.payload;
 }

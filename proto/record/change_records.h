@@ -6,6 +6,7 @@
 #ifndef PROTO_RECORD_CHANGE_RECORDS_H
 #define PROTO_RECORD_CHANGE_RECORDS_H
 
+#include "proto/base/range_set.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/content_ref.h"
 #include "proto/record/ledger_records.h"
@@ -119,6 +120,12 @@ struct event_position {
     uint64_t offset;
 };
 
+enum event_repeat { // what the gateway knew of an earlier request with the same delivery id
+    EVENT_REPEAT_NONE,
+    EVENT_REPEAT_OF_UNKNOWN,
+    EVENT_REPEAT_OF_FAILED,
+};
+
 struct event_record { // kind 0x50: a custom event
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
@@ -135,8 +142,8 @@ struct event_record { // kind 0x50: a custom event
     struct event_position position;
     uint64_t incarnation;       // of the job
     struct content_ref payload; // takes the place of `data` if that would be too large
-    bool is_repeat;             // the gateway has seen `delivery` before
-    struct hash seal;           // for a line: the MAC by which the runner that has read it recognizes it
+    enum event_repeat repeat;
+    struct hash seal; // for a line: the MAC by which the runner that has read it recognizes it
 };
 
 // Returns the id of a series that begins at the Unix time `wall_ms`. A sender begins one when its process
@@ -145,6 +152,9 @@ uint64_t event_series_new(int64_t wall_ms, uint32_t random);
 bool event_series_is_open(uint64_t series, int64_t wall_ms);
 int64_t event_series_expires_ms(uint64_t series); // Unix time by which all its deliveries have expired
 uint64_t event_record_weight(const struct event_record *event); // in bytes; part of the protocol
+struct range event_record_range(const struct event_record *event);
+// Returns the payload of a signed event, without verifying it. It is empty for any other bytes.
+struct content_ref event_record_find_payload(struct bytes envelope);
 
 int pause_decode(struct bytes body, struct arena *arena, struct pause *ret) WARN_UNUSED;
 void pause_encode(const struct pause *pause, struct buffer *out);

@@ -246,6 +246,49 @@ static void definition_check_command(struct codec *codec, const struct definitio
         codec_check(codec, definition->argument_count && *definition->argv[0]);
 }
 
+bool definition_needs_deliveries(const struct definition *definition)
+{
+    const struct definition_webhook *webhook = &definition->webhook;
+    return definition->rate > LIMIT_RATE_MAX || webhook->secret[0] || webhook->id || webhook->filters ||
+           webhook->allows_get;
+}
+
+// Writes the settings that 1.0 would reject or ignore in such a way that it stores the job but does not run
+// it.
+static void definition_write_needs(const void *in, struct arena *scratch, void *message)
+{
+    static uint8_t feature[] = FEATURES_DELIVERIES;
+    const struct definition *definition = in;
+    Katydid__Definition__Definition *out = message;
+
+    ProtobufCBinaryData *needs = arena_alloc(scratch, definition->need_count + 1, sizeof *needs);
+    out->n_needs = 0;
+    for (size_t i = 0; i < definition->need_count; i++)
+        if (strcmp(definition->needs[i], FEATURES_DELIVERIES) != 0)
+            needs[out->n_needs++] = out->needs[i];
+    if (definition_needs_deliveries(definition))
+        needs[out->n_needs++] = (ProtobufCBinaryData){sizeof feature - 1, feature};
+    out->needs = needs;
+    if (definition->rate > LIMIT_RATE_MAX) {
+        out->high_rate = definition->rate;
+        out->rate = 0;
+    }
+}
+
+static void definition_read_needs(struct codec *codec, struct definition *definition)
+{
+    const Katydid__Definition__Definition *message = codec->message;
+    bool is_listed = false;
+    codec_check(codec, definition->rate <= LIMIT_RATE_MAX);
+    if (message->high_rate > LIMIT_RATE_MAX)
+        definition->rate = message->high_rate;
+    for (size_t i = 0; i < definition->need_count; i++) {
+        codec_check(codec, name_is_valid(bytes_of_text(definition->needs[i])));
+        is_listed |= strcmp(definition->needs[i], FEATURES_DELIVERIES) == 0;
+    }
+    codec_check(codec, is_listed || !definition_needs_deliveries(definition));
+}
+
 static void definition_check(struct codec *codec, void *out)
 {
     struct definition *definition = out;
@@ -254,8 +297,7 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, definition->incarnation % 2 == 1);
     // Listings hide a transient job, so it must not be able to start without a run request.
     codec_check(codec, !definition->trigger_count || !transient_is_job(definition->name));
-    for (size_t i = 0; i < definition->need_count; i++)
-        codec_check(codec, name_is_valid(bytes_of_text(definition->needs[i])));
+    definition_read_needs(codec, definition);
     for (size_t i = 0; i < definition->not_node_count; i++)
         codec_check(codec, name_is_valid(bytes_of_text(definition->not_nodes[i])));
     definition_check_command(codec, definition);
@@ -343,6 +385,10 @@ static const struct codec_field FIELDS[] = {
     CODEC_ANY(663, struct definition, webhook.is_loopback),
     CODEC_TEXT_OR_NULL(664, struct definition, webhook.fields, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(665, struct definition, webhook.drops_body),
+    CODEC_NAME_OR_EMPTY(666, struct definition, webhook.secret),
+    CODEC_TEXT_OR_NULL(667, struct definition, webhook.id, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXT_OR_NULL(668, struct definition, webhook.filters, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(669, struct definition, webhook.allows_get),
 
     CONDITIONS_ROW(90, struct definition, when),
     CODEC_LABELS(51, struct definition, where),
@@ -380,7 +426,7 @@ static const struct codec_field FIELDS[] = {
 };
 static const struct codec_record DEFINITION = {
     CODEC_ROWS(FIELDS, struct definition), .descriptor = &katydid__definition__definition__descriptor,
-    .body_max = LIMIT_DEFINITION_SIZE_MAX, .read = definition_check};
+    .body_max = LIMIT_DEFINITION_SIZE_MAX, .read = definition_check, .write = definition_write_needs};
 
 CODEC_FUNCTIONS(definition, struct definition, DEFINITION);
 
@@ -440,8 +486,24 @@ uint32_t definition_rate(const struct definition *definition, const struct defin
 {
     if (definition->rate)
         return definition->rate;
-    if (trigger->kind == DEFINITION_STREAM)
-        return DEFINITION_STREAM_RATE_DEFAULT;
+    const bool is_open_to_nodes = trigger->kind == DEFINITION_EVENT &&
+                                  trigger->from != DEFINITION_FROM_OPERATORS &&
+                                  trigger != definition_webhook_trigger(definition);
+    return is_open_to_nodes || trigger->kind == DEFINITION_MEMBER ? definition_default_rate(trigger)
+                                                                  : DEFINITION_RATE_NONE;
+}
+
+uint32_t definition_rate_parts(const struct definition *definition)
+{
+    uint64_t total = 0;
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        total += definition->triggers[i].kind >= DEFINITION_EVENT ? definition->rate : 0;
+    return total && definition->rate != DEFINITION_RATE_NONE ? (uint32_t)((total - 1) / LIMIT_RATE_MAX) + 1
+                                                             : 1;
+}
+
+uint32_t definition_default_rate(const struct definition_trigger *trigger)
+{
     if (!trigger->throttle_ms)
         return DEFINITION_RATE_DEFAULT;
     return (uint32_t)(3600 * UINT64_C(1000) / MAX_OF(trigger->throttle_ms, UINT64_C(1000))) + 1;

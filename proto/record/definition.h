@@ -77,7 +77,7 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_CATCH_UP_ALL_MS_DEFAULT DEFINITION_KEEP_MS_DEFAULT
 #define DEFINITION_CATCH_UP_COUNT_MAX      256 // number of missed due times that `catch_up: all` runs
 #define DEFINITION_RATE_DEFAULT            60
-#define DEFINITION_STREAM_RATE_DEFAULT     3600
+#define DEFINITION_RATE_NONE               UINT32_MAX // stands for `rate: none`
 #define DEFINITION_PRIORITY_DEFAULT        50
 // Maximum time that a due run may be configured to wait. It is below one day, because the runner refuses to
 // start a run that has waited a day.
@@ -155,6 +155,11 @@ struct definition_webhook { // lets HTTP requests fire the job's first event tri
     bool is_loopback;   // the gateways listen on 127.0.0.1 only
     const char *fields; // comma-separated parts of a request that become the data, or NULL for the whole body
     bool drops_body;    // the event has no data
+    bool allows_get;    // a GET counts as a POST of its query
+    char secret[NAME_SIZE]; // name of the secret with which requests must be signed, or ""
+    const char
+        *id; // comma-separated parts of a request that form its delivery id, or NULL for the usual ones
+    const char *filters; // lines of PART=GLOB or PART!=GLOB that a request must match, or NULL
 };
 
 struct definition_group { // a concurrency limit shared by jobs of one namespace
@@ -276,6 +281,9 @@ uint32_t definition_priority(const struct definition *definition); // 0 to 100, 
 // Returns a feature that the definition lists in `needs` and that this version of katydid lacks, or NULL.
 // See features.h.
 const char *definition_find_unmet_need(const struct definition *definition);
+// Returns true if the job has a setting that came with FEATURES_DELIVERIES. The encoder lists that feature in
+// `needs` exactly then.
+bool definition_needs_deliveries(const struct definition *definition);
 // Returns true if the job has `restart: always` (node/core/job/services.h).
 bool definition_is_service(const struct definition *definition);
 // Returns the job's stream trigger, of which it has at most one, or NULL.
@@ -287,9 +295,15 @@ uint32_t definition_parallel_count(const struct definition *definition);
 // Returns the catch-up window: how late a due time may still run, or 0 if the job never catches up.
 // `period_ms` is the interval of the schedule, or INT64_MAX for a trigger that has none.
 int64_t definition_catch_up_ms(const struct definition *definition, int64_t period_ms);
-// Returns how many runs an event, membership or dependency trigger may start in an hour. For a dependency on
-// any of several jobs, the number applies to each of them.
+// Returns how many runs an event, stream, membership or dependency trigger may start in an hour, or
+// DEFINITION_RATE_NONE. For a dependency on any of several jobs, the number applies to each of them. By
+// default, only causes that any node can invent are limited: member changes and the events of nodes.
 uint32_t definition_rate(const struct definition *definition, const struct definition_trigger *trigger);
+// Returns the rate of a trigger that needs a limit although its job sets none.
+uint32_t definition_default_rate(const struct definition_trigger *trigger);
+// Returns into how many equal parts both the hour and the job's `rate` are divided, so that nobody has to
+// remember more than LIMIT_RATE_MAX starts of the job.
+uint32_t definition_rate_parts(const struct definition *definition);
 
 // Returns the trigger that the job's webhook fires, or NULL if the job has no webhook or no event trigger.
 const struct definition_trigger *definition_webhook_trigger(const struct definition *definition);

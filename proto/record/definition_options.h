@@ -73,7 +73,7 @@ enum definition_preemptible {
     FIELD(92, WORD, retry_on, DEFINITION_RETRY_ON_OTHER)                                                     \
     FIELD(120, WORD, background, DEFINITION_BACKGROUND_KEEP)                                                 \
     FIELD(121, WORD, privileges, DEFINITION_PRIVILEGES_GAIN)                                                 \
-    FIELD(220, COUNT, rate, LIMIT_RATE_MAX)                                                                  \
+    FIELD(220, COUNT, rate, DEFINITION_RATE_NONE)                                                            \
     FIELD(151, NAME, prefer, 0)
 
 #endif

@@ -27,6 +27,7 @@ import at_most_once  # noqa: E402
 import batches  # noqa: E402
 import budgets  # noqa: E402
 import devices  # noqa: E402
+import events  # noqa: E402
 import failover  # noqa: E402
 import flash  # noqa: E402
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
@@ -311,6 +312,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "slots": tables.measure_slots, "spawn": measure_spawn, "converge": membership.measure_convergence,
          "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
          "history": queries.measure_history, "worker": workers.measure_cost, "mass-start": workers.measure_start,
+         "events": events.measure,
          "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure, "endurance": batches.measure_endurance,
          "batch": batches.measure_size,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,

@@ -12,7 +12,7 @@
 
 enum { MILLI_MIN = 10 };
 
-// Some duration keys accept this word, which stands for their maximum value
+// Some duration and count keys accept this word, which stands for their maximum value
 static const char NO_LIMIT[] = "none";
 
 // Returns the value of a numeric struct member, which may be a 64-bit integer, a 32-bit integer or enum, or a
@@ -77,12 +77,17 @@ static bool read_words(struct job_reading *reading, const char *choices, const s
     return *ret_bits || job_reading_fail(reading, node, "the list is empty");
 }
 
+static bool is_no_limit(const char *choices, const struct job_file_node *node)
+{
+    return choices && strstr(choices, NO_LIMIT) && node->text && strcmp(node->text, NO_LIMIT) == 0;
+}
+
 static bool read_span(struct job_reading *reading, const struct job_field *field, const char *choices,
                       const struct job_file_node *node, uint64_t *ret_ms)
 {
     char max[DURATION_TEXT_SIZE];
     *ret_ms = field->max;
-    if (choices && strstr(choices, NO_LIMIT) && node->text && strcmp(node->text, NO_LIMIT) == 0)
+    if (is_no_limit(choices, node))
         return true;
     duration_print(field->max, max);
     return job_value_duration(&reading->value, node, ret_ms) &&
@@ -257,6 +262,8 @@ bool job_field_read(struct job_reading *reading, const struct job_field *field, 
     case JOB_FIELD_COUNT:
     case JOB_FIELD_LEVEL:
     case JOB_FIELD_NUMBER:
+        if (is_no_limit(choices, node))
+            return store(field, member, field->max);
         return job_value_number(value, node, field->kind == JOB_FIELD_COUNT, field->max, &number) &&
                store(field, member, number + (field->kind == JOB_FIELD_LEVEL));
     case JOB_FIELD_MILLI:
@@ -296,7 +303,8 @@ bool job_field_read(struct job_reading *reading, const struct job_field *field, 
 static void print_number(struct buffer *out, const struct job_field *field, const char *choices,
                          uint64_t number)
 {
-    if (field->kind == JOB_FIELD_SPAN && number == field->max && choices && strstr(choices, NO_LIMIT))
+    if ((field->kind == JOB_FIELD_SPAN || field->kind == JOB_FIELD_COUNT) && number == field->max &&
+        choices && strstr(choices, NO_LIMIT))
         buffer_add_text(out, NO_LIMIT);
     else if (field->kind == JOB_FIELD_SPAN)
         yaml_writer_duration(out, number);

@@ -412,8 +412,8 @@ const struct job_key job_keys[] = {
      OPTION("max-parallel", "N", "maximum number of concurrent runs before the busy policy applies",
             .default_text = "1, or 64 if busy is allow", .alias = "concurrency")},
     {"rate", NULL, PLAIN(rate),
-     OPTION("rate", "N", "start at most N runs an hour for each event, stream or member trigger and for each upstream job; "
-            "further runs wait", .default_text = "60, or what --throttle allows; 3600 for a stream; no limit for upstream jobs")},
+     OPTION("rate", "N|none", "start at most N runs an hour for each event, stream or member trigger and for each upstream job; "
+            "further runs wait", .default_text = "none; for member changes and the events of nodes 60, or what --throttle allows")},
     {"group", "name", JOB(NAME, group.name, 0),
      OPTION("group", "NAME", "share a fleet-wide concurrency limit with the other jobs of this group"),
      JOB_KEY_REQUIRED | JOB_KEY_SHORT},

@@ -104,7 +104,8 @@ static json_t *row_schema(const struct job_key *row)
     case JOB_FIELD_COUNT:
     case JOB_FIELD_LEVEL:
     case JOB_FIELD_NUMBER:
-        return integer(row->field);
+        return choices && strstr(choices, "none") ? either(integer(row->field), words("none"))
+                                                  : integer(row->field);
     case JOB_FIELD_SIZE:
     case JOB_FIELD_MILLI:
     case JOB_FIELD_PERCENT:

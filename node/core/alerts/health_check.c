@@ -5,6 +5,7 @@
 #include "crdt/node_directory.h"
 #include "node/calendar/due_times.h"
 #include "node/core/alerts/overdue.h"
+#include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/groups/held_permits.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
@@ -398,7 +399,9 @@ static void check_webhook(const struct schedule *schedule, const struct job *job
 {
     if (!job->spec.has_webhook || job->spec.is_paused || health_is_bad(ret->summary.state))
         return;
-    const int64_t since_ms = webhooks_find_problem(schedule->sources, job->name, &ret->problem);
+    int64_t since_ms = webhooks_find_problem(schedule->sources, job->name, &ret->problem);
+    if (!since_ms)
+        since_ms = inbox_upkeep_find_problem(&schedule->sources->deliveries, job, &ret->problem);
     const bool checks_gateways = backlog_is_responsible(job) || audience == HEALTH_FOR_CLIENT;
     if (!since_ms &&
         !(checks_gateways && webhooks_find_missing_gateway(schedule->sources, job, &ret->problem)))

@@ -3,6 +3,8 @@
 #include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
+#include "node/core/deliveries/inbox_sync.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
@@ -14,6 +16,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/record/transient_job.h"
 
 enum {
@@ -149,7 +152,9 @@ void api_leave_find_peer(struct api *api, struct answer *answer)
 // the only record of runs that it made while disconnected.
 void api_leave_replicate(struct api *api, struct answer *answer)
 {
-    bool is_done = anti_entropy_is_synced(api->ledger) && !replication_is_pending(api->ledger);
+    bool is_done = anti_entropy_is_synced(api->ledger) &&
+                   inbox_sync_is_complete(&api->ingest->sources->deliveries) &&
+                   !replication_is_pending(api->ledger);
     answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_DRAIN_POLL_MS);
     if (!fleet_is_alone(api->fleet) && !is_done && api->self->now_ms < answer->deadline_ms)
         return;

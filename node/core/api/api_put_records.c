@@ -4,6 +4,8 @@
 #include "crdt/job_table.h"
 #include "gossip/random.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/deliveries/inbox_arrivals.h"
+#include "node/core/deliveries/inbox_sync.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
@@ -12,6 +14,7 @@
 #include "node/core/state/ingest_outcome.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/webhooks.h"
 #include "node/ledger/definition_validator.h"
 #include "proto/record/change_records.h"
@@ -312,6 +315,36 @@ void api_emit(struct api *api, uint64_t client, const struct control_request *re
     reply_when_stored(api, client, &result, CONTROL_PUT_ADDED);
 }
 
+static void answer_sender(struct api *api, const char *job, uint64_t client, enum webhook_outcome outcome)
+{
+    if (outcome != WEBHOOK_ACCEPTED && outcome != WEBHOOK_DUPLICATE)
+        webhooks_count(api->ingest->sources, job, outcome, 1);
+    answer_last(api->answers, client, WEBHOOK_EXIT_BASE + (uint32_t)outcome, "%s", "");
+}
+
+static void on_delivery(void *api, const char *job, uint64_t client, enum delivery_outcome outcome)
+{
+    static const enum webhook_outcome OUTCOMES[] = {[DELIVERY_ACCEPTED] = WEBHOOK_ACCEPTED,
+                                                    [DELIVERY_DUPLICATE] = WEBHOOK_DUPLICATE,
+                                                    [DELIVERY_SHARE_FULL] = WEBHOOK_TOO_MANY_EVENTS,
+                                                    [DELIVERY_UNAVAILABLE] = WEBHOOK_UNAVAILABLE};
+    answer_sender(api, job, client, OUTCOMES[outcome]);
+}
+
+// Emits the request as a fleet-wide event, which is all that version 1.0 understands. Such an event would not
+// outlast a pause.
+static void emit_for_old_nodes(struct api *api, const struct job *job, uint64_t client,
+                               struct event_record *event)
+{
+    struct ingest_result result;
+    if (job->spec.is_paused)
+        answer_sender(api, job->name, client, WEBHOOK_PAUSED);
+    else if (event->data.size > LIMIT_EVENT_DATA_SIZE_MAX || emit(api, event, &result) != 0)
+        answer_sender(api, job->name, client, WEBHOOK_OLD_NODES);
+    else
+        reply_when_stored(api, client, &result, CONTROL_PUT_ADDED);
+}
+
 void api_webhook(struct api *api, const struct webhook_report *report)
 {
     struct trigger_sources *sources = api->ingest->sources;
@@ -323,19 +356,21 @@ void api_webhook(struct api *api, const struct webhook_report *report)
         webhooks_count(sources, report->job, report->outcome, report->count);
         return;
     }
-    struct event_record event;
-    // The event of a duplicate may not be on disk yet, so its reply waits for all pending writes.
-    struct ingest_result result = {.ticket = api->self->outbox.ticket};
-    enum webhook_outcome outcome = api->self->storage == EVENT_STORAGE_FULL ? WEBHOOK_DISK_FULL
-                                   : refuse_event(api)                      ? WEBHOOK_UNAVAILABLE
-                                                       : webhooks_admit(sources, report, &event);
-    if (outcome == WEBHOOK_ACCEPTED && emit(api, &event, &result) != 0)
-        outcome = WEBHOOK_TOO_MANY_EVENTS;
-    if (outcome == WEBHOOK_ACCEPTED || outcome == WEBHOOK_DUPLICATE) {
-        reply_when_stored(api, report->client, &result,
-                          outcome == WEBHOOK_ACCEPTED ? CONTROL_PUT_ADDED : CONTROL_PUT_KNOWN);
-        return;
-    }
-    webhooks_count(sources, report->job, outcome, 1);
-    answer_last(api->answers, report->client, WEBHOOK_EXIT_BASE + (uint32_t)outcome, "%s", "");
+    struct delivery_submission submission = {
+        .data = buffer_view(&report->data), .on_done = on_delivery, .context = api, .tag = report->client};
+    struct job *job = jobs_find(api->jobs, report->job);
+    const enum webhook_outcome outcome = api->self->storage == EVENT_STORAGE_FULL ? WEBHOOK_DISK_FULL
+                                         : refuse_event(api)
+                                             ? WEBHOOK_UNAVAILABLE
+                                             : webhooks_admit(sources, report, &submission.event);
+    if (outcome == WEBHOOK_DUPLICATE) // the earlier event may not be on disk yet
+        reply_when_stored(api, report->client, &(struct ingest_result){.ticket = api->self->outbox.ticket},
+                          CONTROL_PUT_KNOWN);
+    else if (outcome != WEBHOOK_ACCEPTED)
+        answer_sender(api, report->job, report->client, outcome);
+    else if (inbox_sync_find_old_node(
+                 inbox_get(&sources->deliveries, inbox_id_of(job, inbox_webhook_source(job)))))
+        emit_for_old_nodes(api, job, report->client, &submission.event);
+    else
+        deliveries_submit(&sources->deliveries, job, &submission);
 }

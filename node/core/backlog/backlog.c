@@ -33,6 +33,12 @@ static void move_edge(struct backlog_lane *lane, const struct backlog_row *row)
     lane->edge.key.cause = row->key.cause;
 }
 
+struct backlog_lane *backlog_find_lane(const struct job *job, const struct backlog_row *row)
+{
+    const int64_t id = backlog_row_lane(row);
+    return job->backlog ? FIND_BY(job->backlog->lanes, job->backlog->lane_count, id, &id) : NULL;
+}
+
 static struct backlog_lane *get_lane(struct job *job, const struct backlog_row *row)
 {
     const int64_t id = backlog_row_lane(row);
@@ -41,7 +47,7 @@ static struct backlog_lane *get_lane(struct job *job, const struct backlog_row *
         job->backlog->job = job;
     }
     struct backlog *backlog = job->backlog;
-    struct backlog_lane *lane = FIND_BY(backlog->lanes, backlog->lane_count, id, &id);
+    struct backlog_lane *lane = backlog_find_lane(job, row);
     if (lane)
         return lane;
     lane = APPEND(backlog->lanes, backlog->lane_count, backlog->lane_capacity);
@@ -138,6 +144,20 @@ static bool may_be_on_disk_only(const struct self *self, const struct job *job, 
     return finished_may_lack(job->attempts.finished, at_ms);
 }
 
+void backlog_note_stored(struct backlogs *backlogs, struct job *job, struct backlog_row row)
+{
+    get_lane(job, &row)->has_set_aside = true;
+    job->backlog->needs_rewind = backlog_is_responsible(job);
+    backlog_wake(backlogs, job, 0);
+}
+
+uint64_t backlog_add_durable(struct backlogs *backlogs, struct job *job, const struct backlog_row *row)
+{
+    store(backlogs, get_item(backlogs, job, row));
+    backlog_wake(backlogs, job, 0);
+    return backlogs->jobs->self->outbox.ticket;
+}
+
 void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row row)
 {
     assert(job->row && !row.key.due_ms && run_kind_of_key(&row.key) != RUN_CALENDAR);
@@ -154,8 +174,7 @@ void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row 
         CLEANUP(buffer_deinit) struct buffer encoded = {0};
         backlog_row_encode(job->name, &row, &encoded);
         write_row(backlogs, EFFECT_WRITE_BACKLOG, &encoded);
-        get_lane(job, &row)->has_set_aside = true;
-        job->backlog->needs_rewind = backlog_is_responsible(job);
+        backlog_note_stored(backlogs, job, row);
     } else {
         get_item(backlogs, job, &row);
     }
@@ -241,7 +260,8 @@ void backlog_drop_lane(struct backlogs *backlogs, const struct job *job, struct 
     while (lane->count)
         buffer_deinit(&lane->head[--lane->count].encoded);
     backlog_row_encode(job->name, &lane->edge, &edge);
-    write_row(backlogs, EFFECT_WRITE_BACKLOG_DROP_LANE, &edge);
+    if (lane->edge.kind != BACKLOG_DELIVERY)
+        write_row(backlogs, EFFECT_WRITE_BACKLOG_DROP_LANE, &edge);
     lane->tail_count = 0;
     lane->has_set_aside = false;
 }
@@ -296,7 +316,8 @@ bool backlog_has_schedule(const struct job *job, uint64_t schedule_version)
 {
     for (size_t i = 0; job->backlog && i < job->backlog->lane_count; i++) {
         const struct backlog_lane *lane = &job->backlog->lanes[i];
-        if (lane->edge.key.schedule_version == schedule_version && lane->count + lane->tail_count > 0)
+        if (lane->edge.kind != BACKLOG_DELIVERY && lane->edge.key.schedule_version == schedule_version &&
+            lane->count + lane->tail_count > 0)
             return true;
     }
     return false;
@@ -305,8 +326,10 @@ bool backlog_has_schedule(const struct job *job, uint64_t schedule_version)
 static void flush_lane(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane)
 {
     const size_t kept_count = MIN_OF(backlog_count_ready(lane), (size_t)BACKLOG_HEAD_COUNT);
-    // A trigger that lists its causes again repeats rows of the tail, which must then be counted anew
-    const bool needs_count = lane->count > kept_count + 1;
+    // A trigger that lists its causes again repeats rows of the tail, which must then be counted anew.
+    // Deliveries are listed once, and a debounce must see the next.
+    const bool needs_read =
+        lane->edge.kind == BACKLOG_DELIVERY ? kept_count == 1 : lane->count > kept_count + 1;
     lane->is_rewound = false;
     if (lane->count > kept_count)
         spill(backlogs, lane, kept_count);
@@ -314,7 +337,7 @@ static void flush_lane(struct backlogs *backlogs, struct job *job, struct backlo
         if ((lane->head[i].row.proof.size || lane->wait == REASON_WAITS_FOR_TURN) &&
             backlogs->jobs->self->now_ms >= lane->head[i].added_ms + BACKLOG_STORE_MS)
             store(backlogs, &lane->head[i]);
-    if (lane->tail_count && (!lane->count || needs_count) && backlog_is_responsible(job))
+    if (lane->tail_count && (!lane->count || needs_read) && backlog_is_responsible(job))
         start_read(backlogs, job, lane);
 }
 

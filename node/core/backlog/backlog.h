@@ -9,7 +9,8 @@
 // The backlog is local and is derived from signed records. Most causes are known to every node, so only the
 // node that decides on the job's runs lists them, and its successor lists them again (triggers/triggers.h). A
 // row with a proof cannot be derived again. The job's replicas list it too. Such a row, and any that waits
-// for its turn, is written after BACKLOG_STORE_MS.
+// for its turn, is written after BACKLOG_STORE_MS. A webhook request or a line is written at once, because
+// its sender waits for that.
 #ifndef NODE_CORE_BACKLOG_BACKLOG_H
 #define NODE_CORE_BACKLOG_BACKLOG_H
 
@@ -67,6 +68,14 @@ void backlogs_deinit(struct backlogs *backlogs); // call before the jobs are fre
 bool backlog_is_responsible(const struct job *job);
 // Says that a run is due. Copies the row, and fills in its incarnation, and `last_ms` if that is 0.
 void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row row);
+// Stores a new BACKLOG_DELIVERY, and returns the ticket of that write.
+uint64_t backlog_add_durable(struct backlogs *backlogs, struct job *job, const struct backlog_row *row);
+
+// Says that the disk has rows in the lane of `row` that the backlog may not know of.
+void backlog_note_stored(struct backlogs *backlogs, struct job *job, struct backlog_row row);
+
+struct backlog_lane *backlog_find_lane(const struct job *job, const struct backlog_row *row);
+
 // Has the job's backlog, if there is one, examined within `delay_ms`.
 void backlog_wake(struct backlogs *backlogs, struct job *job, uint64_t delay_ms);
 // Reads the rows again that were set aside. Call when this node takes the job over, or learns more about its

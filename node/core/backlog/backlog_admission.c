@@ -60,7 +60,7 @@ static const struct backlog_source *source_of(const struct schedule *schedule, c
 static void restore(const struct pass *pass, const struct backlog_row *row)
 {
     if (row->proof.size)
-        source_of(pass->schedule, row)->restore(pass->schedule, row);
+        source_of(pass->schedule, row)->restore(pass->schedule, pass->job, row);
 }
 
 // --- outcomes ---
@@ -77,7 +77,7 @@ static struct decision close_row(const struct pass *pass, const struct backlog_r
 static struct decision count_row(const struct pass *pass, const struct backlog_row *row)
 {
     if (stamp_wall_ms(row->stamp) > pass->counted_ms)
-        dropped_add(pass->schedule, pass->job, row->key.trigger, stamp_wall_ms(row->stamp));
+        dropped_add(pass->schedule, pass->job, pass->lane->edge.key.trigger, stamp_wall_ms(row->stamp));
     return leaves(BACKLOG_DROPPED);
 }
 
@@ -132,6 +132,8 @@ static bool has_expired(const struct pass *pass, const struct backlog_item *item
 static bool is_in_doubt(const struct pass *pass, const struct backlog_row *row)
 {
     const int64_t at_ms = stamp_wall_ms(row->stamp);
+    if (source_of(pass->schedule, row)->is_in_doubt)
+        return source_of(pass->schedule, row)->is_in_doubt(pass->schedule, pass->job, row);
     return at_ms < evidence_cause_horizon_ms(pass->schedule->jobs, pass->job) &&
            open_hold_cause(pass->schedule->jobs, pass->job, &row->key, at_ms, deadline_ms(pass, row));
 }
@@ -170,6 +172,8 @@ static enum reason_code why_waiting(const struct pass *pass, const struct backlo
         return REASON_WAITS_FOR_NODE; // the guard would skip the whole backlog
     if (pass->schedule->self->wall_ms < row->not_before_ms)
         return REASON_WAITS_FOR_TIME;
+    if (source->is_durable && (pass->job->suspension || pass->job->spec.is_paused))
+        return REASON_WAITS_FOR_RESUME;
     // A cause from before the pause waits for its end. decide() records a later one as skipped.
     if (pass->job->spec.is_paused && pass->job->suspension)
         return jobs_pause_holds(pass->job, stamp_wall_ms(row->stamp)) ? REASON_WAITS_FOR_TURN : REASON_NONE;
@@ -187,9 +191,20 @@ static bool is_throttled(const struct pass *pass, const struct backlog_row *row)
            stamp_wall_ms(row->stamp) - pass->throttle_ms < pass->started_ms;
 }
 
+// Returns true if the row's run may have happened and have been deleted from the history. The record of a run
+// stays for as long as its event or request is valid.
+static bool may_be_pruned(const struct pass *pass, const struct backlog_item *item)
+{
+    struct jobs *jobs = pass->schedule->jobs;
+    const int64_t at_ms = stamp_wall_ms(item->row.stamp);
+    if (at_ms <= jobs->unpinned_ms || (item->is_stored && jobs->self->wall_ms > item->row.last_ms))
+        return low_water_covers(jobs, pass->job, at_ms);
+    return item->is_stored && item->row.proof.size && low_water_covers_waiting(jobs, pass->job, at_ms);
+}
+
 // Applies the rules to one row, and writes its claim or skip record. `ahead` is why an earlier row waits, if
 // one does.
-static struct decision decide(struct pass *pass, const struct backlog_item *item, enum reason_code ahead)
+static struct decision decide(struct pass *pass, struct backlog_item *item, enum reason_code ahead)
 {
     struct schedule *schedule = pass->schedule;
     struct job *job = pass->job;
@@ -197,6 +212,8 @@ static struct decision decide(struct pass *pass, const struct backlog_item *item
     const struct backlog_source *source = source_of(schedule, row);
     const int64_t at_ms = stamp_wall_ms(row->stamp);
 
+    if (source->bind && !(backlog_is_responsible(job) && source->bind(schedule, job, &item->row)))
+        return leaves(BACKLOG_SET_ASIDE);
     if (attempts_is_handled(&job->attempts, &row->key)) {
         if (item->is_stored)
             restore(pass, row);
@@ -210,7 +227,7 @@ static struct decision decide(struct pass *pass, const struct backlog_item *item
     if ((source->may_cross_edit && cause_ran_before_edit(job, &row->key)) ||
         (source->is_due && !source->is_due(schedule, job, row)))
         return leaves(BACKLOG_DROPPED);
-    if (pass->state && blackout_skip_check(schedule, job, row->key.trigger, at_ms))
+    if (pass->state && blackout_skip_check(schedule, job, pass->state->trigger, at_ms))
         return leaves(BACKLOG_DROPPED);
     if (is_throttled(pass, row))
         return count_row(pass, row);
@@ -223,12 +240,7 @@ static struct decision decide(struct pass *pass, const struct backlog_item *item
         return close_row(pass, row, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
     if (!source->is_local && awaits_records(pass, item))
         return waits(REASON_WAITS_FOR_RECORDS);
-    // The record of a run stays for as long as its event or request is valid.
-    const bool is_unpinned =
-        at_ms <= schedule->jobs->unpinned_ms || (item->is_stored && schedule->self->wall_ms > row->last_ms);
-    if (is_unpinned
-            ? low_water_covers(schedule->jobs, job, at_ms)
-            : item->is_stored && row->proof.size && low_water_covers_waiting(schedule->jobs, job, at_ms))
+    if (!source->is_durable && may_be_pruned(pass, item))
         return close_row(pass, row, LEDGER_SKIPPED,
                          reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed);
 
@@ -251,9 +263,12 @@ static size_t rate_budget(const struct pass *pass, const struct definition *defi
     const struct backlog_row *row = &pass->lane->edge;
     if (source_of(pass->schedule, row)->budget)
         return source_of(pass->schedule, row)->budget(pass->schedule, pass->job, row);
-    const size_t rate = definition_rate(definition, &definition->triggers[row->key.trigger]);
-    return rate - MIN_OF(rate, cause_count_since(pass->job, row->key.trigger,
-                                                 pass->schedule->self->wall_ms - CAUSE_HOUR_MS));
+    const size_t rate = cause_rate(pass->schedule->jobs, pass->job, row->key.trigger);
+    if (rate == DEFINITION_RATE_NONE)
+        return SIZE_MAX;
+    const int64_t since_ms =
+        pass->schedule->self->wall_ms - CAUSE_HOUR_MS / definition_rate_parts(definition);
+    return rate - MIN_OF(rate, cause_count_since(pass->job, row->key.trigger, since_ms));
 }
 
 // A lane of a replaced schedule keeps the budget that it had, or gets that of one hour after a restart.
@@ -261,6 +276,9 @@ static struct pass begin_pass(struct schedule *schedule, struct job *job, struct
 {
     const struct attempts_key *key = &lane->edge.key;
     struct pass pass = {.schedule = schedule, .job = job, .lane = lane};
+    if (source_of(schedule, &lane->edge)->bind &&
+        !source_of(schedule, &lane->edge)->bind(schedule, job, &lane->edge))
+        return pass;
     if (!source_of(schedule, &lane->edge)->is_paced)
         lane->budget = SIZE_MAX;
     else if (backlog_is_responsible(job) && key->schedule_version == job->spec.schedule_version &&
@@ -278,6 +296,15 @@ static struct pass begin_pass(struct schedule *schedule, struct job *job, struct
     return pass;
 }
 
+static void remove_row(const struct pass *pass, struct backlog_lane *lane, size_t at, enum backlog_exit exit)
+{
+    const struct backlog_source *source = source_of(pass->schedule, &lane->edge);
+    const bool is_passed_on = exit == BACKLOG_DROPPED && source->drop;
+    if (is_passed_on)
+        source->drop(pass->schedule, pass->job, &lane->head[at].row);
+    backlog_remove(&pass->schedule->backlogs, lane, at, is_passed_on ? BACKLOG_CLAIMED : exit);
+}
+
 static void admit_lane(struct schedule *schedule, struct job *job, struct backlog_lane *lane)
 {
     const int64_t wall_ms = schedule->self->wall_ms;
@@ -292,9 +319,12 @@ static void admit_lane(struct schedule *schedule, struct job *job, struct backlo
         const bool is_stuck =
             wait && wall_ms < (wait == REASON_WAITS_FOR_TURN ? item->row.last_ms : item->row.expires_ms) -
                                   EXPIRING_MS;
+        if (pass.state && source_of(schedule, &item->row)->bind &&
+            is_stuck) // for the id that `katydid queue` shows
+            item->row.key = cause_key(schedule->sources, job, pass.state->trigger, &item->row.key.cause);
         const struct decision decision = is_stuck ? waits(wait) : decide(&pass, item, wait);
         if (!decision.wait)
-            backlog_remove(&schedule->backlogs, lane, at, decision.exit);
+            remove_row(&pass, lane, at, decision.exit);
         else if (at++ == 0)
             wait = lane->wait = decision.wait;
     }
@@ -305,7 +335,8 @@ static void admit_lane(struct schedule *schedule, struct job *job, struct backlo
     else if (wait)
         backlog_wake(&schedule->backlogs, job, RECHECK_MS);
     if (wait == REASON_WAITS_FOR_RATE)
-        dropped_warn_of_rate(schedule, job, &lane->head[0].row);
+        dropped_warn_of_rate(schedule, job,
+                             source_of(schedule, &lane->edge)->bind ? &lane->edge : &lane->head[0].row);
     if (pass.state)
         dropped_flush(schedule, job, pass.state->trigger);
 }
@@ -345,8 +376,8 @@ void backlog_cancel(struct schedule *schedule, struct job *job, const struct run
             const struct run_id id =
                 run_id_of(&occurrence, &schedule->self->id, schedule->self->generation, 1);
             if (run_id_equal(&id, run))
-                backlog_remove(
-                    &schedule->backlogs, lane, k,
+                remove_row(
+                    &pass, lane, k,
                     close_row(&pass, row, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START)).exit);
         }
     }
@@ -371,7 +402,8 @@ void backlog_end_schedule(struct schedule *schedule, struct job *job, bool is_de
     for (size_t i = 0; i < job->backlog->lane_count; i++) {
         struct backlog_lane *lane = &job->backlog->lanes[i];
         const bool is_current = lane->edge.key.schedule_version == job->spec.schedule_version;
-        if (may_continue && (!is_current || is_in_line(lane)))
+        if (source_of(schedule, &lane->edge)->is_durable ? !is_deleted
+                                                         : may_continue && (!is_current || is_in_line(lane)))
             continue;
         if (is_current && source_of(schedule, &lane->edge)->is_paced && lane->count + lane->tail_count > 0) {
             struct skip_range *range = &ranges[lane->edge.key.trigger];

@@ -11,6 +11,7 @@
 #include "node/core/alerts/health_report.h"
 #include "node/core/clone/clone_detection.h"
 #include "node/core/core_state.h"
+#include "node/core/deliveries/inbox_sync.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/handlers/expulsion.h"
@@ -254,6 +255,7 @@ static void member_changed(struct core *core, const struct node_id *id)
     if (!peer || (is_counted == peer->was_counted && !has_restarted))
         return;
     peer->was_counted = is_counted;
+    inbox_sync_changed(&core->sources.deliveries, id);
     if (core->self.storage == EVENT_STORAGE_FULL)
         // If our disk is full, we accept jobs only while we have no live peer. That may just have changed, so
         // announce our state again.
@@ -345,6 +347,7 @@ void fleet_pump(struct core *core)
         core->fleet.is_dirty = false;
         owner_all(&core->takeovers);
         anti_entropy_recheck(&core->ledger);
+        inbox_sync_changed(&core->sources.deliveries, NULL);
     }
     owner_work(&core->takeovers);
 }

@@ -12,6 +12,7 @@
 #include "node/core/api/watch_tree.h"
 #include "node/core/clone/clone_detection.h"
 #include "node/core/core_state.h"
+#include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/handlers/address_change.h"
 #include "node/core/handlers/expulsion.h"
 #include "node/core/handlers/link_loss.h"
@@ -188,6 +189,10 @@ static bool route_query(struct core *core, const struct node_id *from, uint8_t t
         return peer_reply_received(&core->api, from, body);
     case MESSAGE_CAUSE_CHANGED:
         return api_wait_on_change(&core->api, body);
+    case MESSAGE_CHUNK_WANT:
+        return content_on_want(&core->ledger.contents, from, body);
+    case MESSAGE_CHUNK:
+        return content_on_chunk(&core->ledger.contents, from, body);
     case MESSAGE_QUERY_COUNTS:
         return run_counter_on_query(&core->api, from, body);
     default:
@@ -247,6 +252,8 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
         return sync_on_members_want(&core->net, from, body);
     case MESSAGE_DISPATCH:
         return executor_receive(&core->takeovers, from, body);
+    case MESSAGE_INBOX:
+        return inbox_upkeep_receive(&core->sources.deliveries, from, body);
     case MESSAGE_LIVE_RUN:
         return live_reports_receive(&core->schedule, from, body);
     case MESSAGE_ECHO:
@@ -273,8 +280,8 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
 static bool is_request(uint8_t type)
 {
     return type == MESSAGE_WANT || type == MESSAGE_AUTHORITY || type == MESSAGE_RECONCILE ||
-           type == MESSAGE_MEMBERS_WANT || type == MESSAGE_VOTE_COPY_WANT || message_is_query(type) ||
-           !message_is_known(type);
+           type == MESSAGE_MEMBERS_WANT || type == MESSAGE_VOTE_COPY_WANT || type == MESSAGE_CHUNK_WANT ||
+           message_is_query(type) || !message_is_known(type);
 }
 
 static bool has_to_wait(const struct core *core, const struct link *link, uint8_t type)

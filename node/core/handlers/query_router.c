@@ -39,6 +39,12 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         if (row->kind == EVENT_ROW_LIST)
             low_water_load(&core->jobs, row->is.list);
         return;
+    case QUERY_DELIVERIES:
+        inbox_on_row(&core->sources.deliveries, query, row->is.list);
+        return;
+    case QUERY_CONTENT:
+        content_on_row(&core->ledger.contents, query, row->is.list);
+        return;
     case QUERY_BACKLOG:
         backlog_on_row(&core->schedule.backlogs, query, row->is.list);
         return;
@@ -94,6 +100,12 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         return;
     case QUERY_OPEN_CLAIMS:
     case QUERY_OUTCOMES:
+        return;
+    case QUERY_DELIVERIES:
+        inbox_on_rows_done(&core->sources.deliveries, query, failed);
+        return;
+    case QUERY_CONTENT:
+        content_on_rows_done(&core->ledger.contents, query);
         return;
     case QUERY_BACKLOG:
         backlog_on_rows_done(&core->schedule.backlogs, query, failed);

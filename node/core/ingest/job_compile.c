@@ -13,6 +13,7 @@
 #include "node/calendar/time_zone_tzif.h"
 #include "node/core/backlog/backlog_admission.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/zone_shares.h"
 #include "node/core/job/blackout_state.h"
@@ -490,6 +491,7 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         return;
     jobs_wake(ingest->jobs, job);
     webhooks_on_job(&ingest->sources->webhooks, job);
+    inbox_upkeep_on_job(&ingest->sources->deliveries, job);
     int64_t end_ms = schedule_end_ms(ingest, job, row);
     if (end_ms != INT64_MAX) {
         const bool is_deleted = !row->active || row->incarnation != job->incarnation;

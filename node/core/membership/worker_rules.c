@@ -39,6 +39,11 @@ static const struct row RULES[WORKER_SIGNED_RECORD + 1][ENVELOPE_EVENT + 1] = {
     MESSAGE(MESSAGE_OFFER, ALLOWED, REFUSED),
     MESSAGE(MESSAGE_MISSING, REFUSED, ALLOWED),
     MESSAGE(MESSAGE_CATCH_UP, OWN, REFUSED),
+    MESSAGE(MESSAGE_INBOX, OWN, OWN),
+    // Content. A worker gets that of the jobs that run on it. A chunk counts only if it was asked for.
+    MESSAGE(MESSAGE_CHUNK_WANT, OWN, OWN),
+    MESSAGE(MESSAGE_CHUNK, ALLOWED, OWN),
+
     // Scheduling. A worker owns only the jobs that are pinned to it, and neither dispatches nor grants.
     MESSAGE(MESSAGE_TAKEOVER, OWN, OWN),
     MESSAGE(MESSAGE_TAKEOVER_REPLY, OWN, ALLOWED),

@@ -9,7 +9,9 @@
 #include "crdt/event_set.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
+#include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/event.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
@@ -17,6 +19,7 @@
 #include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
 
@@ -139,6 +142,8 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
     const struct job *job = jobs_find(api->jobs, inquiry->subject.job);
     if (!is_own(api, job))
         return INQUIRY_SETTLED;
+    if (inbox_upkeep_has_open(&api->ingest->sources->deliveries, job))
+        return INQUIRY_WAIT;
     *query = (struct inquiry_query){inquiry_page(inquiry, job->name, api->self->wall_ms), QUERY_REPLICAS};
     query->filter.since_ms = cause_earliest_ms(api->jobs, job);
     return INQUIRY_ASK;

@@ -8,11 +8,13 @@
 //   anti_entropy   finds and sends older records that a replica is missing
 //   catch_up       receives those records, from one peer at a time
 //   retention      prunes old history
+//   contents       stores and fetches the data that records name by its hash
 //
 // The in-memory view of local and received records is in ledger/attempts_and_outcomes.h.
 #ifndef NODE_CORE_REPLICATION_LEDGER_H
 #define NODE_CORE_REPLICATION_LEDGER_H
 
+#include "node/core/content/content.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger_writer.h"
@@ -31,6 +33,7 @@ struct ledger {
     struct catch_up catch_up;
     struct provisional provisional;
     struct retention retention;
+    struct contents contents;
 };
 
 #endif

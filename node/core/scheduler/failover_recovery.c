@@ -4,6 +4,7 @@
 #include "crdt/job_table.h"
 #include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/deliveries/delivery_runs.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
@@ -135,7 +136,7 @@ static int64_t event_window_ms(const struct schedule *schedule, const struct job
 {
     const enum frame_cause kind = cause_kind(schedule->sources, job, &plan->key);
     const struct event_set_item *event = event_set_find(&schedule->self->events, &plan->key.cause);
-    if (kind == FRAME_UPSTREAM || (event && plan->attempt > 1))
+    if (kind == FRAME_UPSTREAM || (event && !event->is_pinned && plan->attempt > 1))
         return DEFINITION_WAIT_LIMIT_MS_MAX;
     if (event)
         return MAX_OF(event->expires_ms - plan->first_ms, (int64_t)CAUSE_LATE_MS);
@@ -149,7 +150,7 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
     const struct attempts_key *key = &plan->key;
     // A run that had to wait for an earlier one keeps its place for as long as it may stay in the queue.
     if (!key->due_ms && plan->open && attempts_was_busy(&job->attempts, key, plan->since_ms))
-        return DEFINITION_WAIT_LIMIT_MS_MAX;
+        return MAX_OF(event_window_ms(schedule, job, plan), (int64_t)DEFINITION_WAIT_LIMIT_MS_MAX);
     bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
                          job->triggers[key->trigger].compiled && run_version_is_of_schedule(job, key);
     if (!plan->may_have_run && vote_wait_lacks_cause(schedule, job, key))
@@ -510,6 +511,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         return;
     }
     assert(plan.attempt > 0);
+    if (delivery_runs_await(schedule, job, due))
+        return;
     // The catch-up window is unknown while the zone loads. A per-node job is recovered again once it is
     // compiled.
     if (job->spec.is_per_node && job->spec.zone_requested_ms)

@@ -106,6 +106,9 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
     if (!pending->entry && pending->cause != FRAME_QUEUED)
         return INT64_MAX;
     int64_t limit_ms = (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &pending->key.cause);
+    if (!limit_ms && event && event->is_pinned) // like the deliveries behind it, which have no claim yet
+        return MAX_OF(event->expires_ms, pending->start_ms + DEFINITION_WAIT_LIMIT_MS_MAX);
     if (!limit_ms)
         limit_ms = DEFINITION_WAIT_LIMIT_MS_MAX;
     if (pending->progress.hold)

@@ -2,6 +2,7 @@
 
 #include "crdt/job_table.h"
 #include "gossip/gossip.h"
+#include "node/core/deliveries/delivery_runs.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
@@ -93,6 +94,8 @@ void remote_dispatch_send_message(struct schedule *schedule, const struct job *j
     if (!hash_equal(&item->claim.definition, &job->spec.definition_id) &&
         item->tries <= REMOTE_DISPATCH_TRIES)
         sync_send(schedule->net, &item->claim.executor, &item->claim.definition);
+    if (kind != MESSAGE_DISPATCH_CANCEL)
+        delivery_runs_send(schedule, job, &key.cause, &item->claim.executor);
     message_dispatch_encode(&message, &body);
     (void)links_send(schedule->net, &item->claim.executor, MESSAGE_DISPATCH, buffer_view(&body));
 }

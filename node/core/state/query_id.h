@@ -24,7 +24,9 @@ enum query_owner {
     QUERY_LATEST,         // its last success and failure, however old
     QUERY_OFFLINE_LATEST, // the same for the tasks of an offline node
     QUERY_METRICS,
+    QUERY_CONTENT,
     QUERY_BACKLOG,
+    QUERY_DELIVERIES,
 };
 
 // Returns a new id for a disk query of the module `owner`. The id is unique within this process and is never

@@ -50,8 +50,10 @@ static uint64_t reply_delay_ms(const struct link *link, enum message_type type)
     case MESSAGE_RECORDS:
     case MESSAGE_STORED:
     case MESSAGE_REPLY:
+    case MESSAGE_CHUNK:
     case MESSAGE_PROVISIONAL:
     case MESSAGE_LIVE_RUN:
+    case MESSAGE_INBOX:
     case MESSAGE_VIEW:
     case MESSAGE_HEALTH:
     case MESSAGE_HEALTH_FORWARDED:

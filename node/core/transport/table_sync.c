@@ -89,7 +89,7 @@ static struct bytes find_record(struct net *net, const struct hash *id)
     if (in_directory)
         return directory_record_bytes(in_directory);
     const struct event_set_item *event = event_set_find(&net->self->events, id);
-    return event ? event_set_envelope(event) : (struct bytes){0};
+    return event && !event->is_pinned ? event_set_envelope(event) : (struct bytes){0};
 }
 
 static void add_proof(struct batch *batch, const struct node_id *node)

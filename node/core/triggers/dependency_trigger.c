@@ -71,7 +71,8 @@ static size_t count_recent(const struct schedule *schedule, const struct job *jo
     const struct completions *store = &schedule->sources->completions;
     const struct definition_trigger *trigger =
         &jobs_definition(schedule->jobs, job)->triggers[row->key.trigger];
-    const int64_t since_ms = schedule->self->wall_ms - RATE_PERIOD_MS;
+    const int64_t since_ms = schedule->self->wall_ms -
+                             RATE_PERIOD_MS / definition_rate_parts(jobs_definition(schedule->jobs, job));
     struct attempts_key key = row->key;
     size_t count = 0;
     if (!row->origin || (trigger->job_count == 1 && origin_of(trigger->jobs[0]) == row->origin))
@@ -82,18 +83,6 @@ static size_t count_recent(const struct schedule *schedule, const struct job *jo
                  origin_of(store->items[i]->occurrence.job) == row->origin;
     }
     return count;
-}
-
-// Returns true if an online node of the job has a version whose runner applies the default rate.
-static bool has_old_node(const struct schedule *schedule, const struct job *job)
-{
-    for (const struct directory_node *node = NULL; (node = jobs_next_node(schedule->jobs, job, node));) {
-        const struct features *features = fleet_features(schedule->fleet, &node->id);
-        if (features && !features_has(features, FEATURES_BACKLOG) &&
-            fleet_is_counted(schedule->fleet, &node->id))
-            return true;
-    }
-    return false;
 }
 
 // An attached worker cannot search other nodes' jobs for a cycle. It goes by the effect instead: one upstream
@@ -117,16 +106,18 @@ static bool seems_in_cycle(const struct schedule *schedule, const struct backlog
 // create.
 static size_t budget(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
-    const uint32_t given = jobs_definition(schedule->jobs, job)->rate;
-    if (!given && !completions_is_in_cycle(schedule->sources, job) && !seems_in_cycle(schedule, row) &&
-        (job->spec.is_per_node || !has_old_node(schedule, job)))
-        return SIZE_MAX;
-    const size_t rate = given ? given : DEFINITION_RATE_DEFAULT;
+    size_t rate = cause_rate(schedule->jobs, job, row->key.trigger);
+    if (rate == DEFINITION_RATE_NONE) {
+        if (!completions_is_in_cycle(schedule->sources, job) && !seems_in_cycle(schedule, row))
+            return SIZE_MAX;
+        rate = DEFINITION_RATE_DEFAULT;
+    }
     return rate - MIN_OF(rate, count_recent(schedule, job, row));
 }
 
-static void restore(struct schedule *schedule, const struct backlog_row *row)
+static void restore(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
+    (void)job;
     completions_restore(schedule->sources, row->proof);
 }
 

@@ -45,12 +45,19 @@ static void write_range(struct schedule *schedule, struct job *job, uint16_t tri
     state->drops->reported_ms = schedule->self->now_ms;
 }
 
+// Returns the rate for which a cause waits. A trigger without one has the default in a cycle or beside 1.0.
+static uint32_t applied_rate(const struct definition *definition, const struct definition_trigger *trigger)
+{
+    const uint32_t rate = definition_rate(definition, trigger);
+    return rate == DEFINITION_RATE_NONE ? definition_default_rate(trigger) : rate;
+}
+
 void dropped_add(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
 {
     struct trigger_state *state = &job->triggers[trigger];
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     const uint64_t throttle_ms = definition->triggers[trigger].throttle_ms;
-    const uint32_t rate = definition_rate(definition, &definition->triggers[trigger]);
+    const uint32_t rate = applied_rate(definition, &definition->triggers[trigger]);
     const int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)DROPPED_REWRITE_MS);
     if (at_ms < evidence_cause_horizon_ms(schedule->jobs, job))
         return;
@@ -95,13 +102,15 @@ void dropped_warn_of_rate(struct schedule *schedule, struct job *job, const stru
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     const struct definition_trigger *trigger = &definition->triggers[row->key.trigger];
-    const uint32_t rate = definition_rate(definition, trigger);
+    const uint32_t rate = applied_rate(definition, trigger);
     struct trigger_state *state = &job->triggers[row->key.trigger];
-    struct reason reason =
-        row->kind == BACKLOG_EVENT
-            ? reason_make(REASON_EVENTS_QUEUED, rate, trigger->name)
-            : reason_make(REASON_RATE_WAITING,
-                          row->origin ? reason_string(row->expired, "upstream").text : "", rate);
+    struct reason reason = row->kind == BACKLOG_EVENT
+                               ? reason_make(REASON_EVENTS_QUEUED, rate, trigger->name)
+                               : reason_make(REASON_RATE_WAITING,
+                                             row->kind == BACKLOG_UPSTREAM && row->origin
+                                                 ? reason_string(row->expired, "upstream").text
+                                                 : "",
+                                             rate);
     if (row->kind == BACKLOG_UPSTREAM)
         reason_append(&reason, reason_make(REASON_SEE_RUNS, job->name).packed);
     ON_DEMAND(OWN(state, drops))->limited_ms = schedule->self->now_ms;

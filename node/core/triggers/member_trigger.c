@@ -33,8 +33,9 @@ static bool matches_change(const struct schedule *schedule, const struct job *jo
            schedule->self->now_ms - change->at_now_ms <= MEMBER_EVENTS_NEW_MS;
 }
 
-static void restore(struct schedule *schedule, const struct backlog_row *row)
+static void restore(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
+    (void)job;
     member_events_restore(schedule->sources, &row->key.cause, row->proof, stamp_wall_ms(row->stamp));
 }
 

@@ -2,6 +2,8 @@
 
 #include "node/core/alerts/alert_trigger.h"
 #include "node/core/backlog/backlog_admission.h"
+#include "node/core/deliveries/delivery_runs.h"
+#include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/job/jobs.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/scheduler/failover_recovery.h"
@@ -33,9 +35,11 @@ void triggers_init(struct schedule *schedule)
         [BACKLOG_REQUEST] = &MANUAL_RUNS_SOURCE,
         [BACKLOG_BOOT] = &LOCAL,
         [BACKLOG_FILE] = &LOCAL,
+        [BACKLOG_DELIVERY] = &DELIVERY_RUNS_SOURCE,
     };
     schedule->sources->completions.before_eviction = joins_update_all;
     backlog_admission_init(schedule, SOURCES);
+    inbox_upkeep_init(schedule);
 }
 
 static bool has_triggers(const struct schedule *schedule, const struct job *job)
@@ -61,6 +65,7 @@ void triggers_list(struct schedule *schedule, struct job *job)
     if (!schedule->self->is_ready || !backlog_is_responsible(job) || job->spec.is_quarantined)
         return;
     backlog_rewind(&schedule->backlogs, job);
+    inbox_upkeep_on_job(&schedule->sources->deliveries, job);
     manual_runs_resume(schedule, job->name);
     if (!has_triggers(schedule, job))
         return;

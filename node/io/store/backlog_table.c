@@ -1,12 +1,17 @@
 #include "node/io/store/backlog_table.h"
 
 #include "node/io/store/database.h"
+#include "node/io/store/delivery_table.h"
 #include "node/ledger/backlog_row.h"
 
 #define PLACE(job, row)                                                                                      \
     SQL_TEXT(job), SQL_NUMBER(backlog_row_lane(&(row))), SQL_NUMBER((row).stamp), SQL_ID((row).key.cause)
 #define OF_LANE     " FROM backlog WHERE job = ?1 AND lane = ?2"
 #define AFTER_PLACE OF_LANE " AND (stamp, cause) > (?3, ?4)"
+#define AFTER_DELIVERY                                                                                       \
+    " FROM delivery WHERE job = ?1 AND incarnation = ?6 AND source = ?7 AND is_done = 0 AND (stamp, cause) " \
+    "> (?3, ?4)"
+#define COUNT_AND_PAGE(rows) "SELECT COUNT(*)" rows, "SELECT encoded" rows " ORDER BY stamp, cause LIMIT ?5"
 
 int backlog_table_write(struct database *database, const struct effect_write *write)
 {
@@ -19,6 +24,8 @@ int backlog_table_write(struct database *database, const struct effect_write *wr
     const char *job = backlog_row_decode(write->value, &row);
     if (!job)
         return 0;
+    if (row.kind == BACKLOG_DELIVERY && write->kind == EFFECT_WRITE_BACKLOG)
+        return delivery_table_add(database, job, &row, write->value);
     const char *sql = write->kind == EFFECT_WRITE_BACKLOG        ? add
                       : write->kind == EFFECT_WRITE_BACKLOG_DROP ? "DELETE" OF_LANE
                                                                    " AND stamp = ?3 AND cause = ?4"
@@ -50,10 +57,12 @@ int backlog_table_read(struct result_set *set, const struct effect_query *query)
     int64_t count = 0;
     if (!backlog_row_decode(query->ids, &after))
         return 0;
-    const struct sql_value *values = SQL_VALUES(PLACE(query->job, after), SQL_NUMBER(query->from));
-    int outcome = database_number(set->database, "SELECT COUNT(*)" AFTER_PLACE, values, &count);
-    sqlite3_stmt *rows = database_prepare(
-        set->database, "SELECT encoded" AFTER_PLACE " ORDER BY stamp, cause LIMIT ?5", values);
+    const struct sql_value *values = SQL_VALUES(PLACE(query->job, after), SQL_NUMBER(query->from),
+                                                SQL_NUMBER(after.incarnation), SQL_NUMBER(after.origin));
+    static const char *const QUERIES[][2] = {{COUNT_AND_PAGE(AFTER_PLACE)}, {COUNT_AND_PAGE(AFTER_DELIVERY)}};
+    const char *const *sql = QUERIES[after.kind == BACKLOG_DELIVERY];
+    int outcome = database_number(set->database, sql[0], values, &count);
+    sqlite3_stmt *rows = database_prepare(set->database, sql[1], values);
     for (; !outcome && database_next(set->database, rows, &outcome); count--)
         emit(set, database_column_bytes(rows, 0));
     buffer_add_u64(&rest, (uint64_t)count);

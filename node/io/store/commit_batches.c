@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/store/chunk_table.h"
 #include "node/io/store/repair.h"
 #include "node/os/clock.h"
 #include "node/os/disk_reserve_file.h"
@@ -62,12 +63,43 @@ static int end_batch(struct commit *commit, int outcome)
 {
     const bool may_defer = commit->state == EVENT_STORAGE_OK &&
                            disk_budget_free_bytes(commit->directory) >= commit->budget.transaction_bytes;
-    return transaction_end(&commit->transaction, outcome, may_defer);
+    outcome = outcome ? outcome : pack_sync(&commit->packs);
+    return pack_end_batch(&commit->packs, transaction_end(&commit->transaction, outcome, may_defer));
+}
+
+// Schedules a garbage collection of the content that is stored by now, unless one comes sooner.
+static int plan_collection(struct commit *commit, uint64_t delay_ms)
+{
+    const uint64_t at_ms = clock_now_ms() + delay_ms;
+    if (!commit->packs.newest || commit->collect_ms <= at_ms)
+        return 0;
+    commit->collect_ms = at_ms;
+    commit->uncollected_bytes = 0;
+    return database_number(commit->database, "SELECT max(row) FROM chunk", NULL, &commit->collect_row);
+}
+
+static int plan_collection_if_grown(struct commit *commit)
+{
+    return commit->uncollected_bytes > commit->budget.content_bytes / COMMIT_SWEEP_PART
+               ? plan_collection(commit, COMMIT_COLLECT_MS)
+               : 0;
+}
+
+static int write_chunk(struct commit *commit, struct effect_write write)
+{
+    commit->uncollected_bytes += write.value.size;
+    int outcome = chunk_table_place(commit->database, &write);
+    outcome = outcome ? outcome : transaction_write(&commit->transaction, &write);
+    return outcome ? outcome : plan_collection_if_grown(commit);
 }
 
 int commit_write(struct commit *commit, const struct effect_write *write)
 {
-    const int outcome = mirror_add(&commit->mirror, commit->database, write);
+    if (write->kind == EFFECT_WRITE_CHUNK)
+        return write_chunk(commit, *write);
+    int outcome = mirror_add(&commit->mirror, commit->database, write);
+    if (!outcome && write->kind == EFFECT_WRITE_FORGET)
+        outcome = plan_collection(commit, COMMIT_RECOLLECT_MS);
     return outcome ? outcome : transaction_write(&commit->transaction, write);
 }
 
@@ -232,7 +264,8 @@ static void split_off(struct request_list *writes, uint64_t size_bytes, struct r
 {
     for (size_t bytes = 0; writes->first && (bytes < size_bytes || writes->first->write.joins_previous);) {
         struct request *request = request_pop(writes);
-        bytes += request->size_bytes;
+        // The bytes of a chunk take no space in the transaction, but time in its sync.
+        bytes += request->size_bytes / (request->write.kind == EFFECT_WRITE_CHUNK ? 8 : 1);
         request_add(part, request);
     }
 }
@@ -333,8 +366,9 @@ uint64_t commit_deadline_ms(const struct commit *commit)
 {
     if (commit->state == EVENT_STORAGE_FULL)
         return clock_now_ms() + COMMIT_RETRY_MS;
+    const uint64_t upkeep_ms = MIN_OF(commit->scrub_ms, commit->collect_ms);
     return commit->state == EVENT_STORAGE_OK
-               ? MIN_OF(transaction_deadline_ms(&commit->transaction), commit->scrub_ms)
+               ? MIN_OF(transaction_deadline_ms(&commit->transaction), upkeep_ms)
                : UINT64_MAX;
 }
 
@@ -357,8 +391,27 @@ static int scrub(struct commit *commit)
     return outcome ? outcome : report_space(commit, commit->space.size_max_bytes);
 }
 
+static int collect_content(struct commit *commit)
+{
+    struct chunk_sweep sweep = {.budget_bytes = commit->budget.content_bytes,
+                                .last_row = commit->collect_row,
+                                .may_copy =
+                                    disk_budget_free_bytes(commit->directory) >
+                                    2 * commit->packs.size_max_bytes + commit->budget.store_reserve_bytes};
+    int outcome = chunk_table_sweep(&commit->transaction, &sweep);
+    commit->collect_ms = outcome ? clock_now_ms() + COMMIT_COLLECT_MS : UINT64_MAX;
+    if (!outcome)
+        outcome = sweep.is_unfinished ? plan_collection(commit, COMMIT_COLLECT_MS)
+                                      : plan_collection_if_grown(commit);
+    if (!outcome && sweep.kept_bytes > sweep.budget_bytes)
+        outcome = plan_collection(commit, COMMIT_RECOLLECT_MS);
+    return outcome ? outcome : limit_wal(commit);
+}
+
 void commit_tick(struct commit *commit)
 {
+    if (commit->state != EVENT_STORAGE_FAILED && clock_now_ms() >= commit->collect_ms)
+        check(commit, collect_content(commit));
     if (commit->state == EVENT_STORAGE_FULL) {
         retry(commit);
     } else if (commit->state == EVENT_STORAGE_OK && clock_now_ms() >= commit->scrub_ms) {
@@ -375,6 +428,8 @@ void commit_start(struct commit *commit)
     int outcome = transaction_restore(&commit->transaction);
     if (!outcome)
         outcome = report_space(commit, size_limit_bytes(commit));
+    if (!outcome)
+        outcome = plan_collection(commit, COMMIT_COLLECT_MS);
     check(commit, outcome ? outcome : allocate_files(commit));
 }
 
@@ -414,6 +469,7 @@ void commit_deinit(struct commit *commit)
         (void)!transaction_commit(&commit->transaction); // after a failure, the redo log still has the writes
     transaction_close(&commit->transaction);
     mirror_close(&commit->mirror);
+    pack_files_close(&commit->packs);
     request_drop_all(&commit->waiting);
     free(commit->tasks);
 }

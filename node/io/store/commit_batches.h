@@ -8,6 +8,7 @@
 #ifndef NODE_IO_STORE_COMMIT_BATCHES_H
 #define NODE_IO_STORE_COMMIT_BATCHES_H
 
+#include "node/io/store/pack_files.h"
 #include "node/io/store/prune_storage.h"
 #include "node/io/store/record_mirror.h"
 #include "node/io/store/reply_queue.h"
@@ -24,6 +25,8 @@ enum {
     COMMIT_SCRUB_PAGE_COUNT = BOUND(256, 2),
     COMMIT_FIRST_SCRUB_MS = 100,
     COMMIT_SCRUB_MS = 60 * 1000,
+    COMMIT_COLLECT_MS = 2000,             // from the need for a garbage collection of content to its start
+    COMMIT_RECOLLECT_MS = 10 * 60 * 1000, // the same while the backlog keeps content above its budget
 };
 
 struct commit {
@@ -32,7 +35,11 @@ struct commit {
     int directory; // borrowed; directory of the reserve file
     struct transaction transaction;
     struct mirror mirror;
-    uint64_t scrub_ms; // monotonic time of the next step of the scrub
+    struct pack_files packs;
+    uint64_t collect_ms;        // monotonic time of the next chunk_table_sweep, or UINT64_MAX
+    int64_t collect_row;        // the newest chunk when that time was set
+    uint64_t uncollected_bytes; // of the chunks that were written since
+    uint64_t scrub_ms;          // monotonic time of the next step of the scrub
     struct disk_budget budget;
     enum event_storage state;
     // Owned; mandatory writes (EFFECT_WRITE_MUST) that are waiting for disk space

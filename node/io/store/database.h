@@ -29,6 +29,7 @@ struct database {
     int prepare_error; // error of the last failed prepare
     struct digests digests;
     struct quota quota;
+    struct pack_files *packs;  // borrowed; may be NULL (chunk_table.h)
     void (*on_progress)(void); // see store_options; may be NULL
     int64_t scrubbed_bytes;    // where database_scrub goes on
     bool is_scrubbed;          // it has reached the end of the file at least once

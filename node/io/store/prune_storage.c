@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/io/store/delivery_table.h"
 #include "node/io/store/row_writer.h"
 #include "node/io/store/schema.h"
 #include "node/io/store/series.h"
@@ -34,7 +35,7 @@ enum {
 // True if item `i` shows that a stored event or run request has been handled. A numbered task does not,
 // because the record of its whole run does; its target is zero but for the last four bytes.
 #define ANSWERS_CAUSE                                                                                        \
-    "(cause IS NOT NULL AND cause IN (" SCHEMA_CAUSES                                                        \
+    "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR " SCHEMA_ANSWERS_DELIVERY                       \
     ") AND (target = x'' OR substr(target, 1, 8) <> zeroblob(8)))"
 
 // True if waiting work may depend on item `i`, according to its job's hold. `among` is a condition on
@@ -455,8 +456,9 @@ static int measure_shared(struct database *database, const struct prune_progress
                           uint64_t *ret_bytes)
 {
     int64_t bytes = 0;
-    const int outcome =
-        database_number(database, "SELECT SUM(2 * length(envelope) + 128) FROM record", NULL, &bytes);
+    const int outcome = database_number(
+        database, "SELECT TOTAL(2 * length(envelope) + 128) + " DELIVERY_TABLE_SIZE " FROM record", NULL,
+        &bytes);
     *ret_bytes = MIN_OF((uint64_t)bytes, progress->spare_bytes);
     return outcome;
 }
@@ -551,6 +553,8 @@ int prune_sweep(struct database *database, struct prune_progress *progress, uint
                 uint64_t *dropped)
 {
     int outcome = progress->is_unfinished ? 0 : drop_obsolete(database, size_max_bytes);
+    if (!outcome && !progress->is_unfinished)
+        outcome = delivery_table_limit_ids(database, size_max_bytes, dropped);
     if (!outcome)
         outcome = enforce_size_limit(database, progress, size_max_bytes, dropped);
     return outcome ? outcome : shrink(database);

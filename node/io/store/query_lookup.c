@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "node/io/store/backlog_table.h"
+#include "node/io/store/chunk_table.h"
+#include "node/io/store/delivery_table.h"
 #include "node/io/store/job_records.h"
 #include "node/io/store/prune_storage.h"
 #include "node/io/store/run_seek.h"
@@ -88,7 +90,9 @@ static int emit_meta(struct result_set *set, const char *sql, const char *prefix
 #define IS_DONE_TASK                                                                                         \
     "(substr(target, 1, 8) IS zeroblob(8) AND cause IS NOT NULL AND (job, cause) IN (SELECT job, cause "     \
     "FROM item WHERE target = x'' AND status = 9 AND cause IS NOT NULL AND job GLOB '*.tmp[0-9]*'))"
-#define IS_LOADED_BY_CAUSE "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR job GLOB '*.tmp*'))"
+#define IS_LOADED_BY_CAUSE                                                                                   \
+    "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR " SCHEMA_ANSWERS_DELIVERY                       \
+    " OR job GLOB '*.tmp*'))"
 // Selects the recent items, those of unexpired events, run requests and transient jobs, and the claims that
 // have no result. For an old claim without a result, also selects the other runs and the tasks of its due
 // time. Also selects the runs that waiting work depends on.
@@ -152,6 +156,8 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct result_
         outcome = emit_meta(
             &set, "SELECT key, value FROM meta UNION ALL SELECT ?1, encoded FROM backlog GROUP BY job, lane",
             BACKLOG_META);
+    if (!outcome)
+        outcome = delivery_table_load(&set);
     if (!outcome)
         outcome = emit_ends(&set, ENDS, "");
     if (!outcome)
@@ -587,6 +593,12 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         return answer_results(set, query);
     case EFFECT_QUERY_OPEN:
         return answer_open(set, query);
+    case EFFECT_QUERY_DELIVERIES:
+        return delivery_table_read(set, query);
+    case EFFECT_QUERY_DELIVERY_ID:
+        return delivery_table_find_id(set, query);
+    case EFFECT_QUERY_CHUNK:
+        return chunk_table_read(set, query);
     case EFFECT_QUERY_BACKLOG:
         return backlog_table_read(set, query);
     case EFFECT_QUERY_SPACE: // handled in store.c

@@ -49,6 +49,14 @@ bool redo_entry_encode(const struct effect_write *write, struct buffer *out)
         buffer_add(out, &write->log_entry.node, sizeof write->log_entry.node);
         add_text(out, write->log_entry.what);
         return true;
+    case EFFECT_WRITE_CHUNK:
+        add_text(out, write->job);
+        buffer_add(out, &write->record, sizeof write->record);
+        buffer_add(out, &write->content, sizeof write->content);
+        buffer_add_u32(out, write->extent.pack);
+        buffer_add_u32(out, write->extent.offset);
+        buffer_add_u32(out, write->extent.size);
+        return true;
     case EFFECT_WRITE_META:
         add_text(out, write->key);
         add_bytes(out, write->value);
@@ -57,6 +65,7 @@ bool redo_entry_encode(const struct effect_write *write, struct buffer *out)
     case EFFECT_WRITE_BACKLOG_DROP:
     case EFFECT_WRITE_BACKLOG_DROP_LANE:
     case EFFECT_WRITE_TOMBSTONE:
+    case EFFECT_WRITE_DELIVERIES:
         add_bytes(out, write->value);
         return true;
     default:
@@ -85,6 +94,14 @@ bool redo_entry_decode(struct reader *reader, struct effect_write *ret_write)
         reader_copy(reader, &write.log_entry.node, sizeof write.log_entry.node);
         write.log_entry.what = read_text(reader);
         break;
+    case EFFECT_WRITE_CHUNK:
+        write.job = read_text(reader);
+        reader_copy(reader, &write.record, sizeof write.record);
+        reader_copy(reader, &write.content, sizeof write.content);
+        write.extent.pack = reader_u32(reader);
+        write.extent.offset = reader_u32(reader);
+        write.extent.size = reader_u32(reader);
+        break;
     case EFFECT_WRITE_META:
         write.key = read_text(reader);
         write.value = read_bytes(reader);
@@ -93,6 +110,7 @@ bool redo_entry_decode(struct reader *reader, struct effect_write *ret_write)
     case EFFECT_WRITE_BACKLOG_DROP:
     case EFFECT_WRITE_BACKLOG_DROP_LANE:
     case EFFECT_WRITE_TOMBSTONE:
+    case EFFECT_WRITE_DELIVERIES:
         write.value = read_bytes(reader);
         break;
     default:

@@ -3,7 +3,9 @@
 #include <stdlib.h>
 
 #include "node/io/store/backlog_table.h"
+#include "node/io/store/chunk_table.h"
 #include "node/io/store/decoded_record.h"
+#include "node/io/store/delivery_table.h"
 #include "node/io/store/job_records.h"
 #include "node/io/store/run_seek.h"
 #include "node/io/store/schema.h"
@@ -24,6 +26,7 @@ struct item {
     int64_t root_ms;
     int64_t started_ms; // of a range: that of its first run, plus the greatest further delay of any run
     uint64_t output_bytes;
+    struct bytes cause_record;
 };
 
 static int64_t latest_start_ms(const struct ledger_result *result)
@@ -53,12 +56,14 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
         ret_item->count = row.is.result.count;
         ret_item->step_ms = row.is.result.step_ms;
         ret_item->node = row.signer;
+        ret_item->cause_record = row.is.result.cause_record;
         ret_item->root_ms = row.is.result.root.time_ms;
         ret_item->started_ms = latest_start_ms(&row.is.result);
         ret_item->output_bytes = row.is.result.output_bytes;
     } else {
         ret_item->count = (uint32_t)MIN_OF(row.is.skip.count, UINT32_MAX);
         ret_item->root_ms = row.is.skip.root.time_ms;
+        ret_item->cause_record = row.is.skip.cause_record;
     }
 }
 
@@ -86,6 +91,8 @@ static int add_item(struct database *database, const struct decoded_record *reco
     struct item item;
     item_of(record, index, &item);
     int outcome = assign_due_time(database, &item);
+    if (!outcome && item.status != LEDGER_OK)
+        outcome = chunk_table_mark_failed(database, item.series.first.job, item.cause_record);
     if (outcome)
         return outcome;
     outcome = database_run(
@@ -404,6 +411,7 @@ static int forget_job(struct database *database, const char *job)
         "DELETE FROM item WHERE job = ?1",
         "DELETE FROM cursor WHERE job = ?1",
         "DELETE FROM hold WHERE job = ?1",
+        "DELETE FROM chunk WHERE job = ?1",
         "DELETE FROM tombstone WHERE job = ?1",
         "DELETE FROM backlog WHERE job = ?1",
         "DELETE FROM pruned WHERE job = ?1",
@@ -446,6 +454,10 @@ int writer_perform(struct database *database, const struct effect_write *write)
     case EFFECT_WRITE_BACKLOG_DROP:
     case EFFECT_WRITE_BACKLOG_DROP_LANE:
         return backlog_table_write(database, write);
+    case EFFECT_WRITE_DELIVERIES:
+        return delivery_table_change(database, write->value);
+    case EFFECT_WRITE_CHUNK:
+        return chunk_table_write(database, write);
     case EFFECT_WRITE_TOMBSTONE:
         return tombstone_table_write(database, write->value);
     case EFFECT_WRITE_RETAIN:

@@ -107,6 +107,28 @@ static const char *const STEPS[] = {
      "CREATE INDEX segment_cut ON segment (run, cut_until) WHERE cut_until IS NOT NULL;"),
     // Finds one node's task among the thousands of a run (SERIES_SELECT).
     "CREATE INDEX item_task ON item (job, target, last) WHERE +target >= x'0000000000000001';",
+    ("CREATE TABLE delivery (job TEXT NOT NULL, incarnation INTEGER NOT NULL, source INTEGER NOT NULL,"
+     " series INTEGER NOT NULL, first INTEGER NOT NULL, until INTEGER NOT NULL, stamp INTEGER NOT NULL,"
+     " cause BLOB NOT NULL, payload BLOB, is_done INTEGER NOT NULL, encoded BLOB NOT NULL,"
+     " UNIQUE (job, incarnation, source, series, first));"
+     "CREATE INDEX delivery_lane ON delivery (job, incarnation, source, is_done, stamp, cause);"
+     "CREATE INDEX delivery_cause ON delivery (cause);"
+     "CREATE INDEX delivery_payload ON delivery (payload) WHERE payload IS NOT NULL;"
+     "CREATE TABLE settled (job TEXT NOT NULL, incarnation INTEGER NOT NULL, source INTEGER NOT NULL,"
+     " series INTEGER NOT NULL, first INTEGER NOT NULL, until INTEGER NOT NULL,"
+     " PRIMARY KEY (job, incarnation, source, series, first)) WITHOUT ROWID;"
+     // `id` is a prefix of the hash, which also covers the job.
+     "CREATE TABLE delivery_id (job TEXT NOT NULL, at INTEGER NOT NULL, id BLOB NOT NULL,"
+     " cause BLOB NOT NULL);"
+     "CREATE INDEX delivery_id_id ON delivery_id (id);"
+     "CREATE INDEX delivery_id_at ON delivery_id (job, at);"),
+
+    // The content store (chunk_table.h). `has_failed` counts only in the row whose hash is that of the
+    // content.
+    ("CREATE TABLE chunk (row INTEGER PRIMARY KEY, hash BLOB NOT NULL, job TEXT NOT NULL,"
+     " content BLOB NOT NULL, pack INTEGER NOT NULL, start INTEGER NOT NULL, size INTEGER NOT NULL,"
+     " has_failed INTEGER NOT NULL, data BLOB NOT NULL, UNIQUE (job, hash, content));"
+     "CREATE INDEX chunk_pack ON chunk (pack, start, size);"),
 };
 
 size_t schema_version(void)

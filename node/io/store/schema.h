@@ -17,6 +17,9 @@
 //     segment     index from a run's output segments to ledger records
 //     event_log   the event log, shown by `katydid why`
 //     backlog     runs that are due and wait for their claim
+//     delivery    the backlog's webhook requests and stream lines, until their runs have ended
+//     settled     the ranges of deliveries that have left that table
+//     delivery_id the ids by which senders name their recent requests
 //     hold        how much of a job's history its waiting retries need
 //     meta        small key-value pairs
 //     state       one row: what the redo log needs, deletions for lack of space, and the last repair
@@ -72,6 +75,9 @@ int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
 
 // Selects the ids of the stored run requests and events.
 #define SCHEMA_CAUSES "SELECT id FROM record WHERE kind IN (35, 80)"
+
+// True if item `i` shows that a stored delivery has been handled.
+#define SCHEMA_ANSWERS_DELIVERY "EXISTS (SELECT 1 FROM delivery d WHERE d.cause = i.cause AND NOT d.is_done)"
 
 // True if waiting work depends on item `e` of the job with the hold `h`: as a failure that may be retried, or
 // as the result that an unfinished downstream run has to show.

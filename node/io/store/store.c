@@ -23,6 +23,7 @@ static const uint64_t trim_after_ms[] = {5000, 15000};
 // While other queries keep coming, scans get a fifth of the thread's time. A search consists of hundreds of
 // short queries in a row, and would otherwise wait for a scan before each.
 enum { SCAN_PAUSE_FACTOR = 4, SCAN_QUIET_MS = 250 };
+enum { PACKS_PER_BUDGET = 32 };
 
 struct store {
     struct database database; // used only by the store thread once started
@@ -52,7 +53,7 @@ static struct disk_budget budget_of(int directory, const struct store_options *o
 {
     struct disk_budget budget = disk_budget_of(directory);
     if (options->size_max_bytes)
-        budget.database_bytes = options->size_max_bytes;
+        budget.database_bytes = budget.content_bytes = options->size_max_bytes;
     if (options->checkpoint_pages)
         budget.wal_bytes = (uint64_t)options->checkpoint_pages * DATABASE_PAGE_SIZE;
     if (options->redo_log_bytes)
@@ -89,6 +90,9 @@ int store_open(const char *path, const struct store_options *options, struct sto
     store->commit.database = &store->database;
     store->commit.replies = &store->replies;
     store->commit.unswept = COMMIT_SWEEP_COUNT;
+    store->commit.collect_ms = UINT64_MAX;
+    pack_files_open(&commit->packs, directory, commit->budget.content_bytes / PACKS_PER_BUDGET);
+    store->database.packs = &commit->packs;
     *ret_store = store;
     return 0;
 }

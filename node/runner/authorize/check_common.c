@@ -138,6 +138,21 @@ static void complete_backfill_key(struct check *check)
     check->key.dating = REPLAY_GUARD_BY_CAUSE;
 }
 
+static size_t rate_part_of(const struct check *check, size_t starts_per_hour)
+{
+    const uint32_t parts = definition_rate_parts(&check->definition);
+    return (starts_per_hour + parts - 1) / parts;
+}
+
+bool check_is_within_rate(const struct check *check, size_t starts_per_hour)
+{
+    const struct replay_guard *guard = check->context->replay_guard;
+    const int64_t since_ms =
+        check->context->wall_ms - CHECK_HOUR_MS / definition_rate_parts(&check->definition);
+    return replay_guard_attempt(guard, &check->key) ||
+           replay_guard_count_since(guard, &check->key, since_ms) < rate_part_of(check, starts_per_hour);
+}
+
 static void complete_trigger_key(struct check *check, const struct definition_trigger *trigger)
 {
     const struct definition *definition = &check->definition;
@@ -145,7 +160,8 @@ static void complete_trigger_key(struct check *check, const struct definition_tr
     key->pool = pool_of(check, "trigger", trigger->kind);
     key->due_ms = key->due_ms ? key->due_ms : check->event_ms;
     // The hourly limit is enforced by counting entries.
-    key->reserved_count = (uint16_t)MAX_OF((size_t)key->reserved_count, check->starts_per_hour);
+    key->reserved_count =
+        (uint16_t)MAX_OF((size_t)key->reserved_count, rate_part_of(check, check->starts_per_hour));
     key->expires_ms +=
         definition_catch_up_ms(definition, INT64_MAX) +
         (int64_t)(definition->jitter_ms + definition->catch_up_spread_ms + trigger->expires_ms);
@@ -169,6 +185,28 @@ static void complete_trigger_key(struct check *check, const struct definition_tr
     }
 }
 
+// Keys a delivery by its position. Each attempt number of a sender's series has its own watermark, which is
+// thus a range of positions that thousands of later runs do not move past a retry.
+static void complete_delivery_key(struct check *check)
+{
+    const struct event_position *position = &check->event->event.position;
+    struct replay_guard_key *key = &check->key;
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-seen-delivery");
+    hasher_add(&hasher, &check->job_hash, sizeof check->job_hash);
+    hasher_add(&hasher, &check->event->signer, sizeof check->event->signer);
+    const struct hash sender = hasher_finish(&hasher);
+    key->pool = bytes_load(sender.b, sizeof key->pool) | 1;
+    key->source = (uint64_t)(check->start->attempt - 1U) << 16 | (MAX_OF(check->start->task.number, 1) - 1U);
+    const uint64_t parts[] = {key->pool, key->source, position->series, position->offset};
+    const struct hash series = hash_tagged("katydid-seen-series", bytes_of(parts, 3 * sizeof *parts)),
+                      own = hash_tagged("katydid-seen-position", bytes_of(parts, sizeof parts));
+    key->series = bytes_load(series.b, sizeof key->series) | 1;
+    memcpy(key->occurrence, own.b, sizeof key->occurrence);
+    key->due_ms = (int64_t)position->offset;
+    key->is_rated_by_pool = true;
+}
+
 void check_complete_key(struct check *check)
 {
     struct replay_guard_key *key = &check->key;
@@ -181,6 +219,8 @@ void check_complete_key(struct check *check)
     } else {
         complete_trigger_key(check, &check->definition.triggers[check->start->trigger]);
     }
+    if (check->event && check->event->event.position.series)
+        complete_delivery_key(check);
     if (key->dating == REPLAY_GUARD_BY_CAUSE)
         key->reserved_count = MAX_OF(key->reserved_count, (uint16_t)RESERVED_CAUSE_COUNT);
     if (transient_is_job(check->definition.name))

@@ -152,7 +152,9 @@ static int verify_event_time(struct check *check)
     int64_t wall_ms = check->context->wall_ms, at_ms = stamp_wall_ms(event->stamp);
     if (event->expires_ms <= at_ms || event->expires_ms - at_ms > LIMIT_EVENT_MS_MAX)
         return check_deny(check, REASON_EVENT_LIFETIME);
-    if (event->stamp <= check->definition.since)
+    // A delivery outlives edits, because the replay guard knows it by its position.
+    if (event->position.series ? event->incarnation != check->definition.incarnation
+                               : event->stamp <= check->definition.since)
         return check_deny(check, REASON_EVENT_BEFORE_SCHEDULE);
     if (at_ms > wall_ms + LIMIT_STAMP_AHEAD_MS)
         return check_deny(check, REASON_EVENT_IN_FUTURE);
@@ -162,11 +164,12 @@ static int verify_event_time(struct check *check)
     return 0;
 }
 
-// Returns the hourly start limit of a trigger. It is 1.5 times the job's rate, because the owner counts
+// Returns the hourly start limit of a trigger, or 0. It is 1.5 times the job's rate, because the owner counts
 // claims and the runner counts starts, which a queue can bunch together.
 static size_t starts_per_hour(const struct check *check, const struct definition_trigger *trigger)
 {
-    return (size_t)definition_rate(&check->definition, trigger) * 3 / 2 + 1;
+    const uint32_t rate = definition_rate(&check->definition, trigger);
+    return rate > INT32_MAX ? 0 : (size_t)rate + rate / 2 + 1;
 }
 
 static int verify_event(struct check *check, const struct definition_trigger *trigger)
@@ -336,22 +339,21 @@ static int verify_upstream_signer(struct check *check, const struct proofs_resul
     return check_deny(check, REASON_UPSTREAM_SIGNER_REFUSED, signer->name, result->job);
 }
 
-// Applies the job's rate, if it has one, to the runs that `upstream` has triggered ("" for a join). A retry
-// is no further run.
+// Applies the job's rate, if it has one, to the runs that `upstream` has triggered ("" for a join).
 static int verify_upstream_rate(struct check *check, const struct definition_trigger *trigger,
                                 const char *upstream)
 {
-    const struct replay_guard *guard = check->context->replay_guard;
     const struct hash source = job_hash_of(upstream, 0);
     check->key.source = bytes_load(source.b, sizeof check->key.source);
-    if (!check->definition.rate)
-        return 0;
     const size_t limit = starts_per_hour(check, trigger);
-    check->key.reserved_count = (uint16_t)MIN_OF(limit * trigger->job_count,
-                                                 (size_t)UINT16_MAX); // a small disk must not lower the count
-    if (replay_guard_attempt(guard, &check->key) ||
-        replay_guard_count_since(guard, &check->key, check->context->wall_ms - CHECK_HOUR_MS) < limit)
+    if (!limit)
         return 0;
+    check->key.reserved_count =
+        (uint16_t)MIN_OF(limit / definition_rate_parts(&check->definition) * trigger->job_count,
+                         (size_t)UINT16_MAX); // a small disk must not lower the count
+    if (check_is_within_rate(check, limit))
+        return 0;
+    check->rule = FRAME_RULE_PENDING;
     return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, upstream, limit);
 }
 

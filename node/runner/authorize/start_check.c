@@ -347,10 +347,11 @@ static int rule_capacity(struct check *check)
     int outcome = verify_attempt(check);
     if (outcome != 0)
         return outcome;
-    if (check->starts_per_hour &&
-        replay_guard_count_since(check->context->replay_guard, &check->key,
-                                 check->context->wall_ms - CHECK_HOUR_MS) >= check->starts_per_hour)
+    if (check->starts_per_hour && !check_is_within_rate(check, check->starts_per_hour)) {
+        if (check->definition.triggers[check->start->trigger].kind != DEFINITION_ALERT)
+            check->rule = FRAME_RULE_PENDING; // a job's rate only delays
         return check_deny(check, REASON_TRIGGER_RATE_LIMIT, check->starts_per_hour);
+    }
     size_t live = processes_count_live(processes, &check->job_hash);
     size_t max = definition_parallel_count(&check->definition) * check_task_count(check);
     if (live >= max)

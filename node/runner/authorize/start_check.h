@@ -154,6 +154,8 @@ uint32_t check_task_count(const struct check *check); // number of tasks per due
 bool check_has_other_cause(const struct check *check);
 // Gives `key` its date, groups and expiry in the replay guard. Call once check_due() has verified the cause.
 void check_complete_key(struct check *check);
+// Returns true if the series and source of `check->key` may start another run. A retry is no further run.
+bool check_is_within_rate(const struct check *check, size_t starts_per_hour);
 // Returns the time zone of the definition. Denies the start and returns NULL if the zone is not loaded.
 const struct zone *check_zone(struct check *check);
 // Returns the longest delay that queueing and earlier attempts can have added to this start.

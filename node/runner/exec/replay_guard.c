@@ -269,8 +269,8 @@ size_t replay_guard_count_since(const struct replay_guard *guard, const struct r
     for (size_t i = 0; i < guard->count; i++) {
         const struct replay_guard_entry *entry = &guard->entries[i];
         const struct replay_guard_shared *shared = &guard->shared[entry->shared];
-        count += shared->series == key->series && shared->source == key->source && entry->at_ms > after_ms &&
-                 !is_watermark(entry);
+        count += (key->is_rated_by_pool ? shared->pool == key->pool : shared->series == key->series) &&
+                 shared->source == key->source && entry->at_ms > after_ms && !is_watermark(entry);
     }
     return count;
 }

@@ -28,7 +28,8 @@ enum {
 // What the `due_ms` of a key is. The journal stores these numbers.
 enum replay_guard_dating {
     REPLAY_GUARD_BY_SCHEDULE, // a due time, which comes again if the clock is set back
-    REPLAY_GUARD_BY_CAUSE,    // the time of a run request, event, upstream result, file change or line
+    REPLAY_GUARD_BY_CAUSE, // the time of a run request, event, upstream result, or file change; the offset of
+                           // a delivery
     // The time of the start, for an alert, member change or boot. Watermarks do not apply, because a repeat
     // would have a later time.
     REPLAY_GUARD_BY_START,
@@ -47,6 +48,7 @@ struct replay_guard_key {
     int64_t expires_ms;      // wall time from which the other runner rules deny every attempt
     uint16_t reserved_count; // entries that the series keeps regardless of `disk_count_max`
     uint8_t dating;          // enum replay_guard_dating
+    bool is_rated_by_pool;   // the signer of the cause can begin any number of series; not in the journal
 };
 
 // The fields of a key that the entries of a series usually have in common, and that are stored once.

@@ -59,11 +59,11 @@ static bool has_attempt(const struct burst_history *history, struct model_task t
     return false;
 }
 
-// What fires during a pause is skipped, except files and lines.
+// What fires during a pause is skipped, except files, lines and webhook requests.
 static enum model_demand demand_of_pause(const struct burst_history *history, const struct burst_cause *cause)
 {
     const struct crossing_span date = date_of(history, cause), pause = history->span;
-    if (cause->trigger >= BY_FILE ||
+    if (cause->trigger >= BY_FILE || cause->trigger == BY_WEBHOOK ||
         !overlaps(pause, date.from_ms - MODEL_RACE_MS, date.until_ms + MODEL_RACE_MS))
         return MODEL_REQUIRED;
     return pause.from_ms + MODEL_RACE_MS < date.from_ms && date.until_ms + MODEL_RACE_MS < pause.until_ms

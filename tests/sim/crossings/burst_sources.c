@@ -96,17 +96,23 @@ static void on_frame(struct sim_witness *witness, const struct sim_node *node, c
 static void deliver_webhook(struct burst_world *world)
 {
     struct sim_node *gateway = world->sim->nodes[BURST_SOURCE_NODE];
-    const struct event_set *events = &gateway->core->self.events;
-    const size_t count = events->count;
-    const struct webhook_report report = {
-        .job = "main/job", .client = UINT32_MAX, .id = {{1, (uint8_t)count}}};
-    for (int i = 0; i < 2; i++)
-        sim_node_step(gateway, &(struct event){.kind = EVENT_WEBHOOK, .is.webhook = &report});
-    if (events->count > count)
-        add_cause(world, BY_WEBHOOK, events->items[count]->id.hash, NULL);
-    else if (world->history.fault != BURST_PAUSE)
+    const struct webhook_report report = {.job = "main/job",
+                                          .id = {{1, (uint8_t)world->history.cause_count}}};
+    struct sim_answer *first = sim_client_post(gateway, report), *second = sim_client_post(gateway, report);
+    const enum webhook_outcome outcome = sim_client_response(world->sim, first);
+    if (sim_client_response(world->sim, second) != WEBHOOK_DUPLICATE || outcome != WEBHOOK_ACCEPTED)
         sim_fail(world->sim, "the gateway refuses a delivery");
-    sim_disk_flush(&gateway->disk); // the response waits for this
+}
+
+static void on_write(struct sim_witness *witness, const struct sim_node *node,
+                     const struct effect_write *write)
+{
+    struct burst_world *world = CONTAINER_OF(witness, struct burst_world, witness);
+    struct backlog_row row;
+    if (world->trigger == BY_WEBHOOK && node->index == BURST_SOURCE_NODE &&
+        write->kind == EFFECT_WRITE_BACKLOG && backlog_row_decode(write->value, &row) &&
+        row.kind == BACKLOG_DELIVERY && !find_source(world, &row.key.cause))
+        add_cause(world, BY_WEBHOOK, row.key.cause, NULL);
 }
 
 static void change_member(struct burst_world *world)
@@ -201,7 +207,7 @@ static void on_start(struct sim_witness *witness, const struct sim_node *node, s
 
 void burst_witness_init(struct burst_world *world)
 {
-    world->witness = (struct sim_witness){.on_frame = on_frame, .on_start = on_start};
+    world->witness = (struct sim_witness){.on_frame = on_frame, .on_start = on_start, .on_write = on_write};
     world->sim->witness = &world->witness;
     if (world->trigger >= BY_FILE)
         tick(world->sim, world, 0);

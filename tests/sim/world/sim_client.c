@@ -1,5 +1,6 @@
 #include "tests/sim/world/sim_client.h"
 
+#include "node/core/core_state.h"
 #include "tests/sim/world/sim_node.h"
 
 #include <stdio.h>
@@ -100,15 +101,42 @@ static void forget(struct sim *sim, const struct sim_answer *answer)
     }
 }
 
+static struct sim_answer *new_answer(struct sim_node *node)
+{
+    struct sim_clients *clients = node->sim->clients;
+    struct sim_answer *answer = base_alloc(1, sizeof *answer);
+    *APPEND(clients->answers, clients->count, clients->capacity) = answer;
+    answer->client = ++clients->client;
+    answer->node = node;
+    return answer;
+}
+
+struct sim_answer *sim_client_post(struct sim_node *node, struct webhook_report report)
+{
+    struct sim_answer *answer = new_answer(node);
+    report.client = answer->client;
+    if (sim_node_is_up(node) && node->core->self.is_ready)
+        sim_node_step(node, &(struct event){.kind = EVENT_WEBHOOK, .is.webhook = &report});
+    else
+        finish(answer, 3, "no agent");
+    return answer;
+}
+
+enum webhook_outcome sim_client_response(struct sim *sim, struct sim_answer *answer)
+{
+    (void)sim_run_until(sim, is_done, answer, TIMEOUT_MS);
+    forget(sim, answer);
+    const uint32_t status = answer->is_done ? answer->exit_status : 3;
+    sim_answer_free(answer);
+    return status >= WEBHOOK_EXIT_BASE ? (enum webhook_outcome)(status - WEBHOOK_EXIT_BASE)
+                                       : WEBHOOK_UNAVAILABLE;
+}
+
 struct sim_answer *sim_client_send(struct sim *sim, struct sim_node *node,
                                    const struct control_request *request)
 {
-    struct sim_clients *clients = sim->clients;
-    GROW(clients->answers, clients->count + 1, clients->capacity);
-    struct sim_answer *answer = base_alloc(1, sizeof *answer);
-    clients->answers[clients->count++] = answer;
-    answer->client = ++clients->client;
-    answer->node = node;
+    assert(node->sim == sim);
+    struct sim_answer *answer = new_answer(node);
     if (!node->core) {
         finish(answer, 3, "no agent");
     } else {

@@ -3,6 +3,7 @@
 #ifndef TESTS_SIM_WORLD_SIM_CLIENT_H
 #define TESTS_SIM_WORLD_SIM_CLIENT_H
 
+#include "node/core/triggers/sources/webhooks.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/sim_job.h"
@@ -41,6 +42,9 @@ struct sim_answer *sim_client_request(struct sim *sim, struct sim_node *node,
 struct sim_answer *sim_client_send(struct sim *sim, struct sim_node *node,
                                    const struct control_request *request) WARN_UNUSED;
 void sim_client_hang_up(struct sim *sim, struct sim_answer *answer);
+// Makes a webhook request. sim_client_response() waits for its outcome, and frees the answer.
+struct sim_answer *sim_client_post(struct sim_node *node, struct webhook_report report) WARN_UNUSED;
+enum webhook_outcome sim_client_response(struct sim *sim, struct sim_answer *answer);
 void sim_answer_free(struct sim_answer *answer);
 // Decodes one reply into the arena.
 void sim_answer_get(const struct sim_answer *answer, size_t index, struct arena *arena,

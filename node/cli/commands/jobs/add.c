@@ -118,8 +118,13 @@ static void print_added(const struct command_line *line, const struct job_schema
     if (definition_is_service(definition))
         print_line("when  now, and again whenever it ends; `katydid pause %s` stops it", name);
     if (definition_find_stream(definition))
-        print_line("when  for each line of the stream, up to %u an hour",
-                   definition_rate(definition, definition_find_stream(definition)));
+        print_line("when  for each line of the stream");
+    uint32_t rate = DEFINITION_RATE_NONE;
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        rate = MIN_OF(rate, definition_rate(definition, &definition->triggers[i]));
+    if (rate != DEFINITION_RATE_NONE)
+        print_line("rate  up to %u runs an hour%s; further runs wait (--rate)", rate,
+                   definition->rate ? "" : ", because nodes can trigger it");
     if (definition->script)
         print_line("runs  a copy of the script (%zu bytes); `katydid set %s --script FILE` updates it",
                    strlen(definition->script), name);

@@ -29,15 +29,15 @@ enum {
     NEXT_COUNT_MAX = 10000,
 };
 
-struct range {
+struct period {
     int64_t after_ms; // list due times later than this
     uint32_t count;
 };
 
-static int read_range(const struct command_line *line, const struct zone *zone, struct range *ret)
+static int read_range(const struct command_line *line, const struct zone *zone, struct period *ret)
 {
     struct typed_time_context context = {zone, clock_wall_ms(), TYPED_TIME_FUTURE};
-    *ret = (struct range){context.now_ms, NEXT_COUNT_DEFAULT};
+    *ret = (struct period){context.now_ms, NEXT_COUNT_DEFAULT};
     RETURN_IF_ERROR(option_count(line, "count", NEXT_COUNT_MAX, &ret->count));
     RETURN_IF_ERROR(option_time(line, "from", &context, &ret->after_ms));
     ret->after_ms -= command_line_has(line, "from"); // makes --from inclusive
@@ -98,7 +98,7 @@ static void add_row(struct grid *grid, const struct preview *preview, const stru
 }
 
 static void print_times(const struct preview *preview, const struct zone_file *display,
-                        const struct range *range, bool is_json, bool has_events)
+                        const struct period *range, bool is_json, bool has_events)
 {
     const struct print_text heading = print_format("LOCAL (%s)", display->name);
     const char *headings[] = {heading.text, "UTC", "WHEN", ""};
@@ -137,7 +137,7 @@ static int fail_usage(const struct command_line *line, int outcome, const struct
 static int print_preview(const struct command_line *line, const struct preview *preview,
                          const struct zone_file *display, bool has_events)
 {
-    struct range range;
+    struct period range;
     RETURN_IF_ERROR(read_range(line, display->zone, &range));
     print_times(preview, display, &range, command_line_has(line, "json"), has_events);
     return COMMAND_DONE;

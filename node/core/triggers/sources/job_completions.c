@@ -62,8 +62,8 @@ static struct completions_downstream make_downstream(struct job *job, const stru
                                                 .schedule_version = definition->schedule_version,
                                                 .outcome = trigger->outcome,
                                                 .trigger = (uint16_t)index};
-    downstream.has_rates =
-        !trigger->all && (trigger->job_count > 1 || strpbrk(trigger->jobs[0], "*?[")) && definition->rate;
+    downstream.has_rates = !trigger->all && (trigger->job_count > 1 || strpbrk(trigger->jobs[0], "*?[")) &&
+                           definition_rate(definition, trigger) != DEFINITION_RATE_NONE;
     for (size_t i = 0; i < trigger->job_count; i++)
         buffer_add(&downstream.patterns, trigger->jobs[i], strlen(trigger->jobs[i]) + 1);
     return downstream;

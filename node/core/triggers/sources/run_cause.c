@@ -11,6 +11,7 @@
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/member_events.h"
@@ -19,6 +20,7 @@
 #include "node/ledger/boot_cause.h"
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/record/features.h"
 
 enum definition_trigger_kind cause_trigger_kind(const struct trigger_sources *sources, const struct job *job,
                                                 uint16_t trigger)
@@ -183,6 +185,27 @@ static bool is_run_of(const struct job *job, const struct attempts_row *due, uin
            !jobs_is_task(job, &due->key.target);
 }
 
+// Returns true if an online node of the job lacks the feature.
+static bool has_node_without(const struct jobs *jobs, const struct job *job, const char *feature)
+{
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(jobs, job, node));) {
+        const struct features *features = fleet_features(jobs->fleet, &node->id);
+        if (features && !features_has(features, feature) && fleet_is_counted(jobs->fleet, &node->id))
+            return true;
+    }
+    return false;
+}
+
+uint32_t cause_rate(const struct jobs *jobs, const struct job *job, uint16_t trigger)
+{
+    const struct definition *definition = jobs_definition(jobs, job);
+    const struct definition_trigger *settings = &definition->triggers[trigger];
+    if (!definition->rate && !job->spec.is_per_node && settings->kind != DEFINITION_STREAM &&
+        has_node_without(jobs, job, FEATURES_BACKLOG))
+        return definition_default_rate(settings);
+    return definition_rate(definition, settings) / definition_rate_parts(definition);
+}
+
 size_t cause_count_since(const struct job *job, uint16_t trigger, int64_t since_ms)
 {
     size_t count = count_finished(job, trigger, since_ms).count;
@@ -255,7 +278,9 @@ int64_t cause_order_ms(const struct trigger_sources *sources, const struct job *
                        const struct attempts_row *due)
 {
     const int64_t triggered_ms = cause_triggered_ms(sources, job, &due->key);
-    return triggered_ms ? triggered_ms : due->earliest_claim_ms;
+    const int64_t root_ms =
+        hash_equal(&due->root.cause, &due->key.cause) ? due->root.time_ms : 0; // outlasts the event
+    return triggered_ms ? triggered_ms : root_ms ? root_ms : due->earliest_claim_ms;
 }
 
 int64_t cause_last_started_ms(const struct trigger_sources *sources, const struct job *job, uint16_t trigger)

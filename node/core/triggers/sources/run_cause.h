@@ -43,6 +43,9 @@ bool cause_is_known(const struct trigger_sources *sources, const struct job *job
 // Returns true if the same cause was claimed under the previous schedule, by a node that had not yet received
 // the edit. That run finishes, so the cause must not fire again.
 bool cause_ran_before_edit(const struct job *job, const struct attempts_key *key);
+// Returns how many runs the trigger may start in each part of an hour (definition_rate_parts()), or
+// DEFINITION_RATE_NONE. The default rate applies while a runner of 1.0 could deny further starts.
+uint32_t cause_rate(const struct jobs *jobs, const struct job *job, uint16_t trigger);
 // Returns how many occurrences of the trigger were first claimed after wall time `since_ms`.
 size_t cause_count_since(const struct job *job, uint16_t trigger, int64_t since_ms);
 

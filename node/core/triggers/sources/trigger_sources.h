@@ -12,6 +12,7 @@
 #define NODE_CORE_TRIGGERS_SOURCES_TRIGGER_SOURCES_H
 
 #include "node/core/alerts/job_health.h"
+#include "node/core/deliveries/inbox.h"
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
@@ -37,6 +38,7 @@ struct trigger_sources {
     struct trigger_check check;
     struct custom_events custom_events;
     struct webhooks webhooks;
+    struct deliveries deliveries;
     struct member_events member_events;
     struct completions completions;
     struct join *joins; // owned list

@@ -23,12 +23,15 @@ enum {
 
 const struct webhook_response webhook_responses[] = {
     [WEBHOOK_ACCEPTED] = {202, "accepted", "the event is stored"},
-    [WEBHOOK_DUPLICATE] = {200, "duplicate", "this delivery id was accepted before"},
+    [WEBHOOK_DUPLICATE] = {200, "duplicate",
+                           "this delivery id was accepted before; it runs again only after a failure"},
     [WEBHOOK_WRONG_TOKEN] =
         {404, "wrong_token",
          "wrong token, or no such webhook; use the URL from `katydid hook add` or `hook rotate`"},
     [WEBHOOK_WRONG_METHOD] = {405, "wrong_method", "a webhook accepts only POST"},
-    [WEBHOOK_PAUSED] = {409, "paused", "the job is paused; send the request again after `katydid resume`"},
+    [WEBHOOK_PAUSED] =
+        {409, "paused",
+         "the job is paused and has nodes of version 1.0; send this again after `katydid resume`"},
     [WEBHOOK_BODY_TOO_LARGE] = {413, "body_too_large",
                                 "the body exceeds 256 KiB; send a link to the data instead"},
     [WEBHOOK_DATA_TOO_LARGE] =
@@ -38,12 +41,12 @@ const struct webhook_response webhook_responses[] = {
     [WEBHOOK_AMBIGUOUS_ID] = {400, "ambiguous_id",
                               "the header with the delivery id is repeated; send it once"},
     [WEBHOOK_JOB_DENIED] = {409, "job_denied", "the job may not run; `katydid show` gives the reason"},
-    [WEBHOOK_RATE_LIMITED] =
-        {429, "rate_limited",
-         "the job's hourly limit is reached; try again later, or raise it with `katydid set JOB --rate N`"},
+    [WEBHOOK_OLD_NODES] = {503, "old_nodes",
+                           "too large or too many for the job's nodes of version 1.0; `katydid nodes` lists "
+                           "them: upgrade them"},
     [WEBHOOK_TOO_MANY_EVENTS] =
         {429, "too_many_events",
-         "the webhook has used up its share of events; try again later, or use another gateway"},
+         "waiting requests fill the job's share of the disk; let the job catch up, or `katydid cancel` them"},
     [WEBHOOK_BUSY] = {429, "busy", "too many requests are in progress; try again later"},
     [WEBHOOK_DISK_FULL] = {507, "disk_full",
                            "the gateway's disk is full; free some space, or use another gateway"},
@@ -359,7 +362,7 @@ enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
         !hash_equal(&definition->webhook.token, &report->token))
         return WEBHOOK_WRONG_TOKEN;
     const struct hash delivery = delivery_of(job, &report->id);
-    size_t recent_count = 0;
+
     for (size_t i = 0; i < self->events.count; i++) {
         const struct event_set_item *event = self->events.items[i];
         if (!event->is_webhook || strcmp(event->name, job->name) != 0 ||
@@ -368,13 +371,9 @@ enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
             continue;
         if (event_set_has_delivery(event, &delivery))
             return WEBHOOK_DUPLICATE;
-        recent_count += stamp_wall_ms(event->stamp) > self->wall_ms - HOUR_MS;
     }
-    if (job->spec.is_paused || job->spec.is_denied)
-        return job->spec.is_paused ? WEBHOOK_PAUSED : WEBHOOK_JOB_DENIED;
-    // A debounced or throttled trigger is meant to get more events than it starts runs.
-    if (!trigger->quiet_ms && !trigger->throttle_ms && recent_count >= definition_rate(definition, trigger))
-        return WEBHOOK_RATE_LIMITED;
+    if (job->spec.is_denied)
+        return WEBHOOK_JOB_DENIED;
     *ret_event = (struct event_record){
         .expires_ms = self->wall_ms + MIN_OF(LIFETIME_MS + (int64_t)trigger->quiet_ms, LIMIT_EVENT_MS_MAX),
         .data = buffer_view(&report->data),

@@ -272,7 +272,8 @@ static void events_are_rate_limited_per_hour(void **state)
     (void)state;
     struct sim *sim = scenario_begin(35, 1, "2026-09-22 10:00:20");
     struct sim_node *node = sim->nodes[0];
-    const struct sim_job job = {.name = "roll", .waits = &ON_DEPLOY, .busy = DEFINITION_BUSY_ALLOW};
+    const struct sim_job job = {
+        .name = "roll", .waits = &ON_DEPLOY, .busy = DEFINITION_BUSY_ALLOW, .rate = 60};
     scenario_define(node, &job);
     sim_run(sim, SECONDS(5));
     for (int i = 0; i < 200; i++) {
@@ -289,6 +290,24 @@ static void events_are_rate_limited_per_hour(void **state)
     assert_int_equal(scenario_starts(sim, "roll"), 60);
     assert_throttled(node, "roll", 1, 140);
     scenario_end(sim);
+}
+
+static void events_of_operators_are_limited_only_beside_an_old_runner(void **state)
+{
+    (void)state;
+    for (int is_mixed = 0; is_mixed < 2; is_mixed++) {
+        struct sim *sim = scenario_begin(35, 1, "2026-09-22 10:00:20");
+        struct sim_node *node = sim->nodes[0];
+        if (is_mixed)
+            node->core->self.features = (struct features){0};
+        scenario_define(node, &(struct sim_job){.name = "roll", .waits = &ON_DEPLOY, .work = {"for=10"}});
+        sim_run(sim, SECONDS(5));
+        for (int i = 0; i < 100; i++)
+            emit(node, "deploy");
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(scenario_starts(sim, "roll"), is_mixed ? 60 : 100);
+        scenario_end(sim);
+    }
 }
 
 static void three_at_one_instant(uint64_t seed, enum definition_busy busy, size_t starts, size_t skipped)
@@ -411,6 +430,7 @@ int main(void)
         cmocka_unit_test(debounce_runs_last_event_and_throttle_first),
         cmocka_unit_test(throttled_events_are_one_range_across_takeover),
         cmocka_unit_test(events_are_rate_limited_per_hour),
+        cmocka_unit_test(events_of_operators_are_limited_only_beside_an_old_runner),
         cmocka_unit_test(events_queue_while_busy_unless_policy_is_skip),
         cmocka_unit_test(a_storm_of_events_is_refused_at_little_cost),
         cmocka_unit_test(node_death_triggers_job_once_across_takeover),

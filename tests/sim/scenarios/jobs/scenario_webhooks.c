@@ -14,13 +14,21 @@ static struct sim *begin(size_t node_count, const struct sim_job *job)
     return sim;
 }
 
-// Returns true if the node made an event of the delivery.
+static struct sim_answer *post(struct sim_node *node, uint8_t id)
+{
+    return sim_client_post(node, (struct webhook_report){.job = "main/deploy", .id = {{id}}});
+}
+
 static bool deliver(struct sim_node *node, uint8_t id)
 {
-    const size_t count = node->core->self.events.count;
-    const struct webhook_report report = {.job = "main/deploy", .client = UINT32_MAX, .id = {{id}}};
-    sim_node_step(node, &(struct event){.kind = EVENT_WEBHOOK, .is.webhook = &report});
-    return node->core->self.events.count > count;
+    return sim_client_response(node->sim, post(node, id)) == WEBHOOK_ACCEPTED;
+}
+
+static void deliver_to_both(struct sim *sim, uint8_t id)
+{
+    struct sim_answer *first = post(sim->nodes[0], id);
+    assert_true(deliver(sim->nodes[1], id));
+    assert_int_equal(sim_client_response(sim, first), WEBHOOK_ACCEPTED);
 }
 
 static void add_run(const struct control_reply *reply, void *count)
@@ -44,7 +52,7 @@ static void simultaneous_copies_run_once_across_a_failover(void **state)
     (void)state;
     struct sim *sim = begin(5, &DEPLOY);
     for (uint8_t id = 1; id <= 10; id++) {
-        assert_true(deliver(sim->nodes[0], id) && deliver(sim->nodes[1], id));
+        deliver_to_both(sim, id);
         sim_run(sim, SECONDS(10));
         assert_int_equal(scenario_starts(sim, "deploy"), id);
     }
@@ -61,7 +69,7 @@ static void all_nodes_choose_the_same_copy(void **state)
     struct sim_job job = DEPLOY;
     job.spread = DEFINITION_SPREAD_ALL;
     struct sim *sim = begin(3, &job);
-    assert_true(deliver(sim->nodes[0], 1) && deliver(sim->nodes[1], 1));
+    deliver_to_both(sim, 1);
     sim_run(sim, MINUTES(1));
     assert_int_equal(scenario_starts(sim, "deploy"), 3);
     assert_int_equal(count_runs(sim->nodes[2]), 1);
@@ -98,6 +106,39 @@ static void a_late_copy_starts_nothing_and_the_id_lasts_a_day(void **state)
     scenario_end(sim);
 }
 
+static void copy_reason(const struct control_reply *reply, void *reason)
+{
+    if (reply->kind == CONTROL_REPLY_RUN)
+        reason_append(reason, reply->is.run.reason);
+}
+
+// Each node is the gateway once, so some gateways are no replicas and do not see the results.
+static void a_repetition_runs_only_after_a_failure(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 5; i++) {
+        struct sim_job job = DEPLOY;
+        const char name[] = {'n', (char)('1' + i), 0};
+        job.webhook.gateways = name;
+        job.work[0] = "for=5000";
+        job.work[1] = "exit=1";
+        struct sim *sim = begin(5, &job);
+        for (size_t round = 1; round <= 4; round++) {
+            if (round == 3) {
+                job.work[1] = NULL;
+                scenario_define(sim->nodes[0], &job);
+                sim_run(sim, SECONDS(5));
+            }
+            (void)deliver(sim->nodes[i], 1);
+            sim_run(sim, SECONDS(1));
+            assert_false(deliver(sim->nodes[i], 1));
+            sim_run(sim, SECONDS(20));
+            assert_int_equal(scenario_starts(sim, "deploy"), MIN_OF(round, (size_t)3));
+        }
+        scenario_end(sim);
+    }
+}
+
 static void an_accepted_delivery_that_cannot_run_gets_a_record(void **state)
 {
     (void)state;
@@ -106,7 +147,7 @@ static void an_accepted_delivery_that_cannot_run_gets_a_record(void **state)
     struct sim *sim = begin(3, &job);
     sim_node_power_cut(sim->nodes[2]);
     sim_run(sim, MINUTES(2));
-    assert_true(deliver(sim->nodes[0], 1) && deliver(sim->nodes[1], 1));
+    deliver_to_both(sim, 1);
     sim_run(sim, MINUTES(65));
     assert_true(deliver(sim->nodes[0], 2));
     sim_run(sim, MINUTES(1));
@@ -115,7 +156,12 @@ static void an_accepted_delivery_that_cannot_run_gets_a_record(void **state)
     sim_node_switch_on(sim->nodes[2]);
     sim_run(sim, MINUTES(10));
     assert_int_equal(scenario_starts(sim, "deploy"), 0);
-    assert_int_equal(count_runs(sim->nodes[0]), 2);
+    struct reason reason = {0};
+    scenario_request(sim->nodes[0],
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = "main/deploy", .limit = 9},
+                     copy_reason, &reason);
+    assert_int_equal(count_runs(sim->nodes[0]), 1);
+    assert_string_equal(reason.packed, reason_make(REASON_DELIVERIES_ORPHANED, "deploy", 3).packed);
     scenario_end(sim);
 }
 
@@ -150,6 +196,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(simultaneous_copies_run_once_across_a_failover),
         cmocka_unit_test(all_nodes_choose_the_same_copy),
+        cmocka_unit_test(a_repetition_runs_only_after_a_failure),
         cmocka_unit_test(a_late_copy_starts_nothing_and_the_id_lasts_a_day),
         cmocka_unit_test(an_accepted_delivery_that_cannot_run_gets_a_record),
         cmocka_unit_test(another_node_can_neither_forge_nor_suppress_a_delivery),

@@ -153,7 +153,8 @@ static void throttled_events_form_one_skipped_range(void **state)
 static void events_over_the_hourly_cap_wait_or_expire(void **state)
 {
     (void)state;
-    const struct definition_trigger trigger = on("main/*");
+    struct definition_trigger trigger = on("main/*");
+    trigger.from = DEFINITION_FROM_ANY;
     struct job *job = job_with(&trigger);
     for (int i = 0; i < DEFINITION_RATE_DEFAULT + 3; i++)
         (void)emit(&core->keys.alice, "usb", 10 * MINUTE_MS);
@@ -185,9 +186,11 @@ static void throttle_determines_the_hourly_cap(void **state)
 {
     (void)state;
     const struct definition usual = {0}, limited = {.rate = 7};
-    assert_int_equal(definition_rate(&usual, &(struct definition_trigger){0}), 60);
-    assert_int_equal(definition_rate(&usual, &(struct definition_trigger){.throttle_ms = 10000}), 361);
-    assert_int_equal(definition_rate(&usual, &(struct definition_trigger){.throttle_ms = 1}), 3601);
+    assert_int_equal(definition_rate(&usual, &(struct definition_trigger){.kind = DEFINITION_STREAM}),
+                     DEFINITION_RATE_NONE);
+    assert_int_equal(definition_default_rate(&(struct definition_trigger){0}), 60);
+    assert_int_equal(definition_default_rate(&(struct definition_trigger){.throttle_ms = 10000}), 361);
+    assert_int_equal(definition_default_rate(&(struct definition_trigger){.throttle_ms = 1}), 3601);
     assert_int_equal(definition_rate(&limited, &(struct definition_trigger){.throttle_ms = 1}), 7);
 }
 

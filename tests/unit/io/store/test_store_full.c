@@ -484,10 +484,31 @@ static void size_limit_yields_to_other_files(void **state)
     run_for_long();
 }
 
+static void chunks_wait_for_space_and_leave_no_garbage(void **state)
+{
+    (void)state;
+    enum { COUNT = 80 }; // more than the reserve holds
+    need_disk();
+    fixture.options.size_max_bytes = 4 * COUNT * SUPPORT_CHUNK_SIZE;
+    support_store_open(&fixture);
+    assert_false(support_store_has_chunk(&fixture, "main/a", 0));
+    fill_disk();
+    for (uint32_t i = 0; i < COUNT; i++)
+        support_store_put_chunk(&fixture, "main/a", i);
+    assert_false(support_store_has_chunk(&fixture, "main/a", COUNT - 1));
+    assert_true(fixture.storage == EVENT_STORAGE_FULL && fixture.settled < fixture.ticket);
+    assert_int_equal(unlink(filler), 0);
+    support_store_settle(&fixture);
+    for (uint32_t i = 0; i < COUNT; i++)
+        assert_true(support_store_has_chunk(&fixture, "main/a", i));
+    assert_int_equal(support_store_pack_bytes(&fixture), COUNT * SUPPORT_CHUNK_SIZE);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(chunks_wait_for_space_and_leave_no_garbage, set_up, tear_down),
         TEST(full_disk_is_reported_and_output_refused),
         TEST(pauses_use_the_reserve_space),
         TEST(separate_commits_fit_in_the_reserve_space),

@@ -291,15 +291,19 @@ static void webhook_event_must_come_from_a_gateway_of_its_job(void **state)
 static void event_starts_are_rate_limited_per_hour(void **state)
 {
     struct support_runner *runner = *state;
-    struct frame_start start = define_event(runner, &LISTENS);
+    struct definition_trigger trigger = LISTENS;
+    trigger.from = DEFINITION_FROM_ANY;
+    struct frame_start start = define_event(runner, &trigger);
     for (int i = 0; i < 91; i++) {
         struct event_record event = deploy_event("deploy");
         start.cause_record = send_event(runner, &runner->alice, &event);
         support_attack_started(runner, &start);
     }
+    start.attempt = 2;
+    support_attack_started(runner, &start);
     struct event_record event = deploy_event("deploy");
     start.cause_record = send_event(runner, &runner->alice, &event);
-    support_attack_denied(runner, &start, 5, "within an hour");
+    support_attack_denied(runner, &start, FRAME_RULE_PENDING, "within an hour");
 }
 
 static void the_shards_of_an_event_count_as_one_start(void **state)

@@ -432,7 +432,7 @@ static void dependent_starts_are_rate_limited_per_hour(void **state)
         start.cause_record = occurrence_of(&result);
         assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
         if (i == RATE * 3 / 2 + 1) {
-            support_attack_denied(runner, &start, 4, "within an hour");
+            support_attack_denied(runner, &start, FRAME_RULE_PENDING, "within an hour");
             break;
         }
         struct run_id run = support_runner_run(runner, &start);

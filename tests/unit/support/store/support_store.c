@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include <cmocka.h>
+#include <glob.h>
+#include <sys/stat.h>
 
 #include "node/io/store/database.h"
 
@@ -289,4 +291,55 @@ void support_store_crowd(struct support_store *fixture, int64_t since_ms)
         struct ledger_result result = support_result(&due, LEDGER_OK);
         support_store_result(fixture, &result);
     }
+}
+
+static struct bytes chunk_of(uint32_t number)
+{
+    static uint32_t words[SUPPORT_CHUNK_SIZE / 4];
+    for (uint32_t i = 0; i < COUNT_OF(words); i++)
+        words[i] = number + i;
+    return bytes_of(words, sizeof words);
+}
+
+struct content_ref support_store_put_chunk(struct support_store *fixture, const char *job, uint32_t number)
+{
+    const struct content_ref ref = content_ref_of(chunk_of(number));
+    support_store_write(fixture, &(struct effect_write){.kind = EFFECT_WRITE_CHUNK,
+                                                        .class = EFFECT_WRITE_MUST,
+                                                        .job = job,
+                                                        .record = ref.hash,
+                                                        .content = ref.hash,
+                                                        .value = chunk_of(number)});
+    return ref;
+}
+
+bool support_store_has_chunk(struct support_store *fixture, const char *job, uint32_t number)
+{
+    struct event event;
+    bool is_equal = false;
+    store_query(fixture->store, &(struct effect_query){.query = 1,
+                                                       .kind = EFFECT_QUERY_CHUNK,
+                                                       .job = job,
+                                                       .cause = content_chunk_hash(chunk_of(number))});
+    store_flush(fixture->store);
+    do {
+        support_store_wait(fixture, &event);
+        if (event.kind == EVENT_ROW && event.is.row.query == 1)
+            is_equal = bytes_equal(event.is.row.row.is.list, chunk_of(number));
+    } while (event.kind != EVENT_ROWS_DONE || event.is.rows_done.query != 1);
+    return is_equal;
+}
+
+uint64_t support_store_pack_bytes(const struct support_store *fixture)
+{
+    char pattern[SUPPORT_DIR_SIZE + 16];
+    glob_t found = {0};
+    struct stat status;
+    uint64_t size_bytes = 0;
+    snprintf(pattern, sizeof pattern, "%s/content-*", fixture->directory);
+    (void)glob(pattern, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        size_bytes += stat(found.gl_pathv[i], &status) ? 0 : (uint64_t)status.st_size;
+    globfree(&found);
+    return size_bytes;
 }

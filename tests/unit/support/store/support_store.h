@@ -4,10 +4,11 @@
 #define TESTS_UNIT_SUPPORT_STORE_SUPPORT_STORE_H
 
 #include "node/io/store/store.h"
+#include "proto/record/content_ref.h"
 #include "tests/unit/support/support_dir.h"
 #include "tests/unit/support/support_records.h"
 
-enum { SUPPORT_CROWD = 512 };
+enum { SUPPORT_CROWD = 512, SUPPORT_CHUNK_SIZE = 8192 };
 
 struct support_store {
     char directory[SUPPORT_DIR_SIZE];
@@ -73,6 +74,11 @@ void support_store_cursor(struct support_store *fixture, uint8_t signer, int64_t
 // newest loaded at startup.
 void support_store_crowd(struct support_store *fixture, int64_t since_ms);
 
+// Chunks of SUPPORT_CHUNK_SIZE bytes, which differ by `number`. Each is a content of its own.
+struct content_ref support_store_put_chunk(struct support_store *fixture, const char *job, uint32_t number);
+bool support_store_has_chunk(struct support_store *fixture, const char *job,
+                             uint32_t number); // and it is intact
+uint64_t support_store_pack_bytes(const struct support_store *fixture);
 // Closes and reopens the store, and returns the rows loaded at startup.
 void support_store_reload(struct support_store *fixture, struct support_rows *ret_rows);
 

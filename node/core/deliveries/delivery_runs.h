@@ -1,0 +1,31 @@
+// delivery_runs.h - connects deliveries (inbox.h) with the backlog and the scheduler, and settles them when
+// their runs have ended.
+//
+// From its claim until then, a delivery is pinned in the event set, where scheduler and runner find it like
+// any event.
+#ifndef NODE_CORE_DELIVERIES_DELIVERY_RUNS_H
+#define NODE_CORE_DELIVERIES_DELIVERY_RUNS_H
+
+#include "node/core/backlog/backlog_admission.h"
+#include "node/core/deliveries/inbox.h"
+
+struct attempts_row;
+struct schedule;
+
+extern const struct backlog_source DELIVERY_RUNS_SOURCE;
+
+// Returns true if a claimed run has to wait for its delivery, which is then read or fetched.
+// recovery_of_due() is called when that has ended.
+bool delivery_runs_await(struct schedule *schedule, struct job *job, const struct attempts_row *row);
+
+// Sends the delivery `cause`, if it is one, to the node that is to execute its run.
+void delivery_runs_send(struct schedule *schedule, const struct job *job, const struct hash *cause,
+                        const struct node_id *executor);
+void delivery_runs_receive(struct inbox *inbox, const struct node_id *from,
+                           struct bytes records); // INBOX_CAUSE
+
+// Finishes and unpins the deliveries whose runs have ended.
+void delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox);
+void delivery_runs_deinit(struct inbox *inbox);
+
+#endif

@@ -1,0 +1,153 @@
+#include "node/io/store/delivery_table.h"
+
+#include <stdio.h>
+
+#include "node/io/store/database.h"
+#include "node/io/store/result_set.h"
+
+enum {
+    ID_SIZE = 12,
+    ID_SHARE_BYTES = 1024, // one id is kept for this much of the size limit
+    SKEW_MS = 2000,        // between the clocks of gateway and executor
+};
+
+#define OF_INBOX     " WHERE job = ?1 AND incarnation = ?2 AND source = ?3"
+#define IN_SPAN      OF_INBOX " AND series = ?4 AND first >= ?5 AND first < ?6"
+#define RANGE(range) SQL_NUMBER((range).series), SQL_NUMBER((range).from), SQL_NUMBER((range).until)
+#define SPAN(span)                                                                                           \
+    SQL_TEXT((span).id.job), SQL_NUMBER((span).id.incarnation), SQL_NUMBER((span).id.source),                \
+        RANGE((span).range)
+
+int delivery_table_add(struct database *database, const char *job, const struct backlog_row *row,
+                       struct bytes encoded)
+{
+    static const char *const STEPS[] = {
+        "INSERT OR IGNORE INTO delivery VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, FALSE, ?10)",
+        "INSERT INTO delivery_id VALUES (?1, ?7 >> 16, ?11, ?8)",
+        ("DELETE FROM delivery_id WHERE job = ?1 AND at < (SELECT MIN(stamp) >> 16 FROM delivery" OF_INBOX
+         " AND is_done = 0) - ?12")};
+    const struct delivery delivery = delivery_of_row(row);
+    const struct sql_value *values =
+        SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(row->incarnation), SQL_NUMBER(row->origin),
+                   RANGE(delivery.range), SQL_NUMBER(row->stamp), SQL_ID(row->key.cause),
+                   SQL_HASH(delivery.event.payload.hash), SQL_BYTES(encoded),
+                   SQL_BYTES(bytes_of(delivery.event.delivery.b, ID_SIZE)), SQL_NUMBER(DELIVERY_ID_KEEP_MS));
+    const size_t count = hash_is_zero(&delivery.event.delivery) ? 1 : COUNT_OF(STEPS);
+    int outcome = 0;
+    for (size_t i = 0; !outcome && i < count; i++)
+        outcome = database_run(database, STEPS[i], values);
+    return outcome;
+}
+
+int delivery_table_change(struct database *database, struct bytes encoded)
+{
+    static const char *const STEPS[][4] = {
+        [DELIVERY_DONE] = {"UPDATE delivery SET is_done = TRUE" IN_SPAN},
+        [DELIVERY_SETTLED] = {"DELETE FROM delivery" IN_SPAN, "DELETE FROM settled" IN_SPAN,
+                              "INSERT INTO settled VALUES (?1, ?2, ?3, ?4, ?5, ?6)"},
+        [DELIVERY_FORGOTTEN] = {"DELETE FROM delivery" OF_INBOX " AND series <= ?4",
+                                "DELETE FROM settled" OF_INBOX " AND series <= ?4",
+                                ("DELETE FROM delivery_id WHERE job = ?1 AND NOT EXISTS (SELECT 1 FROM "
+                                 "delivery WHERE job = ?1 UNION ALL SELECT 1 FROM settled WHERE job = ?1)")}};
+    struct delivery_span span;
+    int outcome = 0;
+    if (!delivery_span_decode(encoded, &span) || span.state >= COUNT_OF(STEPS))
+        return 0;
+    for (const char *const *sql = STEPS[span.state]; !outcome && *sql; sql++)
+        outcome = database_run(database, *sql, SQL_VALUES(SPAN(span)));
+    return outcome;
+}
+
+int delivery_table_limit_ids(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
+{
+    static const char sql[] =
+        "DELETE FROM delivery_id WHERE rowid IN (SELECT rowid FROM delivery_id WHERE job = (SELECT job FROM "
+        "delivery_id GROUP BY job ORDER BY COUNT(*) DESC LIMIT 1) ORDER BY at LIMIT ?1)";
+    const int64_t count_max = (int64_t)(size_max_bytes / ID_SHARE_BYTES);
+    int64_t count = 0;
+    int outcome = database_number(database, "SELECT COUNT(*) FROM delivery_id", NULL, &count);
+    if (outcome || count <= count_max)
+        return outcome;
+    outcome = database_run(database, sql, SQL_VALUES(SQL_NUMBER(count - count_max + count_max / 64)));
+    *dropped += (uint64_t)sqlite3_changes(database->connection);
+    return outcome;
+}
+
+int delivery_table_load(struct result_set *set)
+{
+    // Adjacent rows differ from the running total of their sizes by the same amount, which groups them into
+    // ranges.
+    static const char sql[] =
+        "SELECT job, incarnation, source, series, MIN(first), MAX(until), is_done FROM (SELECT job, "
+        "incarnation, source, series, first, until, is_done, until - SUM(until - first) OVER (PARTITION BY "
+        "job, incarnation, source, series, is_done ORDER BY first) AS island FROM delivery) GROUP BY job, "
+        "incarnation, source, series, is_done, island UNION ALL SELECT *, ?1 FROM settled";
+    int outcome = 0;
+    sqlite3_stmt *rows = database_prepare(set->database, sql, SQL_VALUES(SQL_NUMBER(DELIVERY_SETTLED)));
+    while (database_next(set->database, rows, &outcome)) {
+        CLEANUP(buffer_deinit) struct buffer encoded = {0};
+        struct delivery_span span = {.id = {.incarnation = (uint64_t)sqlite3_column_int64(rows, 1),
+                                            .source = (enum inbox_source)sqlite3_column_int(rows, 2)},
+                                     .range = {(uint64_t)sqlite3_column_int64(rows, 3),
+                                               (uint64_t)sqlite3_column_int64(rows, 4),
+                                               (uint64_t)sqlite3_column_int64(rows, 5)},
+                                     .state = (enum delivery_state)sqlite3_column_int(rows, 6)};
+        snprintf(span.id.job, sizeof span.id.job, "%s", (const char *)sqlite3_column_text(rows, 0));
+        delivery_span_encode(span, &encoded);
+        result_set_emit(
+            set,
+            &(struct event_row){.kind = EVENT_ROW_META, .is.meta = {DELIVERY_META, buffer_view(&encoded)}},
+            NULL);
+    }
+    return outcome;
+}
+
+int delivery_table_read(struct result_set *set, const struct effect_query *query)
+{
+    struct delivery_span span;
+    int outcome = 0;
+    sqlite3_stmt *rows =
+        delivery_span_decode(query->ids, &span)
+            ? database_prepare(set->database, "SELECT encoded FROM delivery" IN_SPAN " ORDER BY first",
+                               SQL_VALUES(SPAN(span)))
+            : database_prepare(
+                  set->database,
+                  "SELECT encoded FROM delivery INDEXED BY delivery_cause WHERE cause = ?1 AND job = ?2",
+                  SQL_VALUES(SQL_ID(query->cause), SQL_TEXT(query->job)));
+    for (size_t size = 0; size <= query->limit && database_next(set->database, rows, &outcome);) {
+        const struct event_row row = {.kind = EVENT_ROW_LIST, .is.list = database_column_bytes(rows, 0)};
+        size += row.is.list.size;
+        result_set_emit(set, &row, NULL);
+    }
+    sqlite3_reset(rows);
+    return outcome;
+}
+
+int delivery_table_find_id(struct result_set *set, const struct effect_query *query)
+{
+    // One row for each earlier delivery and target. For one target, the deliveries that had a run come first.
+    static const char sql[] =
+        "SELECT CASE WHEN COUNT(i.cause) = 0 THEN 1 WHEN ?7 >> MAX(i.status) & 1 AND MAX(i.at) <= ?4 THEN 3 "
+        "ELSE 2 END AS verdict FROM delivery_id d INDEXED BY delivery_id_id LEFT JOIN item i INDEXED BY "
+        "item_cause ON i.cause = d.cause AND (?6 OR i.target = ?5) WHERE d.id = ?1 AND d.cause <> ?2 AND "
+        "d.at > ?3 GROUP BY d.cause, i.target ORDER BY ?6 OR verdict > 1 DESC, d.at DESC, verdict DESC LIMIT "
+        "1";
+    _Static_assert(DELIVERY_FOLLOWS_UNKNOWN == 1 && DELIVERY_FOLLOWS_FAILURE == 3,
+                   "the query has these numbers");
+    enum {
+        FAILURES = 1 << LEDGER_FAILED | 1 << LEDGER_TIMEOUT | 1 << LEDGER_MISSED | 1 << LEDGER_DENIED |
+                   1 << LEDGER_BLOCKED
+    };
+    int64_t verdict = DELIVERY_IS_FIRST;
+    const int outcome = database_number(
+        set->database, sql,
+        SQL_VALUES(SQL_BYTES(bytes_of(query->ids.data, ID_SIZE)), SQL_ID(query->cause),
+                   SQL_NUMBER(query->until_ms - DELIVERY_ID_KEEP_MS), SQL_NUMBER(query->until_ms + SKEW_MS),
+                   SQL_NODE(query->target), SQL_NUMBER(query->failed), SQL_NUMBER(FAILURES)),
+        &verdict);
+    result_set_emit(
+        set,
+        &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = bytes_of(&(uint8_t){(uint8_t)verdict}, 1)},
+        NULL);
+    return outcome;
+}

@@ -1,0 +1,25 @@
+// fuzz_content.c - checks that a chunk message is either rejected or encodes back to its first bytes, and
+// that a valid manifest lists only chunks.
+#include "proto/peer/chunk_message.h"
+#include "tests/fuzz/fuzz.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const struct bytes input = bytes_of(data, size);
+    CLEANUP(buffer_deinit) struct buffer out = {0};
+    struct chunk_message message;
+    if (chunk_message_decode(input, &message)) {
+        chunk_message_encode(&message, &out);
+        assert(out.size <= size && memcmp(out.data, data, out.size) == 0);
+    }
+    uint64_t total_bytes = 0;
+    bool are_chunks = true;
+    for (struct reader reader = reader_of(input); reader.rest.size && !reader.failed;) {
+        const uint64_t size_bytes = content_manifest_next(&reader).size_bytes;
+        total_bytes += size_bytes;
+        are_chunks &= size_bytes && size_bytes <= CONTENT_CHUNK_SIZE_MAX;
+    }
+    assert(!content_manifest_is_valid(input, total_bytes) || are_chunks);
+    assert(!content_manifest_is_valid(input, total_bytes + 1));
+    return 0;
+}

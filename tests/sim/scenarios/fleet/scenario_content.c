@@ -1,0 +1,134 @@
+// scenario_content.c - fetching content among three peers and two workers: holders, damage and permissions.
+#include "node/core/core_state.h"
+#include "tests/sim/world/scenario.h"
+
+static const struct definition_trigger EVENT = {.kind = DEFINITION_EVENT, .name = "main/deploy"};
+static const struct sim_job DEPLOY = {
+    .name = "deploy", .waits = &EVENT, .node = "n4", .workers = DEFINITION_WORKERS_YES};
+static uint8_t noise[LIMIT_PAYLOAD_SIZE_MAX];
+
+static struct sim *begin(void)
+{
+    struct sim *sim = scenario_begin_with_workers(3, 3, 2, "2026-09-22 10:00:00");
+    for (size_t i = 0; i < sizeof noise; i++)
+        noise[i] = (uint8_t)(i * i * 2654435761U >> 23);
+    scenario_define(sim->nodes[0], &DEPLOY);
+    sim_run(sim, MINUTES(1));
+    return sim;
+}
+
+static void step(struct sim_node *node)
+{
+    sim_node_step(node, &(struct event){.kind = EVENT_DEADLINE});
+}
+
+static struct content_request put(struct sim_node *node, size_t size)
+{
+    content_put(&node->core->ledger.contents, jobs_find(&node->core->jobs, "main/deploy"),
+                bytes_of(noise, size));
+    step(node);
+    return (struct content_request){"main/deploy", content_ref_of(bytes_of(noise, size)), node->identity->id};
+}
+
+static void on_loaded(void *result, uint64_t id, enum content_outcome outcome, struct bytes data)
+{
+    (void)id;
+    assert_true(outcome != CONTENT_FOUND || memcmp(data.data, noise, data.size) == 0);
+    *(int *)result = (int)outcome;
+}
+
+static int load(struct sim_node *node, const struct content_request *request)
+{
+    int outcome = -1;
+    step(node);
+    content_load(&node->core->ledger.contents, request, on_loaded, &outcome);
+    step(node);
+    sim_run(node->sim, SECONDS(40));
+    return outcome;
+}
+
+static void on_stored(void *count, const struct content_ref *ref, bool is_stored)
+{
+    (void)ref;
+    *(size_t *)count += is_stored;
+}
+
+static size_t fetch(struct sim_node *node, const struct content_request *requests, size_t count)
+{
+    size_t stored_count = 0;
+    step(node);
+    for (size_t i = 0; i < count; i++)
+        content_fetch(&node->core->ledger.contents, &requests[i], on_stored, &stored_count);
+    step(node);
+    sim_run(node->sim, SECONDS(40));
+    assert_int_equal(node->core->ledger.contents.transfers.count, 0);
+    return stored_count;
+}
+
+static void a_burst_is_copied_and_outlives_its_source(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    struct content_request requests[150] = {put(sim->nodes[0], sizeof noise),
+                                            put(sim->nodes[0], CONTENT_CHUNK_SIZE_MAX),
+                                            put(sim->nodes[0], CONTENT_CHUNK_SIZE_MAX + 1)};
+    for (size_t i = 3; i < COUNT_OF(requests); i++)
+        requests[i] = put(sim->nodes[0], 8000 + i);
+    assert_int_equal(fetch(sim->nodes[1], requests, COUNT_OF(requests)), COUNT_OF(requests));
+    sim_node_power_cut(sim->nodes[0]);
+    assert_int_equal(fetch(sim->nodes[2], requests, COUNT_OF(requests)), COUNT_OF(requests));
+    assert_int_equal(load(sim->nodes[2], &requests[0]), CONTENT_FOUND);
+    scenario_end(sim);
+}
+
+static void damage(struct sim_node *node)
+{
+    assert_int_equal(database_execute(&node->disk.database, "UPDATE chunk SET data = x'00' WHERE row % 2"),
+                     0);
+}
+
+static void damage_is_repaired_and_never_passed_on(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    const struct content_request request = put(sim->nodes[0], 200000);
+    assert_int_equal(fetch(sim->nodes[1], &request, 1), 1);
+    damage(sim->nodes[0]);
+    assert_int_equal(load(sim->nodes[0], &request), CONTENT_FOUND);
+    damage(sim->nodes[1]);
+    assert_int_equal(load(sim->nodes[2], &request), CONTENT_FOUND);
+    assert_int_equal(database_execute(&sim->nodes[0]->disk.database, "DELETE FROM chunk"), 0);
+    assert_int_equal(load(sim->nodes[2], &request), CONTENT_MISSING);
+    sim_node_power_cut(sim->nodes[0]);
+    assert_int_equal(load(sim->nodes[2], &request), CONTENT_UNREACHABLE);
+    scenario_end(sim);
+}
+
+static void knowing_a_hash_is_no_permission(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    struct sim_job other = DEPLOY;
+    other.name = "other";
+    other.node = "n5";
+    scenario_define(sim->nodes[0], &other);
+    struct content_request request = put(sim->nodes[0], 8000);
+    assert_int_equal(load(sim->nodes[3], &request), CONTENT_FOUND);
+    sim->nodes[4]->is_malicious = true;
+    assert_int_equal(load(sim->nodes[4], &request), CONTENT_UNREACHABLE);
+    request.job = "main/other";
+    assert_int_equal(load(sim->nodes[4], &request), CONTENT_MISSING);
+    request = put(sim->nodes[3], 9000);
+    assert_int_equal(load(sim->nodes[1], &request), CONTENT_FOUND);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_burst_is_copied_and_outlives_its_source),
+        cmocka_unit_test(damage_is_repaired_and_never_passed_on),
+        cmocka_unit_test(knowing_a_hash_is_no_permission),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
