@@ -6,8 +6,9 @@
 #include "proto/peer/inbox_message.h"
 #include "proto/record/change_records.h"
 
-#define DELIVERY_META       "deliveries" // under this key, the load at startup delivers each struct delivery_span
-#define DELIVERY_ID_KEEP_MS (24 * 3600 * 1000LL)
+#define DELIVERY_META         "deliveries" // under this key, the load at startup delivers each struct delivery_span
+#define DELIVERY_CLAIMED_META "delivery" // and under this one, the rows with an open claim
+#define DELIVERY_ID_KEEP_MS   (24 * 3600 * 1000LL)
 
 struct delivery { // a signed event, decoded without its data
     struct event_record event;

@@ -1,6 +1,7 @@
 #include "node/core/deliveries/delivery_runs.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -39,10 +40,10 @@ struct delivery_run {
     enum run_state state;
     struct attempts_key key; // zero on an executor
     struct range range;
-    struct hash id;     // its delivery id
-    uint64_t since_ms;  // monotonic
-    bool is_waited_for; // by the recovery of its run
-    bool may_arrive;    // other nodes were sending deliveries when the disk was asked
+    struct hash id;    // its delivery id
+    uint64_t since_ms; // monotonic
+
+    bool may_arrive; // other nodes were sending deliveries when the disk was asked
 };
 
 static struct inbox *inbox_of(const struct schedule *schedule, const struct job *job,
@@ -88,6 +89,7 @@ void delivery_runs_deinit(struct inbox *inbox)
     free(inbox->runs.items);
     inbox->runs.items = NULL;
     inbox->runs.count = inbox->runs.capacity = 0;
+    inbox->runs.is_recovering = false;
 }
 
 static bool has_ended(const struct jobs *jobs, const struct job *job, const struct attempts_key *key)
@@ -247,7 +249,8 @@ static enum reason_code why_held(struct schedule *schedule, const struct job *jo
         !hash_is_zero(&delivery.event.delivery) && !is_run_everywhere &&
         (delivery.event.repeat || has_several_gateways(jobs_definition(schedule->jobs, job)));
     const struct range next = {delivery.range.series, delivery.range.until + 1, 0};
-    if (inbox_sync_is_behind(inbox, stamp_wall_ms(row->stamp), is_debounced ? next : delivery.range) ||
+    if (inbox->runs.is_recovering ||
+        inbox_sync_is_behind(inbox, stamp_wall_ms(row->stamp), is_debounced ? next : delivery.range) ||
         (is_debounced && lane->tail_count && backlog_count_ready(lane) == 1) ||
         (may_repeat && !check_id(inbox, job, row, &delivery.event)))
         return REASON_WAITS_FOR_RECORDS;
@@ -323,8 +326,19 @@ bool delivery_runs_await(struct schedule *schedule, struct job *job, const struc
     run->key = jobs_is_task(job, &row->key.target) ? attempts_parent_of(&row->key) : row->key;
     if (is_new)
         start_read(inbox, run);
-    run->is_waited_for |= run->state < STATE_ABSENT;
-    return run->state < STATE_ABSENT;
+    inbox->runs.is_recovering |= run->state < STATE_ABSENT;
+    return inbox->runs.is_recovering; // all wait for the last, which keeps their order
+}
+
+void delivery_runs_load(struct deliveries *deliveries, struct bytes encoded)
+{
+    struct backlog_row row;
+    const char *job = backlog_row_decode(encoded, &row);
+    if (!job)
+        return;
+    struct inbox_id id = {.incarnation = row.incarnation, .source = (enum inbox_source)row.origin};
+    snprintf(id.job, sizeof id.job, "%s", job);
+    pin(inbox_get(deliveries, id), &row.key.cause, row.proof);
 }
 
 void delivery_runs_send(struct schedule *schedule, const struct job *job, const struct hash *cause,
@@ -383,7 +397,7 @@ void delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox)
     struct job *job = inbox_job(inbox);
     const uint64_t now_ms = schedule->self->now_ms;
     size_t kept = 0;
-    bool needs_recovery = false, needs_rewind = false;
+    bool needs_recovery = runs->is_recovering, needs_rewind = false;
     if (!job || !runs->count) {
         delivery_runs_deinit(inbox);
         return;
@@ -394,8 +408,7 @@ void delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox)
     runs->sweep_ms = now_ms + SWEEP_MS;
     for (size_t i = 0; i < runs->count; i++) {
         struct delivery_run *run = &runs->items[i];
-        needs_recovery |= run->is_waited_for && run->state >= STATE_ABSENT;
-        run->is_waited_for &= run->state < STATE_ABSENT;
+        needs_recovery &= run->state >= STATE_ABSENT;
         if (examine(schedule, inbox, job, run)) {
             runs->items[kept++] = *run;
             continue;
@@ -410,9 +423,11 @@ void delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox)
         inbox_finish(inbox, finished.items[i]);
     if (needs_rewind)
         backlog_note_stored(&schedule->backlogs, job, inbox_lane(inbox));
+    runs->is_recovering &= !needs_recovery;
     if (!needs_recovery || job->ownership.role != OWNER_STATE_OWNER)
         return;
     for (size_t i = 0; i < job->attempts.count; i++)
         recovery_of_due(schedule, job, &job->attempts.items[i]);
     schedule_job(schedule, job);
+    backlog_wake(&schedule->backlogs, job, 0);
 }

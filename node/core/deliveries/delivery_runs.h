@@ -18,6 +18,9 @@ extern const struct backlog_source DELIVERY_RUNS_SOURCE;
 // recovery_of_due() is called when that has ended.
 bool delivery_runs_await(struct schedule *schedule, struct job *job, const struct attempts_row *row);
 
+// Pins the value of DELIVERY_CLAIMED_META, for the result of a run that this process inherits.
+void delivery_runs_load(struct deliveries *deliveries, struct bytes encoded);
+
 // Sends the delivery `cause`, if it is one, to the node that is to execute its run.
 void delivery_runs_send(struct schedule *schedule, const struct job *job, const struct hash *cause,
                         const struct node_id *executor);

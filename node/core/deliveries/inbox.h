@@ -63,6 +63,7 @@ struct inbox {
         struct range_set aging; // `done` as it was at the monotonic time `aging_ms`
         uint64_t aging_ms;
         int64_t doubt_ms;    // Unix time of a delivery that an offline node may have run, or 0
+        bool is_recovering;  // claimed runs wait for their deliveries, and so do all later ones
         bool was_wanted;     // the job has taken such deliveries here since they were last given up
         bool is_listed;      // the backlog knows of the stored deliveries
         struct hash checked; // the delivery whose id was last looked up

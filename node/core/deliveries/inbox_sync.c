@@ -117,7 +117,8 @@ static enum role role_of(const struct choice *choice, const struct directory_nod
                    : ROLE_VISITOR;
     const bool is_supplied =
         is_self || (node->is_attached ? fleet_is_home_link(jobs->fleet, &node->id) : choice->is_hub);
-    const bool may_be_home = !node->is_worker && definition_allows_workers(choice->definition);
+    const bool may_be_home =
+        !node->is_worker && (definition_allows_workers(choice->definition) || choice->definition->node[0]);
     return is_supplied && (may_be_home || jobs_reaches(&choice->reach, node)) ? ROLE_HOLDER : ROLE_VISITOR;
 }
 
@@ -175,10 +176,11 @@ static void list_partners(struct inbox *inbox)
         reset_partner(&sync->partners[i], 0);
         SORTED_REMOVE(sync->partners, sync->count, i);
     }
-    const bool has_workers = definition_allows_workers(choice.definition);
-    for (const struct directory_node *node = NULL;
-         (node = (has_workers ? directory_next : directory_next_peer)(directory, node));)
-        if (node != own)
+    for (const struct directory_node *node = NULL; (node = directory_next_peer(directory, node));)
+        if (node != own && !node->is_worker)
+            consider(&choice, node);
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(jobs, choice.job, node));)
+        if (node != own && node->is_worker)
             consider(&choice, node);
 }
 

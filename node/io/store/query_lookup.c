@@ -159,6 +159,11 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct result_
     if (!outcome)
         outcome = delivery_table_load(&set);
     if (!outcome)
+        outcome = emit_meta(&set,
+                            "SELECT ?1, encoded FROM delivery d WHERE NOT is_done AND EXISTS (SELECT 1 FROM "
+                            "item WHERE cause = d.cause GROUP BY run HAVING MAX(status) = 0)",
+                            DELIVERY_CLAIMED_META);
+    if (!outcome)
         outcome = emit_ends(&set, ENDS, "");
     if (!outcome)
         outcome = gather(&set, "SELECT ledger, position FROM cursor", NULL);
