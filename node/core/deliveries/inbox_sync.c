@@ -117,8 +117,7 @@ static enum role role_of(const struct choice *choice, const struct directory_nod
                    : ROLE_VISITOR;
     const bool is_supplied =
         is_self || (node->is_attached ? fleet_is_home_link(jobs->fleet, &node->id) : choice->is_hub);
-    const bool may_be_home =
-        !node->is_worker && (definition_allows_workers(choice->definition) || choice->definition->node[0]);
+    const bool may_be_home = !node->is_worker && definition_allows_workers(choice->definition);
     return is_supplied && (may_be_home || jobs_reaches(&choice->reach, node)) ? ROLE_HOLDER : ROLE_VISITOR;
 }
 

@@ -16,6 +16,8 @@
 
 #define MODULE concurrency_policy
 
+enum { UNVOTED_COUNT_MAX = 8 };
+
 // Counts the job's attempts that are waiting for an earlier run to end and are ahead of `pending` in line.
 static size_t count_before(const struct job *job, const struct jobs_pending *pending)
 {
@@ -200,15 +202,18 @@ enum start_decision concurrency_decide(struct schedule *schedule, struct job *jo
 bool concurrency_has_room(const struct schedule *schedule, const struct job *job, int64_t caused_ms)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    size_t ahead_count = 0;
+    size_t ahead_count = 0, unvoted_count = 0;
     if (definition->busy == DEFINITION_BUSY_SKIP || definition->busy == DEFINITION_BUSY_REPLACE ||
         definition->wait_limit_ms || definition->total_limit_ms)
         return true;
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
+        unvoted_count += attempt_has_failed_round(&other->progress);
         ahead_count += other->progress.caused_ms && other->progress.caused_ms <= caused_ms &&
                        !other->key.due_ms && !attempt_has_failed_round(&other->progress) &&
                        (other->attempt == 1 || other->start_ms <= schedule->self->wall_ms);
     }
-    return ahead_count <= definition_parallel_count(definition);
+    // A run without votes gives way to the next, but a lost majority must not turn the whole backlog into
+    // claims.
+    return ahead_count <= definition_parallel_count(definition) && unvoted_count < UNVOTED_COUNT_MAX;
 }

@@ -142,7 +142,7 @@ static struct sim_job job_for(enum placement placement)
                 : placement == PINNED_TO_WORKER ? "n7"
                                                 : NULL,
         .where = {&EDGE, placement == ON_WORKER},
-        .workers = placement == ON_WORKER || placement == EACH ? DEFINITION_WORKERS_YES : 0,
+        .workers = placement >= ON_WORKER && placement <= EACH ? DEFINITION_WORKERS_YES : 0,
         .spread = placement == EACH ? DEFINITION_SPREAD_ALL : 0,
         .parts = placement == SHARDS    ? (struct spread){.kind = SPREAD_SHARDS, .count = 2}
                  : placement == ROLLOUT ? (struct spread){.kind = SPREAD_ROLLING, .batch_count = 3}
@@ -223,6 +223,7 @@ static bool has_run_all(const struct trial *trial, size_t task_count, bool has_c
     const struct sim_check *check = trial->sim->check;
     size_t odd_count = 0;
     uint64_t previous_ms = 0;
+
     for (size_t i = 0; i < trial->count; i++) {
         size_t count = 0;
         uint64_t first_ms = UINT64_MAX;
