@@ -226,12 +226,35 @@ static void plan_pruning(struct table *table, const struct table_job *job)
     }
 }
 
+// Releases the request from its signer's share if `job`, which may be NULL, has been deleted since.
+static void review_request(struct table *table, const struct table_run_request *request,
+                           const struct table_job *job)
+{
+    table_shares_set_obsolete(&table->shares, request->record,
+                              job && request->body.incarnation &&
+                                  request->body.incarnation < job->incarnation);
+}
+
+static void review_requests(struct table *table, const struct table_job *job)
+{
+    const struct table_job_key key = table_job_get_key(job);
+    char name[NAME_JOB_SIZE];
+    name_join_job(key.namespace_name, key.name, name);
+    for (enum run_request_action action = RUN_REQUEST_RUN; action <= RUN_REQUEST_CANCEL; action++)
+        for (const struct table_run_request *request = NULL;
+             (request = table_next_request_of(table, name, action, request));)
+            review_request(table, request, job);
+}
+
 static void update_job(struct table *table, struct table_job *job)
 {
+    const uint64_t incarnation = job->incarnation;
     table->existing_count -= job->incarnation % 2 == 1;
     if (table_job_update(job, &table->live))
         mark_job(table, job);
     table->existing_count += job->incarnation % 2 == 1;
+    if (job->incarnation != incarnation && !job->is_secret)
+        review_requests(table, job);
     for (struct table_record *record = job->records; record; record = record->next)
         table_shares_update(&table->shares, record);
     struct table_record *surplus;
@@ -259,6 +282,7 @@ static void add_request(struct table *table, struct table_record *record)
     tree_add(&table->requests_by_job, &request->by_job, &key);
     tree_add(&table->requests_by_expiry, &request->by_expiry, &key);
     update_request(table, record);
+    review_request(table, request, table_find_job(table, key.namespace_name, key.name));
 }
 
 static struct table_job *find_or_add_job(struct table *table, const struct table_job_key *key)

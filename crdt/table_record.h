@@ -46,8 +46,8 @@ struct table_record {
     uint8_t kind;            // enum table_record_kind
     uint8_t permission;      // enum permission, as of the last check against the authority log
     bool is_live;            // the record is in effect, so it is fingerprinted and synchronized with peers
-    bool is_charged, is_charged_as_live; // private to crdt/table_shares.c
-    uint8_t envelope[];                  // the signed bytes as received
+    bool is_charged, is_charged_as_live, is_obsolete; // private to crdt/table_shares.c
+    uint8_t envelope[];                               // the signed bytes as received
 };
 
 // The fields decoded from a record body. Pointers are valid as long as the body and the arena.

@@ -39,6 +39,7 @@ void table_shares_clear(struct table_shares *shares)
         free(charge);
     }
     share_deinit(&shares->live);
+    share_deinit(&shares->in_use);
     share_deinit(&shares->superseded);
 }
 
@@ -50,6 +51,8 @@ static void insert(struct table_shares *shares, struct charge *charge)
     tree_add(&shares->charged, &charge->by_owner, charge);
     share_charge(charge->is_live ? &shares->live : &shares->superseded, &charge->owner,
                  (struct share_amount){1, record->size});
+    if (charge->is_live && !record->is_obsolete)
+        share_charge(&shares->in_use, &charge->owner, (struct share_amount){1, record->size});
 }
 
 static struct charge *extract(struct table_shares *shares, struct table_record *record)
@@ -59,6 +62,8 @@ static struct charge *extract(struct table_shares *shares, struct table_record *
     record->is_charged = false;
     share_release(key.is_live ? &shares->live : &shares->superseded, &key.owner.id,
                   (struct share_amount){1, record->size});
+    if (key.is_live && !record->is_obsolete)
+        share_release(&shares->in_use, &key.owner.id, (struct share_amount){1, record->size});
     return tree_remove(&shares->charged, &key);
 }
 
@@ -75,6 +80,14 @@ void table_shares_update(struct table_shares *shares, struct table_record *recor
 {
     if (record->is_charged && record->is_charged_as_live != record->is_live)
         insert(shares, extract(shares, record));
+}
+
+void table_shares_set_obsolete(struct table_shares *shares, struct table_record *record, bool is_obsolete)
+{
+    struct charge *charge = record->is_charged ? extract(shares, record) : NULL;
+    record->is_obsolete = is_obsolete;
+    if (charge)
+        insert(shares, charge);
 }
 
 void table_shares_release(struct table_shares *shares, struct table_record *record)
@@ -106,14 +119,24 @@ struct table_record *table_shares_find_excess(const struct table_shares *shares,
     return live ? live : find_excess(shares, key, false);
 }
 
+static bool holds_budgets(const struct table_shares *shares, const struct node_id *key, uint64_t factor)
+{
+    const struct share_amount one = shares->budget, limit = {factor * one.count, factor * one.bytes};
+    return share_is_used_up(&shares->in_use, key, limit) ||
+           share_is_used_up(&shares->live, key,
+                            (struct share_amount){limit.count + one.count, limit.bytes + one.bytes});
+}
+
+bool table_shares_is_used_up(const struct table_shares *shares, const struct node_id *key)
+{
+    return holds_budgets(shares, key, 1);
+}
+
 bool table_shares_admit(const struct table_shares *shares, const struct node_id *key,
                         const struct table_record_fields *fields)
 {
     const uint64_t factor =
         fields->kind == TABLE_RECORD_PAUSE || fields->kind == TABLE_RECORD_RESUME || fields->is_cancel ? 2
                                                                                                        : 1;
-    return fields->kind == TABLE_RECORD_DELETE ||
-           !share_is_used_up(
-               &shares->live, key,
-               (struct share_amount){factor * shares->budget.count, factor * shares->budget.bytes});
+    return fields->kind == TABLE_RECORD_DELETE || !holds_budgets(shares, key, factor);
 }

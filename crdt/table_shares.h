@@ -3,6 +3,9 @@
 // A key's share counts its live records, so deleting or replacing one releases it. Merging keeps the first of
 // them in (stamp, record id) order, up to `ceiling`. Of its superseded records, a node keeps the newest, up
 // to `budget`. Keys without restrictions are not charged: they have the table's overall limits to themselves.
+//
+// A run request is obsolete once its job is deleted. It stays live until it expires, so that its run can be
+// accounted for, and a key has one further budget for such requests.
 #ifndef CRDT_TABLE_SHARES_H
 #define CRDT_TABLE_SHARES_H
 
@@ -11,6 +14,7 @@
 
 struct table_shares {
     struct share_accounts live, superseded;
+    struct share_accounts in_use;        // `live` without the obsolete run requests
     struct tree charged;                 // each owner's records, in the order in which it would lose them
     struct share_amount budget, ceiling; // constant, except in tests
 };
@@ -23,9 +27,11 @@ void table_shares_charge(struct table_shares *shares, const struct authority_log
                          struct table_record *record);
 void table_shares_update(struct table_shares *shares,
                          struct table_record *record); // call after `is_live` changed
+void table_shares_set_obsolete(struct table_shares *shares, struct table_record *record, bool is_obsolete);
 void table_shares_release(struct table_shares *shares, struct table_record *record);
 // Returns the next record that the table must drop because the key has too many, or NULL.
 struct table_record *table_shares_find_excess(const struct table_shares *shares, const struct node_id *key);
+bool table_shares_is_used_up(const struct table_shares *shares, const struct node_id *key);
 // Returns true if a client may add this record. A key that has used up its share can still delete, and has as
 // much again for pausing, resuming and cancelling.
 bool table_shares_admit(const struct table_shares *shares, const struct node_id *key,

@@ -336,12 +336,16 @@ static void report_key(const struct api *api, const struct share_table *table, c
     problem_add(found, problem_about(CONTROL_OF_OPERATOR, name), share_explain(table, "key", name));
 }
 
-static void find_full_keys(const struct api *api, const struct share_table *table,
-                           const struct share_accounts *accounts, struct problem_list *found)
+static void find_full_keys(const struct api *api, struct problem_list *found)
 {
-    for (size_t i = 0; i < accounts->count; i++)
-        if (share_is_used_up(accounts, &accounts->items[i].owner.id, table->budget))
-            report_key(api, table, &accounts->items[i].owner.id, found);
+    const struct table_shares *jobs = &api->self->table.shares;
+    const struct share_accounts *nodes = &api->self->directory.shares;
+    for (size_t i = 0; i < jobs->live.count; i++)
+        if (table_shares_is_used_up(jobs, &jobs->live.items[i].owner.id))
+            report_key(api, &SHARE_JOBS, &jobs->live.items[i].owner.id, found);
+    for (size_t i = 0; i < nodes->count; i++)
+        if (share_is_used_up(nodes, &nodes->items[i].owner.id, SHARE_DIRECTORY.budget))
+            report_key(api, &SHARE_DIRECTORY, &nodes->items[i].owner.id, found);
 }
 
 static void report_sender(const struct api *api, const struct event_set_item *event,
@@ -362,8 +366,7 @@ static void report_sender(const struct api *api, const struct event_set_item *ev
 static void find_full_shares(const struct api *api, struct problem_list *found)
 {
     const struct event_set *events = &api->self->events;
-    find_full_keys(api, &SHARE_JOBS, &api->self->table.shares.live, found);
-    find_full_keys(api, &SHARE_DIRECTORY, &api->self->directory.shares, found);
+    find_full_keys(api, found);
     for (size_t i = 0; i < events->shares.count; i++) {
         const struct share_owner *owner = &events->shares.items[i].owner;
         if (event_set_is_used_up(events, owner))

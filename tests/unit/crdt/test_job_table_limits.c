@@ -114,6 +114,29 @@ static void restricted_key_fills_only_its_share(void **state)
     assert_int_equal(fill(&other, 'd'), 4);
 }
 
+static int request_until_refused(const struct envelope_signer *signer, const char *name)
+{
+    int count = 0;
+    while (submit(support_run_request(&fx, signer, name, count)) == 0)
+        count++;
+    return count;
+}
+
+static void deleting_a_job_releases_its_run_requests(void **state)
+{
+    (void)state;
+    const struct envelope_signer guest = add_guest(10);
+    fx.table.shares.budget.count = 8;
+    for (int i = 0; i < 3; i++) {
+        const char *name = &"abc"[i];
+        assert_int_equal(submit(support_define(&fx, &fx.alice, name, 1, 1)), 0);
+        // Released requests still take memory, so there is only one further budget for them.
+        assert_int_equal(request_until_refused(&guest, name), i < 2 ? 8 : 0);
+        assert_int_equal(submit(support_delete(&fx, &fx.alice, name, 2, 20)), 0);
+        table_recheck(&fx.table, &fx.trust.log);
+    }
+}
+
 static void excess_merges_alike_in_any_order(void **state)
 {
     (void)state;
@@ -166,6 +189,7 @@ int main(void)
         TEST(run_requests_leave_space_for_edits),
         TEST(job_that_is_paused_very_often_can_be_resumed_and_deleted),
         TEST(restricted_key_fills_only_its_share),
+        TEST(deleting_a_job_releases_its_run_requests),
         TEST(excess_merges_alike_in_any_order),
         TEST(pauses_of_one_key_lock_no_other_out),
     };
