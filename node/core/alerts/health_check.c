@@ -13,6 +13,7 @@
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/services.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/scheduler/condition_wait.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/scheduler/vote_wait.h"
@@ -98,9 +99,9 @@ static int64_t tolerated_wait_ms(const char *vote_problem)
 }
 
 // Finds something that this node has lately dropped or cannot pass on: health reports, if the job is an alert
-// channel, a run that lacks a majority, a conflict among live runs, or a run that downstream jobs wait for.
-// No other node can know that, so this one reports the problem whether or not it owns the job. Returns its
-// wall time, or 0 if there is none.
+// channel, a run that lacks a majority or a share, a conflict among live runs, or a run that downstream jobs
+// wait for. No other node can know that, so this one reports the problem whether or not it owns the job.
+// Returns its wall time, or 0 if there is none.
 static int64_t find_dropped(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
     const int64_t full_ms = schedule->sources->health.full_since_ms;
@@ -116,6 +117,8 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
     int64_t since_ms = live_runs_find_problem(schedule->jobs, job, ret);
     if (!since_ms)
         since_ms = permits_find_problem(schedule->permits, job, ret);
+    if (!since_ms)
+        since_ms = condition_find_problem(schedule, job, ret);
     return since_ms ? since_ms : summaries_find_problem(schedule->sources, job, ret);
 }
 

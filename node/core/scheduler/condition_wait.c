@@ -8,6 +8,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "proto/reason/reason.h"
+#include <string.h>
 
 // Returns the wall time from which the attempt's wait for its start conditions is measured. For a backfill
 // run, time spent waiting for earlier backfill runs does not count.
@@ -89,4 +90,17 @@ void condition_hold(struct schedule *schedule, struct job *job, const struct run
                           round_to_seconds(until_ms - wall_ms), reading);
         schedule_recheck(schedule, job, run, until_ms);
     }
+}
+
+int64_t condition_find_problem(const struct schedule *schedule, const struct job *job, struct reason *ret)
+{
+    for (size_t i = 0; job->run_count && i < schedule->runs->count; i++) {
+        const struct run *run = schedule->runs->items[i];
+        if (run->share_wait_ms && schedule->self->wall_ms - run->share_wait_ms >= CONDITION_LATE_MS &&
+            attempt_is_starting(&run->progress) && strcmp(run->job, job->name) == 0) {
+            *ret = share_explain_key(&SHARE_CONDITIONS, &schedule->self->authority, &job->spec.signer);
+            return run->share_wait_ms;
+        }
+    }
+    return 0;
 }

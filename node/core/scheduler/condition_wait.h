@@ -18,6 +18,7 @@
 
 struct job;
 struct jobs_pending;
+struct reason;
 struct run;
 struct schedule;
 
@@ -35,5 +36,8 @@ int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pe
 // check, or records the attempt as skipped. This node must be allowed to start the job. The caller frees
 // `run`.
 void condition_hold(struct schedule *schedule, struct job *job, const struct run *run, const char *reading);
+// Finds a run of the job that has waited for CONDITION_LATE_MS because its key has used up its share of
+// condition commands. Returns the wall time at which the wait began, or 0.
+int64_t condition_find_problem(const struct schedule *schedule, const struct job *job, struct reason *ret);
 
 #endif

@@ -328,6 +328,10 @@ static void handle_held(struct schedule *schedule, struct run *run, const struct
     struct job *job = job_of(schedule, run);
     if (run->is_cancelled || !job || !job->row)
         return;
+    if (reason_code(frame->reason) != REASON_SHARE_USED_UP)
+        run->share_wait_ms = 0;
+    else if (!run->share_wait_ms)
+        run->share_wait_ms = schedule->self->wall_ms;
     if (frame->rule == FRAME_RULE_NOT_NOW && owner_state_may_start(job))
         condition_hold(schedule, job, run, frame->reason);
     else if (reason_code(frame->reason) != REASON_USER_UNKNOWN || !missing_accounts_move(schedule, job, run))

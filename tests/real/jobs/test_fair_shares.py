@@ -52,6 +52,14 @@ class Shares(fleet_case.FleetCase):
         self.assertIn("loses its webhook", self.node.run("key", "revoke", "guest", "--adopt").stderr)
         fleet.wait_until(lambda: not post(urls[0])[0], 30, "the port closes")
 
+    def test_condition_commands(self):
+        self.start("--slots", "100")
+        self.apply(["event: lab/go, when: {command: exec sleep 999}, wait_limit: 1h"] * 70)
+        self.node.run("emit", "lab/go")
+        self.expect("key guest", "condition commands")
+        self.node.add("own", "--when", "command=true", "--", "true")
+        self.node.run("run", "own", "--wait")
+
     def test_streams_and_watchers(self):
         self.start()
         os.mkdir(folder := self.fleet.path("inbox"))
