@@ -53,6 +53,16 @@ static struct share_amount amount_of(const struct event_set_item *item)
     return (struct share_amount){1, item->envelope_size};
 }
 
+// Returns true if the owner's class is full, and the owner may be among those that give way: see
+// find_loser(). The largest owner has at least the average, which takes no search.
+static bool is_crowded_out(const struct event_set *set, const struct share_owner *owner)
+{
+    const uint64_t count = share_used(&set->shares, &owner->id).count,
+                   class_count = set->shares.entry_counts[owner->class];
+    return class_count >= LIMIT_EVENT_COUNT_MAX && owner->class != SHARE_RELEASED &&
+           count >= EVENT_SET_WORKER_COUNT_MIN && (count + 1) * set->shares.count >= class_count;
+}
+
 bool event_set_is_used_up(const struct event_set *set, const struct share_owner *owner)
 {
     enum { WORKER_PART = 5, STORE_PART = 4 };
@@ -61,7 +71,7 @@ bool event_set_is_used_up(const struct event_set *set, const struct share_owner 
         budget.bytes /= WORKER_PART;
     if (set->store_bytes)
         budget.bytes = MIN_OF(budget.bytes, set->store_bytes / STORE_PART);
-    return share_is_used_up(&set->shares, &owner->id, budget);
+    return share_is_used_up(&set->shares, &owner->id, budget) || is_crowded_out(set, owner);
 }
 
 const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id)

@@ -353,9 +353,6 @@ static void report_sender(const struct api *api, const struct event_set_item *ev
 {
     if (!event->is_from_node)
         report_key(api, &SHARE_EVENTS, &event->signer, found);
-    else if (node_id_equal(&event->owner.id, &event->signer))
-        problem_add(found, problem_about_node(api, &event->signer),
-                    share_explain(&SHARE_EVENTS, "node", fleet_node_name(api->fleet, &event->signer)));
     else
         problem_add(found, problem_about(CONTROL_OF_JOB, event->name),
                     share_explain(&SHARE_EVENTS, "webhook", name_short_job(event->name)));
@@ -369,7 +366,12 @@ static void find_full_shares(const struct api *api, struct problem_list *found)
     find_full_keys(api, found);
     for (size_t i = 0; i < events->shares.count; i++) {
         const struct share_owner *owner = &events->shares.items[i].owner;
-        if (event_set_is_used_up(events, owner))
+        if (!event_set_is_used_up(events, owner))
+            continue;
+        if (directory_find(&api->self->directory, &owner->id))
+            problem_add(found, problem_about_node(api, &owner->id),
+                        share_explain(&SHARE_EVENTS, "node", fleet_node_name(api->fleet, &owner->id)));
+        else
             report_sender(api, events->items[event_set_find_newest(events, &owner->id)], found);
     }
 }

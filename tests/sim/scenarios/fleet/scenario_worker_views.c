@@ -295,16 +295,44 @@ static void causes_pass_between_workers(void **state)
     scenario_end(sim);
 }
 
+struct finding {
+    enum reason_code code;
+    const char *node;
+    bool is_listed;
+};
+
+static void find_finding(const struct control_reply *reply, void *context)
+{
+    struct finding *wanted = context;
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.problem_count; i++)
+        wanted->is_listed |= reason_code(reply->is.status.problems[i]) == wanted->code &&
+                             strcmp(reply->is.status.findings[i].subject, wanted->node) == 0;
+}
+
+static bool status_lists(struct sim_node *at, enum reason_code code, const struct sim_node *subject)
+{
+    struct finding wanted = {code, subject->identity->name, false};
+    scenario_request(at, &(struct control_request){.kind = CONTROL_STATUS, .job = ""}, find_finding, &wanted);
+    return wanted.is_listed;
+}
+
 static void event_arrives_although_other_workers_have_filled_the_set(void **state)
 {
     (void)state;
     struct sim *sim = begin(4);
     struct event_set *events = &home_of(sim->nodes[SPY])->core->self.events;
-    events->shares.entry_counts[SHARE_WORKER] += LIMIT_EVENT_COUNT_MAX;
+    for (size_t i = 0; i < LIMIT_EVENT_COUNT_MAX; i++)
+        share_charge(&events->shares, &(struct share_owner){{{(uint8_t)(i >> 8), (uint8_t)i}}, SHARE_WORKER},
+                     SHARE_ONE);
     for (size_t i = 0; i <= EVENT_SET_WORKER_COUNT_MIN; i++)
         emit(sim->nodes[SPY], true, "go");
     sim_run(sim, SECONDS(2));
     assert_int_equal(events->count, EVENT_SET_WORKER_COUNT_MIN);
+    assert_true(status_lists(home_of(sim->nodes[SPY]), REASON_SHARE_USED_UP, sim->nodes[SPY]));
+    events->shares.entry_counts[SHARE_WORKER] -= LIMIT_EVENT_COUNT_MAX;
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(events->count, EVENT_SET_WORKER_COUNT_MIN + 1);
+    assert_false(status_lists(home_of(sim->nodes[SPY]), REASON_SHARE_USED_UP, sim->nodes[SPY]));
     scenario_end(sim);
 }
 
