@@ -10,6 +10,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/run/output_log.h"
 #include "node/core/scheduler/exit_policy.h"
+#include "node/core/scheduler/live_run_reports.h"
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/run_events.h"
 #include "node/core/scheduler/schedule.h"
@@ -189,33 +190,11 @@ static void restore_claim(const struct schedule *schedule, struct job *job, cons
     attempts_claim(&job->attempts, &claim);
 }
 
-// Stops a service that this node cannot adopt, for example because it was deleted. Nothing else would end it.
-static void stop_if_service(struct schedule *schedule, const struct frame *frame)
+static struct run *add_run(struct schedule *schedule, struct job *job, const struct attempts_key *key,
+                           const struct frame *frame)
 {
-    char name[NAME_JOB_SIZE];
-    const struct table_record *record = find_definition(schedule, frame, name);
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct definition definition = {0};
-    if (record && frame->kind == FRAME_RUNNING)
-        table_record_definition(record, &arena, &definition);
-    if (definition_is_service(&definition))
-        runs_signal(schedule->runs, &(struct run){.id = frame->run}, FRAME_TERM);
-}
-
-struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
-{
-    struct attempts_key key;
-    struct job *job = find_job(schedule, frame);
-    const struct attempt *attempt = job ? find_attempt(job, &frame->run, &key) : NULL;
-    if (attempt ? is_accounted_for(attempt, frame)
-                : !job || !job->row || !find_key(schedule, job, frame, &key)) {
-        stop_if_service(schedule, frame);
-        return NULL;
-    }
-    if (!attempt && !runs_is_future(schedule->runs, &key))
-        restore_claim(schedule, job, &key, frame);
     struct run *run = runs_add(schedule->runs, &frame->run, job);
-    run->key = key;
+    run->key = *key;
     run->attempt = frame->start.attempt;
     run->start = frame->start;
     run->command = frame->record;
@@ -225,6 +204,51 @@ struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
     admission_adopt(schedule, job, run);
     exit_policy_prepare(schedule, run);
     log_resume(schedule->runs, &run->log, frame->consumed);
+    return run;
+}
+
+// Stops a service that no job of this node accounts for. The copy of a removed service is adopted and
+// returned, because a new service of that name must wait for its end.
+static struct run *stop_if_service(struct schedule *schedule, const struct frame *frame)
+{
+    char name[NAME_JOB_SIZE];
+    const struct table_record *record = find_definition(schedule, frame, name);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition definition = {0};
+    struct attempts_key key;
+    if (record && frame->kind == FRAME_RUNNING)
+        table_record_definition(record, &arena, &definition);
+    if (!record || !definition_is_service(&definition))
+        return NULL;
+    struct job stand_in = {.name = name,
+                           .incarnation = record->incarnation,
+                           .spec.schedule_version = definition.schedule_version};
+    if (record->incarnation >= record->job->incarnation ||
+        jobs_find_incarnation(schedule->jobs, name, record->incarnation) ||
+        !find_key(schedule, &stand_in, frame, &key)) {
+        runs_signal(schedule->runs, &(struct run){.id = frame->run}, FRAME_TERM);
+        return NULL;
+    }
+    struct run *run = add_run(schedule, &stand_in, &key, frame);
+    struct job *successor = jobs_find(schedule->jobs, name);
+    run->is_service = true;
+    runs_stop_service(schedule->runs, run, REASON_CONST(SERVICE_REMOVED));
+    if (successor && successor->spec.is_service)
+        live_reports_announce_predecessor(schedule, successor);
+    return run;
+}
+
+struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
+{
+    struct attempts_key key;
+    struct job *job = find_job(schedule, frame);
+    const struct attempt *attempt = job ? find_attempt(job, &frame->run, &key) : NULL;
+    if (attempt ? is_accounted_for(attempt, frame)
+                : !job || !job->row || !find_key(schedule, job, frame, &key))
+        return stop_if_service(schedule, frame);
+    if (!attempt && !runs_is_future(schedule->runs, &key))
+        restore_claim(schedule, job, &key, frame);
+    struct run *run = add_run(schedule, job, &key, frame);
     if (frame->kind == FRAME_RUNNING)
         event_log_add(schedule->self, job, &run->key, REASON_LOG_ADOPTED);
     return run;

@@ -391,6 +391,34 @@ static void a_new_copy_waits_for_one_that_was_removed_or_expelled(void **state)
     }
 }
 
+static void a_removed_copy_is_awaited_across_a_restart_of_the_network_process(void **state)
+{
+    (void)state;
+    static const char *const MOVES[][2] = {{"n2", "n2"}, {"n2", "n3"}, {"n4", "n3"}, {NULL, NULL}};
+    for (size_t i = 0; i < 2 * COUNT_OF(MOVES); i++) {
+        struct sim *sim = scenario_begin_with_workers(8, 3, 1, "2026-09-22 10:00:20");
+        struct sim_job job = service("vpn");
+        job.work[1] = "deaf";
+        job.grace_ms = 40000;
+        job.prefer = MOVES[i / 2][0];
+        job.spread = job.prefer ? DEFINITION_SPREAD_ONE : DEFINITION_SPREAD_ALL;
+        sim_run(sim, 15000);
+        scenario_define(sim->nodes[0], &job);
+        sim_run(sim, 10000);
+        scenario_delete(sim->nodes[0], "vpn");
+        job.prefer = MOVES[i / 2][1];
+        for (size_t step = 0; step < 2; step++) { // the restart comes before or after the `add`
+            sim_run(sim, 4000);
+            if (step == i % 2)
+                sim_node_kill_network(node_of(sim, "vpn"));
+            else
+                scenario_define(sim->nodes[0], &job);
+        }
+        watch_replacement(sim, job.prefer ? 1 : 4, 55);
+        scenario_end(sim);
+    }
+}
+
 static void a_service_outlasts_its_definition_and_its_network_process(void **state)
 {
     (void)state;
@@ -465,6 +493,7 @@ int main(void)
         cmocka_unit_test(a_group_over_its_limit_is_reported_until_a_run_ends),
         cmocka_unit_test(only_tasks_of_different_runs_overlap),
         cmocka_unit_test(a_new_copy_waits_for_one_that_was_removed_or_expelled),
+        cmocka_unit_test(a_removed_copy_is_awaited_across_a_restart_of_the_network_process),
         cmocka_unit_test(a_service_outlasts_its_definition_and_its_network_process),
         cmocka_unit_test(a_job_that_becomes_a_service_obeys_a_pause),
         cmocka_unit_test(an_edit_passes_nodes_without_a_copy_unless_it_failed_there),
