@@ -6,6 +6,7 @@
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
+#include "proto/reason/reason.h"
 
 enum { RECONNECT_MS = 250 };
 
@@ -139,5 +140,7 @@ const char *batch_view_state(const struct control_batch_task *task)
         return ledger_status_text(task->status);
     if (task->is_paused)
         return "paused";
-    return task->started_ms && !task->ended_ms ? "running" : "waiting";
+    return (task->started_ms && !task->ended_ms) || reason_code(task->reason) == REASON_CLAIMED_ON_WORKER
+               ? "running"
+               : "waiting";
 }

@@ -10,6 +10,7 @@
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/base/hash_index.h"
+#include "proto/reason/reason.h"
 #include "proto/record/transient_job.h"
 
 enum { TIMEOUT_MS = 3000, PRINTED_COUNT_MAX = 10 };
@@ -72,7 +73,9 @@ static uint32_t *counter_of(struct one_off_item *item, const struct control_run 
 {
     const enum ledger_status status = run_status_of_reply(row);
     if (status == LEDGER_OPEN)
-        return row->started_ms && !row->ended_ms ? &item->running_count : &item->waiting_count;
+        return (row->started_ms && !row->ended_ms) || reason_code(row->reason) == REASON_CLAIMED_ON_WORKER
+                   ? &item->running_count
+                   : &item->waiting_count;
     if (status == LEDGER_OK)
         return &item->ok_count;
     return run_task_has_failed(status) ? &item->failed_count : &item->unrun_count;

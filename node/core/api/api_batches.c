@@ -99,13 +99,19 @@ static bool count_task(struct batch_listing *listing, const struct task_list_ite
     return true;
 }
 
+// A task is given to a worker only when that has room, so it counts as running if the worker was not asked.
+static bool is_running(const struct control_run *row)
+{
+    return (row->started_ms && !row->ended_ms) || reason_code(row->reason) == REASON_CLAIMED_ON_WORKER;
+}
+
 static void count_open(struct progress *progress, const struct task_list_item *task,
                        const struct control_run *row, int64_t wall_ms)
 {
-    const bool is_running = row->started_ms && !row->ended_ms;
+    const int64_t started_ms = row->started_ms ? row->started_ms : row->claimed_ms;
     const int64_t left_ms =
-        MAX_OF((int64_t)task->length_ms - (is_running ? wall_ms - row->started_ms : 0), 0);
-    progress->row.running_count += is_running;
+        MAX_OF((int64_t)task->length_ms - (is_running(row) ? wall_ms - started_ms : 0), 0);
+    progress->row.running_count += is_running(row);
     progress->claimed_count += row->has_run;
     if (task->length_ms) {
         progress->stated_ms += left_ms;
@@ -119,7 +125,7 @@ static void count_open(struct progress *progress, const struct task_list_item *t
 static bool is_paused(const struct job *job, size_t place, const struct control_run *row)
 {
     return jobs_task_state(job, place).is_paused && run_status_of_reply(row) == LEDGER_OPEN &&
-           (!row->started_ms || row->ended_ms);
+           !is_running(row);
 }
 
 static void reply_task(struct api *api, const struct answer *answer, const struct job *job, size_t place,
@@ -235,8 +241,8 @@ static struct control_run task_row(struct api *api, const struct history_item *i
                                    const struct control_run *unclaimed, struct api_row_texts *texts)
 {
     struct control_run row = item ? api_run_row(api, item, texts) : *unclaimed;
-    const bool is_running = row.started_ms && !row.ended_ms;
-    if (run_status_of_reply(&row) == LEDGER_OPEN && !is_running && unclaimed->status != LEDGER_OPEN &&
+    const bool is_known_to_run = row.started_ms && !row.ended_ms;
+    if (run_status_of_reply(&row) == LEDGER_OPEN && !is_known_to_run && unclaimed->status != LEDGER_OPEN &&
         api->self->wall_ms - unclaimed->ended_ms > RESULT_DELAY_MS) {
         texts->reason = reason_make(REASON_OUTCOME_UNKNOWN, row.node);
         row.status = unclaimed->status == LEDGER_OK ? LEDGER_OK : LEDGER_LOST;

@@ -65,6 +65,20 @@ static void quiet_fleet_works_in_order_and_ends_as_predicted(void **state)
     end_with_all_ok(sim, 0);
 }
 
+static void tasks_on_workers_that_are_not_asked_count_as_running(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(1, 1, TASK_COUNT - 3, BEGIN);
+    sim_run(sim, SECONDS(15));
+    submit(sim, (struct sim_job){.workers = DEFINITION_WORKERS_YES, .work = {"for=20000"}}, CHUNK_COUNT);
+    sim_run(sim, SECONDS(15));
+    assert_int_equal(sim->check->start_count, sim->node_count);
+    assert_int_equal(progress(sim).running_count, sim->node_count);
+    assert_int_equal(progress(sim).waiting_count, 2);
+    sim_run(sim, SECONDS(40));
+    end_with_all_ok(sim, 0);
+}
+
 static void busy_node_gets_no_task(void **state)
 {
     (void)state;
@@ -292,6 +306,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(quiet_fleet_works_in_order_and_ends_as_predicted),
+        cmocka_unit_test(tasks_on_workers_that_are_not_asked_count_as_running),
         cmocka_unit_test(busy_node_gets_no_task),
         cmocka_unit_test(death_of_any_node_repeats_only_its_task),
         cmocka_unit_test(every_task_ends_under_random_faults),
