@@ -146,7 +146,8 @@ struct effect_query {
     char run_prefix[2 * RUN_ID_SIZE + 1]; // lower-case hex
     struct run_id run; // if set for EFFECT_QUERY_RUN, a task is returned without the other tasks of its run
     struct hash cause;
-    struct node_id target;
+    struct node_id
+        target; // if set for EFFECT_QUERY_DUE or EFFECT_QUERY_CAUSE, only this node's tasks of `job`
     // For EFFECT_QUERY_RUNS: the sum of row_digest() over the rows that the requester has, or 0. If the
     // result has the same, it is replaced by HISTORY_SAME (ledger/history_seek.h), as with an ETag in HTTP.
     uint64_t known_digest;

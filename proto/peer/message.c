@@ -559,6 +559,10 @@ static void history_query(struct wire *wire, struct message_query *query)
     wire_bool(wire, &query->failed);
     if (query->type == MESSAGE_QUERY_RUNS)
         optional_filter(wire, query);
+    const bool has_target =
+        wire->out ? !node_id_is_zero(&query->target) : wire->reader.rest.size >= NODE_ID_SIZE;
+    if (has_target && (query->type == MESSAGE_QUERY_DUE || query->type == MESSAGE_QUERY_CAUSE))
+        WIRE_BYTES(wire, query->target.b);
 }
 
 static void counts_query(struct wire *wire, struct message_query *query)

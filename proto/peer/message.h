@@ -367,6 +367,7 @@ struct message_query {
     char run_prefix[2 * RUN_ID_SIZE + 1];
     struct run_id run;
     struct hash cause;
+    struct node_id target; // since 1.1, for DUE and CAUSE; an older node sends all tasks
     uint32_t first_segment;
     int64_t since_ms, until_ms;
     uint64_t known_digest;         // since 1.1

@@ -3,6 +3,7 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/peer_query.h"
+#include "node/core/state/self.h"
 
 void query_start(struct ingest *ingest, struct effect_query filter, enum query_reach reach,
                  answer_callback *on_done, void *context)
@@ -15,6 +16,8 @@ void query_start(struct ingest *ingest, struct effect_query filter, enum query_r
     answer->on_done = on_done;
     answer->context = context;
     filter.job = answer->job;
+    if (reach == QUERY_OWN_TASKS)
+        filter.target = ingest->self->id;
     peer_query_fleet(ingest, answer, &filter);
 }
 

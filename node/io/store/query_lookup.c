@@ -556,6 +556,34 @@ static int answer_cause(struct result_set *set, const struct hash *cause)
                   SQL_VALUES(SQL_HASH(*cause), SQL_HASH(last)));
 }
 
+// Collects one node's task of a run with a cause. No index has both, so a small run is searched for the node,
+// and otherwise the node's history for the run.
+static int answer_task(struct result_set *set, const struct effect_query *query)
+{
+    static const char is_large[] =
+        "SELECT EXISTS (SELECT 1 FROM item INDEXED BY item_cause WHERE cause = ?1 LIMIT 1 OFFSET 256)";
+    static const char by_run[] = "SELECT ledger, position FROM item INDEXED BY item_cause WHERE cause = ?1 "
+                                 "AND job = ?2 AND target = ?3";
+    static const char by_node[] =
+        SERIES_SELECT("ledger, position", e, "?3", "cause = ?1 AND job = ?2 AND target = ?3");
+    int64_t large = 0;
+    const int outcome = database_number(set->database, is_large, SQL_VALUES(SQL_HASH(query->cause)), &large);
+    return outcome
+               ? outcome
+               : gather(set, large ? by_node : by_run,
+                        SQL_VALUES(SQL_HASH(query->cause), SQL_TEXT(query->job), SQL_NODE(query->target)));
+}
+
+static int answer_due(struct result_set *set, const struct effect_query *query)
+{
+    static const char of_all[] = "SELECT ledger, position FROM item WHERE job = ?1 AND " SERIES_IN_PERIOD;
+    static const char of_node[] =
+        SERIES_SELECT("ledger, position", e, "?4", "job = ?1 AND target = ?4 AND " SERIES_IN_PERIOD);
+    return gather(set, node_id_is_zero(&query->target) ? of_all : of_node,
+                  SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query)),
+                             SQL_NODE(query->target)));
+}
+
 static int answer_by_kind(struct result_set *set, const struct effect_query *query, bool *ret_more)
 {
     switch (query->kind) {
@@ -564,15 +592,13 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
     case EFFECT_QUERY_RUN:
         return answer_run(set, query, ret_more);
     case EFFECT_QUERY_DUE:
-        return gather(
-            set, "SELECT ledger, position FROM item WHERE job = ?1 AND " SERIES_IN_PERIOD,
-            SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
+        return answer_due(set, query);
     case EFFECT_QUERY_SEGMENTS:
         return answer_segments(set, query, ret_more);
     case EFFECT_QUERY_EVENT_LOG:
         return answer_event_log(set, query, ret_more);
     case EFFECT_QUERY_CAUSE:
-        return answer_cause(set, &query->cause);
+        return node_id_is_zero(&query->target) ? answer_cause(set, &query->cause) : answer_task(set, query);
     case EFFECT_QUERY_JOIN: {
         int outcome = emit_meta(set, "SELECT key, value FROM meta WHERE key BETWEEN ?1 AND ?1 || '~'",
                                 (const char *)query->ids.data);

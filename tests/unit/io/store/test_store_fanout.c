@@ -192,6 +192,34 @@ static void one_task_is_found_without_reading_the_others(void **state)
     support_rows_deinit(&rows);
 }
 
+static void a_query_can_select_the_tasks_of_one_node(void **state)
+{
+    (void)state;
+    for (uint8_t run = 0; run < 3; run++) { // a due time, a small manual run and a large one
+        struct ledger_result results[64];
+        struct support_rows rows;
+        for (unsigned node = 0; node < (run == 2 ? 320 : 64); node += COUNT_OF(results)) {
+            struct buffer body = {0};
+            for (unsigned i = 0; i < COUNT_OF(results); i++) {
+                results[i] = task_result(SUPPORT_WALL_MS, node + i, LEDGER_OK);
+                results[i].occurrence.due_ms *= !run;
+                results[i].occurrence.cause.b[0] = run;
+            }
+            ledger_results_encode(results, COUNT_OF(results), &body);
+            support_store_sign(fixture, 1, ENVELOPE_RESULT, &body);
+        }
+        support_store_query(fixture,
+                            &(struct effect_query){.query = 1,
+                                                   .kind = run ? EFFECT_QUERY_CAUSE : EFFECT_QUERY_DUE,
+                                                   .job = "main/p",
+                                                   .cause = {{run}},
+                                                   .target = {{1, 7}}},
+                            &rows);
+        assert_int_equal(rows.count, 1);
+        support_rows_deinit(&rows);
+    }
+}
+
 static void an_owner_may_sign_a_record_for_each_node(void **state)
 {
     (void)state;
@@ -233,6 +261,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_page_holds_a_whole_run_of_any_size, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(an_owner_may_sign_a_record_for_each_node, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_query_can_select_the_tasks_of_one_node, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(one_task_is_found_without_reading_the_others, support_store_set_up,
                                         support_store_tear_down),
