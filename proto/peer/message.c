@@ -662,6 +662,8 @@ static void reply(struct wire *wire, struct arena *arena, struct message_reply *
     blob(wire, &reply->history_end);
     wire_bool(wire, &reply->refers_to_all);
     blob(wire, &reply->counts);
+    if (wire->out ? reply->overload : wire->reader.rest.size)
+        WIRE_NUMBER(wire, reply->overload, 1);
 }
 
 int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret)

@@ -417,6 +417,11 @@ struct message_metrics {
     struct bytes metrics;
 };
 
+enum message_overload {     // flags for what a node has lacked lately
+    MESSAGE_LACKS_TIME = 1, // to admit its callers
+    MESSAGE_LACKS_SOCKETS = 2,
+};
+
 // A reply to a query. The sections that do not belong to the query's type are empty.
 struct message_reply {
     uint64_t number;
@@ -444,6 +449,7 @@ struct message_reply {
     // claims that match the query, in order, each as u16 index of the envelope and u16 index within it; if
     // empty, all.
     struct bytes counts;
+    uint8_t overload; // since 1.1, in the last reply to a STATUS query: enum message_overload
 };
 int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret) WARN_UNUSED;
 void message_reply_encode(const struct message_reply *reply, struct buffer *out);

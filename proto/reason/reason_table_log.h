@@ -165,10 +165,10 @@
         "cannot listen on {address}: {cause}; the agent keeps trying, or choose another address with " \
         "--{option}") \
     ROW(FINDING_OVERLOADED, OTHER, \
-        "this node is overloaded: more nodes are connecting than it can admit, so they wait and try again; " \
+        "{node} is overloaded: more nodes are connecting than it can admit, so they wait and try again; " \
         "add peers if this lasts") \
     ROW(FINDING_SOCKETS_FULL, OTHER, \
-        "this node is closing links because all {count:number} are in use; raise the agent's limit of open " \
+        "{node} is closing links because all are in use; raise its agent's limit of open " \
         "files (LimitNOFILE, `ulimit -Hn`), or add peers") \
     ROW(FINDING_NO_HTTP_TOKEN, OTHER, "cannot serve HTTP: DIR/net/{file}: {cause}") \
     ROW(FINDING_ISOLATED, OTHER, \

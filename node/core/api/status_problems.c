@@ -39,7 +39,6 @@ enum {
     // A cursor may be this far ahead of a correct clock, because one claim can cover 10 s of due times
     CURSOR_AHEAD_MS = 15000,
     EXPEL_ADVICE_MS = 3600 * 1000, // expelling cannot be undone, so it is not suggested for a shorter outage
-    OVERLOAD_MS = 30 * 1000,       // overload is reported for this long after it was last seen
     STORAGE_LOSS_MS = 24 * 3600 * 1000, // a loss through damage needs attention for this long
 };
 
@@ -417,6 +416,27 @@ static void find_unanswered(const struct api *api, uint64_t since_ms, struct pro
     }
 }
 
+static void report_overload(const struct api *api, const struct node_id *id, uint8_t overload,
+                            struct problem_list *found)
+{
+    if (overload & MESSAGE_LACKS_TIME)
+        problem_add(found, problem_about_node(api, id),
+                    reason_make(REASON_FINDING_OVERLOADED, fleet_node_name(api->fleet, id)));
+    if (overload & MESSAGE_LACKS_SOCKETS)
+        problem_add(found, problem_about_node(api, id),
+                    reason_make(REASON_FINDING_SOCKETS_FULL, fleet_node_name(api->fleet, id)));
+}
+
+static void find_overloaded(const struct api *api, uint64_t since_ms, struct problem_list *found)
+{
+    report_overload(api, &api->self->id, socket_overload(api->net), found);
+    for (size_t i = 0; i < api->net->peers.count; i++) {
+        const struct peer_state *peer = api->net->peers.items[i];
+        if (peer->overload_ms >= since_ms)
+            report_overload(api, &peer->datagram.id, peer->overload, found);
+    }
+}
+
 // Reports what a repair has lost, unless peers are there to send it again.
 static void find_storage_loss(const struct api *api, struct problem_list *found)
 {
@@ -444,10 +464,6 @@ static void find_own(const struct api *api, struct problem_list *found)
         problem_add(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
     if (api->self->listeners.packed[0])
         problem_add(found, own, api->self->listeners);
-    if (is_within(api, api->net->callers.refused_ms, OVERLOAD_MS))
-        problem_add(found, own, reason_make(REASON_FINDING_OVERLOADED));
-    if (is_within(api, api->net->sockets.full_ms, OVERLOAD_MS))
-        problem_add(found, own, reason_make(REASON_FINDING_SOCKETS_FULL, socket_link_count_max(api->net)));
     if (api->self->confined == MEMBER_CONFINED_NO)
         problem_add(found, own, reason_make(REASON_FINDING_UNCONFINED, api->self->confined_text));
     if (fleet_is_settled(api->fleet) && fleet_lacks_peer(api->fleet))
@@ -492,6 +508,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     if (find_excluded(api, &found))
         return;
     find_own(api, &found);
+    find_overloaded(api, since_ms, &found);
     job_problems_find_quarantined(api, &found);
     find_storage_loss(api, &found);
     find_clock_behind(api, &found);

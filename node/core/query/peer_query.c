@@ -25,6 +25,7 @@
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/socket_budget.h"
 #include "node/core/transport/table_sync.h"
 #include "proto/local/control_protocol.h"
 #include "proto/local/runner_frame.h"
@@ -340,6 +341,7 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
     struct node_id referrals[MESSAGE_REFERRAL_MAX];
     targets_refer(ingest, message->job, true, referrals, &reply);
     reply.done = true;
+    reply.overload = socket_overload(ingest->net);
     send_reply(ingest, &incoming, &reply);
 }
 

@@ -13,6 +13,7 @@
 #include "node/core/query/query_window.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/net.h"
 #include "node/ledger/history_page.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
@@ -206,6 +207,15 @@ static void accept_same(struct api *api, struct answer *answer, const struct nod
         history_add_holder(&answer->page->buckets[i].rows, from, &api->self->id);
 }
 
+static void accept_overload(struct api *api, const struct node_id *from, uint8_t overload)
+{
+    struct peer_state *peer = peers_find(&api->net->peers, from);
+    if (!peer)
+        return;
+    peer->overload = overload;
+    peer->overload_ms = api->self->now_ms;
+}
+
 // Applies a reply to a history or status query.
 static void apply_rows(struct api *api, struct answer *answer, const struct message_reply *reply,
                        const struct node_id *from)
@@ -256,6 +266,8 @@ static bool apply_reply(struct api *api, struct answer *answer, uint8_t type,
             api_counts_received(api, answer, reply->counts);
         return reply->done;
     default:
+        if (type == MESSAGE_QUERY_STATUS && reply->done)
+            accept_overload(api, from, reply->overload);
         apply_rows(api, answer, reply, from);
         return reply->done;
     }

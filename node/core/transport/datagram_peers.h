@@ -37,8 +37,10 @@ struct peer_state {
     size_t waiting_count;
     uint64_t requested_ms;
     uint64_t introduced_ms;
-    uint64_t silent_ms; // start of the latest status query that the peer did not answer, or 0
-    // The peer's state as last processed by handlers/membership_change.c.
+    uint64_t silent_ms;            // start of the latest status query that the peer did not answer, or 0
+    uint64_t overload_ms;          // when the peer last answered a status query, with the next field
+    uint8_t overload;              // enum message_overload
+                                   // The peer's state as last processed by handlers/membership_change.c.
     bool was_counted;              // the peer was online and could be a replica (fleet_is_counted)
     bool could_store;              // the peer's disk was working
     uint64_t seen_generation;      // the peer's generation when it was last seen online

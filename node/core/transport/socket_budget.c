@@ -119,3 +119,15 @@ bool socket_was_peer_busy(const struct net *net, const struct link *link)
                LIMIT_HANDSHAKE_MS + overload_backoff_ms(net->fleet->gossip) &&
            socket_expects_crowd(net);
 }
+
+static bool is_recent(const struct net *net, uint64_t at_ms)
+{
+    enum { OVERLOAD_MS = 30 * 1000 };
+    return at_ms && net->self->now_ms - at_ms < OVERLOAD_MS;
+}
+
+uint8_t socket_overload(const struct net *net)
+{
+    return (is_recent(net, net->callers.refused_ms) ? MESSAGE_LACKS_TIME : 0) |
+           (is_recent(net, net->sockets.full_ms) ? MESSAGE_LACKS_SOCKETS : 0);
+}

@@ -42,6 +42,8 @@ enum link_pool socket_open_pool(const struct net *net, const struct node_id *nod
 bool socket_reserve(struct net *net, const struct node_id *node, struct link **ret_victim);
 // Returns the link that the caller must close because the direct `link` has opened, or NULL.
 struct link *socket_find_excess(struct net *net, const struct link *link);
+// Returns the flags of enum message_overload for the last 30 s.
+uint8_t socket_overload(const struct net *net);
 // Returns whether the fleet has more nodes than one of them can accept at the same moment.
 bool socket_is_fleet_large(const struct net *net);
 // Returns whether it has, or this node is a worker and cannot tell.

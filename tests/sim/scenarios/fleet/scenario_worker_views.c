@@ -336,19 +336,10 @@ static void event_arrives_although_other_workers_have_filled_the_set(void **stat
     scenario_end(sim);
 }
 
-static void count_overload(const struct control_reply *reply, void *count)
-{
-    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.problem_count; i++) {
-        const enum reason_code code = reason_code(reply->is.status.problems[i]);
-        *(size_t *)count += code == REASON_FINDING_OVERLOADED || code == REASON_FINDING_SOCKETS_FULL;
-    }
-}
-
 static void peer_with_few_sockets_admits_a_crowd_and_says_so(void **state)
 {
     (void)state;
-    struct sim *sim = scenario_begin_with_workers(1, 1, 260, "2026-09-22 10:00:00");
-    size_t count = 0;
+    struct sim *sim = scenario_begin_with_workers(1, 2, 260, "2026-09-22 10:00:00");
     define(sim, (struct sim_job){
                     .name = "all", .at_ms = sim_wall_ms(sim) + 4000, .spread = DEFINITION_SPREAD_ALL});
     sim_run(sim, SECONDS(4) + 500);
@@ -359,9 +350,10 @@ static void peer_with_few_sockets_admits_a_crowd_and_says_so(void **state)
     sim_run(sim, SECONDS(1));
     sim_node_continue(sim->nodes[0]);
     sim_run(sim, SECONDS(6));
-    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = ""},
-                     count_overload, &count);
-    assert_int_equal(count, 2);
+    for (size_t i = 0; i < 2; i++) {
+        assert_true(status_lists(sim->nodes[i], REASON_FINDING_OVERLOADED, sim->nodes[0]));
+        assert_true(status_lists(sim->nodes[i], REASON_FINDING_SOCKETS_FULL, sim->nodes[0]));
+    }
     assert_true(scenario_all_connected(sim, NULL));
     scenario_end(sim);
 }
