@@ -136,11 +136,20 @@ static int fail_unknown(const struct directory *directory, const char *text)
                         typo_hint(&typo, "`katydid members` lists all nodes").text);
 }
 
+bool nodes_are_partial(const struct session *session)
+{
+    const struct directory_node *self = directory_find(&session->directory, &session->trust.node);
+    return self && self->is_attached;
+}
+
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node)
 {
     struct node_id id = {{0}};
     RETURN_IF_ERROR(find_id(session, text, &id));
     *ret_node = directory_find(&session->directory, &id);
+    if (!*ret_node && nodes_are_partial(session))
+        return print_status(COMMAND_NOT_FOUND,
+                            "this worker knows no node named %s; use a peer from `katydid members`", text);
     return *ret_node ? COMMAND_DONE : fail_unknown(&session->directory, text);
 }
 

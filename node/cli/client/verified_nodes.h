@@ -21,6 +21,8 @@ bool nodes_verify(const struct directory *directory, const struct fleet_id *flee
 int nodes_open(const struct command_line *line, struct session *ret_session) WARN_UNUSED;
 // Loads the agent's node records into the directory of an open session.
 int nodes_load(struct session *session) WARN_UNUSED;
+// After nodes_load(), returns true on an attached worker, which knows no other workers and only its own jobs.
+bool nodes_are_partial(const struct session *session);
 // Finds a node by name or by id prefix. Current members take precedence over former ones.
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 

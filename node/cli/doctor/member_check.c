@@ -283,6 +283,14 @@ static void check_clocks(struct doctor_context *doctor)
 
 // ---- state that the nodes report about themselves ----
 
+static bool is_on_attached_worker(const struct doctor_context *doctor)
+{
+    for (size_t i = 0; i < doctor->member_count; i++)
+        if (doctor->members[i].self)
+            return doctor->members[i].is_attached;
+    return false;
+}
+
 static void check_versions(struct doctor_context *doctor)
 {
     const struct control_member *other = NULL;
@@ -309,7 +317,8 @@ static void check_versions(struct doctor_context *doctor)
                    count > 1 ? print_format(", and other versions on %zu more", count - 1).text : "");
         report_command(&doctor->report, "katydid members");
     } else if (doctor->member_count > 1) {
-        report_ok(&doctor->report, "same version on all nodes");
+        report_ok(&doctor->report, "same version on all %s",
+                  is_on_attached_worker(doctor) ? "peers" : "nodes");
     }
 }
 
@@ -332,7 +341,9 @@ static void check_views(struct doctor_context *doctor)
         report_command(&doctor->report, "katydid members");
     }
     add_remainder(doctor, finding, count, "workers see everything");
-    if (attached_count && !count)
+    if (is_on_attached_worker(doctor))
+        report_skipped(&doctor->report, "other workers (only peers know them)");
+    else if (attached_count && !count)
         report_ok(&doctor->report, "workers get only their own jobs");
 }
 

@@ -152,6 +152,10 @@ class WorkerViews(fleet_case.FleetCase):
         run_chain(1)
         self.assertEqual({row["name"] for row in new.ask("members")["items"]}, {"peer", "new"})
         self.assertEqual((self.search_memory(old), self.search_memory(new)), ({"script", "data"}, set()))
+        self.assertIn("worker old still sees", peer.run("doctor", status=None).stdout)
+        self.assertNotRegex(" ".join(new.run("doctor", status=None).stdout.split()), "only their own jobs|version on all nodes")
+        for status, *command in (1, "role", "new", "peer"), (4, "role", "other", "peer"), (1, "backup", self.fleet.path("backup")):
+            self.assertIn(" a peer", new.run(*command, status=status).stderr)
         old.binary = None
         old.run("restart")
         self.await_jobs(old, "second")
@@ -160,6 +164,8 @@ class WorkerViews(fleet_case.FleetCase):
         old.stop()
         database, mirror = (f"{old.directory}/net/{name}" for name in ("katydid.db", "mirror"))
         self.assertNotIn("script", markers_in([*leak_search.database_cells(database), leak_search.read(mirror)]))
+        self.fleet.join("late", peer, binary=released.binary("1.0.0"))
+        fleet.wait_until(lambda: "finding_old_peer" in str(peer.status()), 60, "the old peer is reported")
 
     def test_service_has_one_copy_when_old_or_new_worker_returns(self):
         peer = self.fleet.first_node("peer")

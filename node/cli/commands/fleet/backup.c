@@ -307,9 +307,11 @@ int commands_backup(const struct command_line *line)
     if (status == COMMAND_DONE && path)
         status = check_target(path);
     if (status == COMMAND_DONE)
-        status = archive_ask_passphrase(line, true, &passphrase);
-    if (status == COMMAND_DONE)
         status = nodes_load(&backup.session);
+    if (status == COMMAND_DONE && nodes_are_partial(&backup.session))
+        status = print_failure("this worker holds only its own jobs; back up the fleet on a peer");
+    if (status == COMMAND_DONE)
+        status = archive_ask_passphrase(line, true, &passphrase);
     if (status == COMMAND_DONE)
         status = path ? write_file(&backup, path, passphrase) : write_all(&backup, stdout, passphrase);
     if (status == COMMAND_DONE)
