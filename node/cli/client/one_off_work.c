@@ -13,7 +13,11 @@
 #include "proto/reason/reason.h"
 #include "proto/record/transient_job.h"
 
-enum { TIMEOUT_MS = 3000, PRINTED_COUNT_MAX = 10 };
+enum {
+    TIMEOUT_MS = 3000,
+    PRINTED_COUNT_MAX = 10,
+    RUN_COUNT_MAX = 4 * LIMIT_MEMBER_COUNT_MAX / LIMIT_TARGET_COUNT_MAX, // of one `exec` and its retries
+};
 
 void one_off_deinit(struct one_off_work *work)
 {
@@ -86,7 +90,8 @@ static bool count_exec(struct client *client, struct one_off_item *item)
 {
     CLEANUP(hash_index_deinit) struct hash_index counted = {0};
     uint32_t *latest_run = NULL;
-    client_send(client, &(struct control_request){.kind = CONTROL_RUNS, .job = item->name});
+    client_send(client,
+                &(struct control_request){.kind = CONTROL_RUNS, .job = item->name, .limit = RUN_COUNT_MAX});
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
         const struct control_run *row = &reply.is.run;
         latest_run = latest_run ? latest_run : counter_of(item, row);

@@ -279,3 +279,12 @@ void sign_print(const struct bytes *records, size_t count)
     }
     document_print(json_pack("{s:o}", "records", list));
 }
+
+size_t sign_target_count_max(void)
+{
+#ifdef KATYDID_TESTING
+    if (getenv("KATYDID_FEW_TARGETS"))
+        return 2;
+#endif
+    return LIMIT_TARGET_COUNT_MAX;
+}

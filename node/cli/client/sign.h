@@ -54,6 +54,8 @@ struct record_id sign_removal(const struct signer *signer, struct removal *remov
 struct record_id sign_run_request(const struct signer *signer, struct run_request *request,
                                   struct buffer *out);
 struct record_id sign_event(const struct signer *signer, struct event_record *event, struct buffer *out);
+// Returns how many nodes one run request can name. In test builds, KATYDID_FEW_TARGETS lowers that to 2.
+size_t sign_target_count_max(void);
 
 // Signs many records in one batch. The caller must already have set `authority_number` in each draft's body
 // to the signer's value.

@@ -369,7 +369,7 @@ const struct job_key job_keys[] = {
      OPTION("shards", "N", "split each run into N shards across the matching nodes; each gets its number, "
             "from 0, in KATYDID_SHARD")},
     {"rolling", "batch", TYPE(TEXT, 0),
-     OPTION("rolling", "N|N%", "run on all matching nodes (up to 256), this many at a time"),
+     OPTION("rolling", "N|N%", "run on all matching nodes, this many at a time"),
      .read = job_spread_read_batch, .print = job_spread_print_batch, .check = job_spread_check_rolling},
     {"rolling", "canary", JOB(NUMBER, fanout.canary_count, SPREAD_COUNT_MAX),
      OPTION("canary", "N", "run on this many nodes first, and stop the rollout if one of them fails")},

@@ -195,6 +195,24 @@ class Exec(fleet_case.FleetCase):
         for options in (("--node", "a", "--node", "x"), ("--where", "role!=devise"), ("--not-node", "*")):
             self.exec(*options, "--", "true", status=4)
 
+    def test_more_nodes_than_one_request_names(self):
+        self.grow()
+        self.fleet.join("other", self.a)
+        self.wait_alive(4)
+        self.fleet.environment["KATYDID_FEW_TARGETS"] = "1"
+        _, states = self.states("--node", "?", "--shell", f"test $KATYDID_NODE != c || sleep 1; {self.mark('listed')}")
+        self.assertEqual((states, self.marks("listed")), (dict.fromkeys("abc", "ok"), "abc"))
+        self.exec("--node", "?", "--rolling", "1", "--", "true", status=1)
+        for job, passes, *options in ("each", "=", "--spread", "all"), ("roll", "!=", "--rolling", "4"):
+            self.a.add(job, *options, "--shell", f"test $KATYDID_CAUSE = retry && {self.mark(job)} || test $KATYDID_NODE {passes} other")
+            self.a.run("run", job, "--wait", status=1)
+        self.a.add("next", "--after", "each", "--", "true")
+        self.a.run("retry", "each", status=1)
+        self.a.run("rm", "next")
+        self.assertEqual([run["outcome"] for run in self.a.ask("retry", "each", "--wait")["runs"]], ["ok", "ok"])
+        self.a.run("retry", "roll", "--wait")
+        self.assertEqual([self.marks("each"), self.marks("roll")], ["abc", "other"])
+
     def test_hidden_from_metrics_backups_and_pruning(self):
         self.a.add("plain", "--", "true")
         name, _ = self.states("--", "true")

@@ -79,25 +79,35 @@ static int read_span(const struct command_line *line, const struct definition *d
 }
 
 // Signs the run request. It leaves out the offline nodes, unless they are awaited or the others are too many
-// to list.
+// to list. A long list of selected nodes takes several requests.
 static int request_run(struct session *session, const struct exec_report *report, uint64_t within_ms)
 {
     struct exec_nodes *nodes = report->nodes;
     AUTO_FREE struct node_id *targets = base_alloc(nodes->count, sizeof *targets);
-    struct run_request request = {.action = RUN_REQUEST_RUN, .targets = targets};
+    const size_t count_max = sign_target_count_max();
     size_t count = 0;
     for (size_t i = 0; i < nodes->count; i++)
-        if (!nodes->items[i].is_offline || report->awaits_offline)
+        if (!nodes->items[i].is_offline || report->awaits_offline) {
+            nodes->items[i].request = nodes->is_listed ? count / count_max : 0;
             targets[count++] = nodes->items[i].id;
+        }
     if (!count)
         return print_failure("%s%s offline, so nothing was run; --within 7d runs the command on return",
                              nodes->items[0].name,
                              nodes->count > 1 ? " and all other matching nodes are" : " is");
-    if ((nodes->is_listed || count < nodes->count) && count <= LIMIT_TARGET_COUNT_MAX)
-        request.target_count = count;
-    for (size_t i = 0; request.target_count && i < nodes->count; i++)
+    const size_t named_count = nodes->is_listed || (count < nodes->count && count <= count_max) ? count : 0;
+    for (size_t i = 0; named_count && i < nodes->count; i++)
         nodes->items[i].is_left_out = nodes->items[i].is_offline && !report->awaits_offline;
-    nodes->request = transient_run_request(session, nodes->job, request, within_ms);
+    for (size_t at = 0; !at || at < named_count; at += count_max) {
+        const struct run_request request = {.action = RUN_REQUEST_RUN,
+                                            .targets = targets + at,
+                                            .target_count = MIN_OF(named_count - at, count_max)};
+        *APPEND(nodes->requests, nodes->request_count, nodes->request_capacity) =
+            transient_run_request(session, nodes->job, request, within_ms);
+    }
+    if (nodes->request_count > 1)
+        print_notice("the %zu nodes make up %zu runs; `katydid runs %s` lists them for `logs` and `retry`",
+                     count, nodes->request_count, name_short_job(nodes->job));
     return session_put(session);
 }
 
@@ -189,10 +199,10 @@ static int select_nodes(const struct command_line *line, struct session *session
     RETURN_IF_ERROR(exec_nodes_select(nodes, definition));
     if (secret_warnings_check(session, &secrets, definition))
         return print_failure("nothing was run");
-    if (nodes->is_listed && nodes->count > LIMIT_TARGET_COUNT_MAX)
-        return print_failure(
-            "%zu nodes match, but patterns and != can select at most %d, so nothing was run; use --where K=V",
-            nodes->count, LIMIT_TARGET_COUNT_MAX);
+    if (nodes->is_listed && definition->fanout.kind && nodes->count > sign_target_count_max())
+        return print_failure("%zu nodes match, but with --rolling, patterns and != can select at most %zu, "
+                             "so nothing was run; use --where K=V",
+                             nodes->count, sign_target_count_max());
     definition->not_node_count = not_node_count; // the run request leaves out the others
     nodes->style = command_line_has(line, "json")                ? EXEC_JSON
                    : nodes->count == 1 && !isatty(STDOUT_FILENO) ? EXEC_PLAIN

@@ -9,6 +9,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/ledger/run_outcome.h"
+#include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 
 enum { FOLLOWER_COUNT_MAX = 24 }; // of the agent's 64 control connections
@@ -26,6 +27,7 @@ void exec_nodes_deinit(struct exec_nodes *nodes)
         buffer_deinit(&nodes->items[i].output[0]);
         buffer_deinit(&nodes->items[i].output[1]);
     }
+    free(nodes->requests);
     free(nodes->by_id);
     free(nodes->items);
 }
@@ -249,20 +251,43 @@ static enum exec_state state_of(const struct exec_nodes *nodes, const struct exe
     return nodes->has_ended || status != LEDGER_OPEN ? EXEC_NOT_RUN : EXEC_OPEN;
 }
 
+static bool has_open_node(const struct exec_nodes *nodes, size_t request)
+{
+    for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
+        if (node->request == request && node->state == EXEC_OPEN && !node->is_offline)
+            return true;
+    return false;
+}
+
+static void read_run(struct exec_nodes *nodes, size_t request, uint64_t until_ms)
+{
+    const struct print_text id = print_hex(&nodes->requests[request], HASH_SIZE);
+    const uint64_t now_ms = clock_now_ms();
+    nodes->has_ended = false;
+    client_send(nodes->client,
+                &(struct control_request){.kind = CONTROL_WAIT,
+                                          .run = id.text,
+                                          .limit = now_ms < until_ms ? (uint32_t)(until_ms - now_ms) : 1});
+    for (struct control_reply reply; client_next(nodes->client, CONTROL_REPLY_RUN, &reply);)
+        note_row(nodes, &reply.is.run);
+}
+
 int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms)
 {
-    const struct print_text id = print_hex(&nodes->request, HASH_SIZE);
-    struct control_reply reply;
-    bool is_awaited = false;
-    client_send(nodes->client,
-                &(struct control_request){.kind = CONTROL_WAIT, .run = id.text, .limit = wait_ms});
-    while (client_next(nodes->client, CONTROL_REPLY_RUN, &reply))
-        note_row(nodes, &reply.is.run);
-    if (nodes->client->is_truncated) { // the network process is restarting
-        nodes->has_ended = false;
-        return COMMAND_DONE;
+    const uint64_t until_ms = clock_now_ms() + wait_ms;
+    bool is_awaited = false, have_all_ended = true;
+    for (size_t i = 0; i < nodes->request_count; i++) {
+        if (nodes->request_count > 1 && !has_open_node(nodes, i))
+            continue;
+        read_run(nodes, i, until_ms);
+        if (nodes->client->is_truncated) { // the network process is restarting
+            nodes->has_ended = false;
+            return COMMAND_DONE;
+        }
+        RETURN_IF_ERROR(client_end(nodes->client));
+        have_all_ended &= nodes->has_ended;
     }
-    RETURN_IF_ERROR(client_end(nodes->client));
+    nodes->has_ended = have_all_ended;
     read_members(nodes);
     for (size_t i = 0; i < nodes->count; i++)
         is_awaited |= !nodes->items[i].is_offline && state_of(nodes, &nodes->items[i]) == EXEC_OPEN;

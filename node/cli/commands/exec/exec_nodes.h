@@ -30,6 +30,7 @@ struct exec_node {
     enum exec_state state;
     bool is_offline;
     bool is_left_out;        // the run request does not name the node
+    size_t request;          // otherwise, the index of its request
     uint64_t silent_ms;      // time since the node was last heard from
     struct control_run task; // the latest row, or zeroed; its texts are not valid
     struct reason reason;
@@ -48,7 +49,8 @@ struct exec_node {
 struct exec_nodes {
     struct client *client; // borrowed
     char job[NAME_JOB_SIZE];
-    struct record_id request;
+    struct record_id *requests; // owned; several if one cannot name all nodes
+    size_t request_count, request_capacity;
     enum exec_style style;
     bool is_collecting; // output is read only at the end
     bool is_listed;     // the definition selects more nodes than these, so the run request must name them

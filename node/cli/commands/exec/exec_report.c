@@ -126,7 +126,7 @@ static void link_alike(struct exec_nodes *nodes)
         if (!has_pending(node))
             continue;
         const uint64_t key =
-            node->state == EXEC_OPEN ? 0 : short_hash(nodes->request.hash.b, buffer_view(node->output));
+            node->state == EXEC_OPEN ? 0 : short_hash(nodes->requests->hash.b, buffer_view(node->output));
         hash_index_put(&firsts, key, i + 1);
         node->first_alike = &nodes->items[hash_index_get(&firsts, key) - 1];
     }
@@ -338,8 +338,8 @@ int exec_report_finish(const struct exec_report *report)
         print_notice("the output of %s is incomplete; `katydid logs %s` says why",
                      print_count(incomplete_count, "node").text, job);
     if (is_unknown)
-        print_notice("see the rest later with `katydid logs %s`, or stop it with `katydid cancel %s`", job,
-                     job);
+        print_notice("see the rest later with `katydid %s %s`, or stop it with `katydid cancel %s`",
+                     nodes->request_count > 1 ? "runs" : "logs", job, job);
     if (nodes->count == 1 && nodes->style != EXEC_JSON && shell_status(nodes->items))
         return shell_status(nodes->items);
     if (exec_nodes_count(nodes, EXEC_OK) + offline_count < nodes->count)

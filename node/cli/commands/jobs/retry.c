@@ -7,6 +7,7 @@
 #include "crdt/scope_match.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
+#include "node/cli/client/job_graph.h"
 #include "node/cli/client/result_fields.h"
 #include "node/cli/client/run_ref.h"
 #include "node/cli/client/upstream_runs.h"
@@ -19,6 +20,7 @@
 #include "node/cli/output/task_rows.h"
 #include "node/cli/validate/voter_advice.h"
 #include "node/core/triggers/sources/member_change_hash.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
@@ -27,6 +29,7 @@
 #include "proto/record/step_values.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct repeat {
@@ -40,8 +43,8 @@ struct repeat {
     struct run_request request;
     const char *context[RUN_REQUEST_CONTEXT_COUNT_MAX];
     const char *variables[LIMIT_INPUT_COUNT_MAX];
-    struct node_id targets[LIMIT_TARGET_COUNT_MAX], done[LIMIT_TARGET_COUNT_MAX];
-    size_t target_count;
+    struct node_id *targets, *done; // owned
+    size_t target_count, target_capacity, done_count, done_capacity;
 };
 
 static void repeat_deinit(struct repeat *repeat)
@@ -50,6 +53,8 @@ static void repeat_deinit(struct repeat *repeat)
     arena_deinit(&repeat->arena);
     task_rows_deinit(&repeat->runs);
     task_rows_deinit(&repeat->tasks);
+    free(repeat->targets);
+    free(repeat->done);
 }
 
 // Refuses a run that has not ended or has succeeded, and a row that stands for several due times.
@@ -237,8 +242,8 @@ static int copy_request(struct repeat *repeat, struct bytes record)
     request->data = old.data;
     request->targets = old.targets;
     request->target_count = old.target_count;
-    for (; request->done_count < old.done_count; request->done_count++)
-        repeat->done[request->done_count] = old.done[request->done_count];
+    for (size_t i = 0; i < old.done_count; i++)
+        *APPEND(repeat->done, repeat->done_count, repeat->done_capacity) = old.done[i];
     for (; request->context_count < old.context_count; request->context_count++)
         repeat->context[request->context_count] = old.context[request->context_count];
     if (!request->context_count)
@@ -394,35 +399,63 @@ static int copy_cause(struct repeat *repeat)
     return refuse(repeat, trigger);
 }
 
-static int add_id(const struct repeat *repeat, struct node_id *ids, size_t *count, const struct node_id *id)
-{
-    if (*count == LIMIT_TARGET_COUNT_MAX)
-        return print_failure(
-            "more than %d tasks and nodes of %s would have to be named; use `katydid run %s`",
-            LIMIT_TARGET_COUNT_MAX, repeat->job, repeat->job);
-    ids[(*count)++] = *id;
-    return COMMAND_DONE;
-}
-
 // The nodes of a per-node job decide for themselves, so those that did not succeed are named: all of them, or
 // the one called `only`.
 static int choose_nodes(struct repeat *repeat, const char *only)
 {
     const struct task_rows *rows = repeat->tasks.count ? &repeat->tasks : &repeat->runs;
-    size_t count = 0;
     for (const struct control_run *row = rows->rows; row < rows->rows + rows->count; row++) {
         const char *node = row->node[0] ? row->node : row->owner; // a task that never started has no executor
         if (run_status_of_reply(row) == LEDGER_OK || node_id_is_zero(&row->target) ||
             (only && strcmp(node, only) != 0))
             continue;
-        RETURN_IF_ERROR(add_id(repeat, repeat->targets, &count, &row->target));
-        repeat->node = count == 1 ? node : NULL;
+        *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = row->target;
+        repeat->node = repeat->target_count == 1 ? node : NULL;
     }
-    if (only && !count)
+    if (only && !repeat->target_count)
         return print_failure(
             "that run of %s has no unsuccessful task on %s; `katydid runs %s` lists its tasks", repeat->job,
             only, repeat->job);
-    repeat->target_count = count;
+    return COMMAND_DONE;
+}
+
+// Names the nodes that a rollout has left, because those that are done are too many to name.
+static int name_remaining(struct repeat *repeat)
+{
+    const struct definition *definition = &repeat->session.view.signed_.definition;
+    const struct run_request *old = &repeat->request;
+    const bool is_rollout = definition->fanout.kind == SPREAD_ROLLING;
+    if (is_rollout)
+        RETURN_IF_ERROR(nodes_load(&repeat->session));
+    for (const struct directory_node *node = NULL;
+         is_rollout && (node = directory_next(&repeat->session.directory, node));)
+        if (!node->is_revoked && directory_node_is_selected(node, definition) &&
+            !node_id_is_among(&node->id, repeat->done, repeat->done_count) &&
+            (!old->target_count || node_id_is_among(&node->id, old->targets, old->target_count)))
+            *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = node->id;
+    if (repeat->target_count && repeat->target_count <= sign_target_count_max())
+        return COMMAND_DONE;
+    return print_failure("more than %zu tasks and nodes of %s would have to be named; use `katydid run %s`",
+                         sign_target_count_max(), repeat->job, repeat->job);
+}
+
+// Refuses a retry that takes several runs if a job depends on them, because each would trigger that job.
+static int check_divisible(struct repeat *repeat)
+{
+    CLEANUP(graph_deinit) struct graph graph = {0};
+    RETURN_IF_ERROR(graph_load(&graph, &repeat->session));
+    for (size_t at = 0; at < graph.count; at++) {
+        const struct definition *definition = graph.jobs[at].definition;
+        for (size_t i = 0; definition && i < definition->trigger_count; i++) {
+            const struct definition_trigger *trigger = &definition->triggers[i];
+            for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
+                if (upstream_matches(trigger->jobs[k], repeat->run->job, false))
+                    return print_failure("a retry on more than %zu nodes takes several runs, and each would "
+                                         "start %s; use `katydid run %s`",
+                                         sign_target_count_max(), name_short_job(graph.jobs[at].name),
+                                         repeat->job);
+        }
+    }
     return COMMAND_DONE;
 }
 
@@ -437,12 +470,16 @@ static int choose_tasks(struct repeat *repeat)
         const struct control_run *task = &repeat->tasks.rows[i];
         if (run_status_of_reply(task) != LEDGER_OK)
             continue;
-        RETURN_IF_ERROR(add_id(repeat, repeat->done, &request->done_count, &task->target));
+        *APPEND(repeat->done, repeat->done_count, repeat->done_capacity) = task->target;
         for (const struct directory_node *node = NULL;
              needs_nodes && (node = directory_next(&repeat->session.directory, node));)
             if (!node->is_revoked && strcmp(node->name, task->node) == 0)
-                RETURN_IF_ERROR(add_id(repeat, repeat->done, &request->done_count, &node->id));
+                *APPEND(repeat->done, repeat->done_count, repeat->done_capacity) = node->id;
     }
+    if (repeat->done_count > sign_target_count_max())
+        return name_remaining(repeat);
+    request->done = repeat->done;
+    request->done_count = repeat->done_count;
     return COMMAND_DONE;
 }
 
@@ -508,7 +545,6 @@ int commands_retry(const struct command_line *line)
     request->root = repeat.run->root;
     request->context = repeat.context;
     request->variables = repeat.variables;
-    request->done = repeat.done;
     const bool is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     if (!is_per_node && command_line_has(line, "on"))
         return print_usage("--on selects a task of a job with --spread all, which %s is not", repeat.job);
@@ -517,6 +553,8 @@ int commands_retry(const struct command_line *line)
     RETURN_IF_ERROR(copy_cause(&repeat));
     if (!is_per_node)
         RETURN_IF_ERROR(choose_tasks(&repeat));
+    if (repeat.target_count > sign_target_count_max())
+        RETURN_IF_ERROR(check_divisible(&repeat));
     if (repeat.target_count) {
         request->targets = repeat.targets;
         request->target_count = repeat.target_count;

@@ -346,11 +346,45 @@ static int wait_for_chain(const struct command_line *line, struct session *sessi
     return status == COMMAND_DONE ? rest : status;
 }
 
+// Requests one run for each group of nodes that fits into a request. JSON lists them under "runs".
+static int submit_divided(const struct command_line *line, struct session *session,
+                          const struct run_request *request)
+{
+    const char *job = name_short_job(session->view.job);
+    const size_t size = sign_target_count_max(), count = (request->target_count + size - 1) / size;
+    AUTO_FREE struct record_id *ids = base_alloc(count, sizeof *ids);
+    int status = COMMAND_DONE;
+    for (size_t i = 0; i < count; i++) {
+        struct run_request part = *request;
+        part.targets += i * size;
+        part.target_count = MIN_OF(request->target_count - i * size, size);
+        RETURN_IF_ERROR(put_request(session, &part, &ids[i]));
+    }
+    if (session->is_printing)
+        return COMMAND_DONE;
+    print_notice("the %zu nodes make up %zu runs; `katydid runs %s` lists them for `logs` and `retry`",
+                 request->target_count, count, job);
+    json_t *runs = command_line_has(line, "json") ? json_array() : NULL;
+    for (size_t i = 0; i < count; i++) {
+        json_t *document = runs ? json_pack("{s:o}", "request", document_hex(&ids[i], sizeof *ids)) : NULL;
+        if ((command_line_has(line, "wait") || command_line_has(line, "chain")) &&
+            wait_for_result(&session->client, &ids[i], document, &(struct control_run){0}) != COMMAND_DONE)
+            status = COMMAND_FAILED;
+        if (runs)
+            json_array_append_new(runs, document);
+    }
+    if (runs)
+        document_print(json_pack("{s:s, s:o}", "name", job, "runs", runs));
+    return status;
+}
+
 int run_request_submit(const struct command_line *line, struct session *session, struct run_request *request)
 {
     if (transient_has_prefix(request->name, TRANSIENT_EXEC_LISTED) && !request->target_count)
         return print_failure("%s was meant for a list of nodes; name one with --on, or repeat the `exec`",
                              request->name);
+    if (request->target_count > sign_target_count_max())
+        return submit_divided(line, session, request);
     const char *job = name_short_job(session->view.job);
     bool is_json = command_line_has(line, "json");
     struct record_id id;
