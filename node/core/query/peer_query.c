@@ -176,6 +176,17 @@ static void add_live_runs(const struct ingest *ingest, const char *job, struct a
     }
 }
 
+// Returns true if the disk is to be read first; see PARALLEL_LIMIT_MAX. Among many workers, even one run may
+// have thousands of records.
+static bool may_be_large(const struct ingest *ingest, const struct answer *answer,
+                         const struct effect_query *query)
+{
+    if (query->kind == EFFECT_QUERY_RUNS && query->limit > PARALLEL_LIMIT_MAX && !answer->on_done)
+        return true;
+    return (looks_for_runs(query->kind) || query->kind == EFFECT_QUERY_CAUSE) &&
+           worker_are_many(ingest->jobs, NULL);
+}
+
 void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query)
 {
     answer_begin_query(ingest->answers, answer);
@@ -190,8 +201,7 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
         add_live_runs(ingest, query->job, &answer->live, &answer->live_count);
     query->wants_end = looks_for_runs(query->kind) && answer->kind != CONTROL_BACKUP;
     query_disk(ingest, query);
-    if (query->kind == EFFECT_QUERY_RUNS && query->limit > PARALLEL_LIMIT_MAX && !answer->counter &&
-        !answer->on_done)
+    if (!answer->counter && may_be_large(ingest, answer, query))
         answer->deferred = base_copy(query, sizeof *query);
     else if (!answer->local)
         forward_query(ingest, answer, query);

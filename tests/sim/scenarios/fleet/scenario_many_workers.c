@@ -12,6 +12,7 @@ static struct traffic {
     struct node_id asked[WORKER_COUNT]; // the workers that got a query or a subscription
     size_t asked_count;
     size_t report_count; // health reports from workers
+    size_t digest_count; // queries that said which records their sender has
     bool loses_reports;
 } traffic;
 
@@ -26,6 +27,9 @@ bool __wrap_links_send(struct net *net, const struct node_id *node, enum message
         !node_id_is_among(node, traffic.asked, traffic.asked_count))
         traffic.asked[traffic.asked_count++] = *node;
     traffic.report_count += is_report;
+    struct message_query query;
+    traffic.digest_count +=
+        type == MESSAGE_QUERY_RUNS && !message_query_decode(type, body, &query) && query.known_digest;
     return (is_report && traffic.loses_reports) || __real_links_send(net, node, type, body);
 }
 
@@ -136,6 +140,9 @@ static void queries_reach_a_bounded_number_of_workers(void **state)
     assert_int_equal(output.asked, 0);
     sim_run(sim, SECONDS(1));
     assert_true(finish(watch).dropped);
+    traffic.digest_count = 0;
+    assert_int_equal(ASK(peer, CONTROL_RUNS, WORK, .limit = 1).ok, NODE_COUNT);
+    assert_true(traffic.digest_count);
     static const enum control_request_kind KINDS[] = {CONTROL_STATUS,  CONTROL_JOBS,      CONTROL_JOB,
                                                       CONTROL_RUNS,    CONTROL_LOGS,      CONTROL_QUEUE,
                                                       CONTROL_METRICS, CONTROL_EVENT_LOG, CONTROL_COUNTS};
