@@ -6,6 +6,7 @@
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/definition.pb-c.h"
 #include "proto/record/features.h"
+#include "proto/record/job_outline.h"
 #include "proto/record/shebang.h"
 #include "proto/record/step_values.h"
 #include "proto/record/transient_job.h"
@@ -429,6 +430,39 @@ static const struct codec_record DEFINITION = {
     .body_max = LIMIT_DEFINITION_SIZE_MAX, .read = definition_check, .write = definition_write_needs};
 
 CODEC_FUNCTIONS(definition, struct definition, DEFINITION);
+
+static void check_outline(struct codec *codec, void *out)
+{
+    codec_check(codec, ((const struct definition *)out)->incarnation % 2 == 1);
+}
+
+// Every version must derive the same bytes, so a field that definitions already have can never be added.
+static const struct codec_field OUTLINE_FIELDS[] = {
+    CODEC_NAME(1, struct definition, namespace_name),
+    CODEC_NAME(2, struct definition, name),
+    CODEC_NUMBER(3, struct definition, incarnation, 1, INT64_MAX),
+    CODEC_NUMBER(4, struct definition, version, 1, INT64_MAX),
+    CODEC_STAMP(5, struct definition, stamp),
+    CODEC_COUNTER(7, struct definition, schedule_version),
+    CODEC_STAMP(8, struct definition, since),
+    CODEC_COUNTER(9, struct definition, authority_number),
+    CODEC_WORD(32, struct definition, user), // with the priority, for the check of the signer's scope
+    CODEC_NUMBER(62, struct definition, priority, 0, 101),
+    CODEC_SPAN(36, struct definition, time_limit_ms),
+    CODEC_NUMBER(50, struct definition, spread, 0, DEFINITION_SPREAD_ALL),
+    CODEC_NUMBER(100, struct definition, fanout.kind, 0, SPREAD_TASKS),
+    CODEC_LABELS(51, struct definition, where),
+    CODEC_NAME_OR_EMPTY(52, struct definition, node),
+    CODEC_TEXTS(150, struct definition, not_nodes, not_node_count, LIMIT_NOT_NODE_COUNT_MAX,
+                LIMIT_NAME_SIZE_MAX),
+    CODEC_STAMP(200, struct definition, nodes_since),
+    CODEC_NUMBER(430, struct definition, workers, 0, DEFINITION_WORKERS_YES),
+};
+static const struct codec_record OUTLINE = {CODEC_ROWS(OUTLINE_FIELDS, struct definition),
+                                            .descriptor = &katydid__definition__definition__descriptor,
+                                            .body_max = LIMIT_DEFINITION_SIZE_MAX, .read = check_outline};
+
+CODEC_FUNCTIONS(outline, struct definition, OUTLINE);
 
 static struct hash definition_hash(const char *tag, const struct definition *definition)
 {

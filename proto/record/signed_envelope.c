@@ -19,6 +19,7 @@ size_t envelope_body_max(uint8_t kind)
     case ENVELOPE_NODE:
         return LIMIT_NODE_RECORD_SIZE_MAX;
     case ENVELOPE_DEFINITION:
+    case ENVELOPE_OUTLINE:
         return LIMIT_DEFINITION_SIZE_MAX;
     case ENVELOPE_PAUSE:
         return LIMIT_PAUSE_SIZE_MAX;
@@ -49,8 +50,9 @@ int envelope_parse(struct bytes input, struct envelope *ret_envelope)
         return ENVELOPE_SHORT;
     if (input.size > LIMIT_RECORD_SIZE_MAX)
         return ENVELOPE_TOO_LARGE;
-    bool is_grouped = envelope.version == ENVELOPE_VERSION_GROUP && envelope.kind >= ENVELOPE_DEFINITION &&
-                      envelope.kind <= ENVELOPE_RUN_REQUEST;
+    bool is_grouped = envelope.version == ENVELOPE_VERSION_GROUP &&
+                      ((envelope.kind >= ENVELOPE_DEFINITION && envelope.kind <= ENVELOPE_RUN_REQUEST) ||
+                       envelope.kind == ENVELOPE_OUTLINE);
     if (envelope.version != ENVELOPE_VERSION && !is_grouped)
         // Stop here, because the rest of the envelope may have a different layout in an unknown version.
         return ENVELOPE_VERSION_NEW;

@@ -34,6 +34,7 @@ enum envelope_kind {
     ENVELOPE_ALIVE = 0x30,
     ENVELOPE_LEAVE = 0x31,
     ENVELOPE_SUSPICION = 0x32,
+    ENVELOPE_OUTLINE = 0x39,
     ENVELOPE_CLAIM = 0x40,
     ENVELOPE_VOTE = 0x41,
     ENVELOPE_RESULT = 0x42,
@@ -110,18 +111,22 @@ struct envelope_draft {
     enum envelope_kind kind; // must be a kind of record that the job table holds
     struct buffer *record;   // holds the body on input and the envelope on output
     struct record_id id;     // output
+    struct hash neighbour;   // id of another record that the signature is to cover, or zero
 };
 
 // Signs all the records in `drafts`. Each group of eight shares one signature, and any left over are signed
-// individually.
+// individually. If any has a neighbour, all are signed in groups of up to four.
 void envelope_sign_all(const struct envelope_signer *signer, struct envelope_draft *drafts, size_t count);
+
+// Returns the id of the leaf beside a grouped record, or zero. The signer can name any id there.
+struct hash envelope_neighbour(const struct envelope *envelope);
 
 // Derives a signing key pair from a random 32-byte seed.
 void envelope_keypair(const uint8_t seed[32], struct public_key *ret_key, struct secret_key *ret_secret);
 
 const char *envelope_outcome_text(int outcome);
 
-// Shared only by signed_envelope.c and merkle_group_signing.c.
+// Shared only by signed_envelope.c, merkle_group_signing.c and job_outline.c.
 struct hash envelope_group_root(const struct hash *id, struct bytes proof);
 void envelope_group_signed_bytes(const struct hash *root, struct buffer *out);
 size_t envelope_body_max(uint8_t kind);

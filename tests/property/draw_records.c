@@ -477,6 +477,7 @@ static const struct generator {
     {ENVELOPE_ALIVE, FACT_INERT, 1, NULL, NULL},
     {ENVELOPE_LEAVE, FACT_INERT, 1, NULL, NULL},
     {ENVELOPE_SUSPICION, FACT_INERT, 1, NULL, NULL},
+    {ENVELOPE_OUTLINE, FACT_INERT, 0, NULL, NULL},
     {ENVELOPE_CLAIM, FACT_CLAIM, 4, draw_run, encode_claim},
     {ENVELOPE_VOTE, FACT_INERT, 1, NULL, NULL},
     {ENVELOPE_RESULT, FACT_RESULT, 14, draw_run, encode_result},

@@ -12,6 +12,7 @@
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
+#include "proto/record/job_outline.h"
 #include "proto/record/secret_record.h"
 
 enum {
@@ -210,7 +211,6 @@ uint64_t sign_stamp(struct signer *signer)
         buffer_deinit(&body);                                                                                \
         return id;                                                                                           \
     }
-SIGN(sign_definition, definition, ENVELOPE_DEFINITION)
 SIGN(sign_secret, secret, ENVELOPE_SECRET)
 SIGN(sign_pause, pause, ENVELOPE_PAUSE)
 SIGN(sign_removal, removal, ENVELOPE_DELETE)
@@ -219,9 +219,20 @@ SIGN(sign_event, event_record, ENVELOPE_EVENT)
 
 void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t count)
 {
-    envelope_sign_all(&signer->key, drafts, count);
+    outline_sign_all(&signer->key, drafts, count);
     for (size_t i = 0; i < count; i++)
         signature_cache_add(signer->trust->cache, &drafts[i].id);
+}
+
+struct record_id sign_definition(const struct signer *signer, struct definition *definition,
+                                 struct buffer *out)
+{
+    struct envelope_draft draft = {.kind = ENVELOPE_DEFINITION, .record = out};
+    assert(!out->size);
+    definition->authority_number = signer->authority_number;
+    definition_encode(definition, out);
+    sign_all(signer, &draft, 1);
+    return draft.id;
 }
 
 static int put_batch(struct client *client, const struct bytes *records, size_t count, bool follow)
