@@ -204,7 +204,8 @@ static void drop_from_job(struct table *table, struct table_job *job, struct tab
 // Returns the wall time from which a superseded record may be dropped, or INT64_MAX for any other.
 static int64_t old_ms(const struct table_record *record)
 {
-    if (!record->job || record->is_live)
+    if (!record->job || record->is_live ||
+        (record->kind == TABLE_RECORD_OUTLINE && record == table_job_outline(record->job)))
         return INT64_MAX;
     bool is_waiting = record->incarnation > record->job->incarnation && table_record_counts(record);
     // A definition ages from the job's last edit, because runs that were due by then may still need it.
@@ -310,7 +311,7 @@ static void drop(struct table *table, struct table_record *record)
 {
     if (record->job) {
         struct table_job *job = record->job;
-        if (record->is_live)
+        if (record->is_live || record->kind == TABLE_RECORD_OUTLINE)
             mark_job(table, job);
         drop_from_job(table, job, record);
         update_job(table, job);
@@ -367,7 +368,7 @@ static int add_to_job(struct table *table, struct table_record *record, struct t
 
     update_job(table, job);
     const struct table_record *kept = table_find_record(table, &id);
-    if (kept && kept->kind == TABLE_RECORD_DEFINITION)
+    if (kept && table_record_places_job(kept))
         // Report the job as changed even if a newer definition already exists, because this older one may
         // still apply to times in the past at which the job was due.
         mark_job(table, job);
@@ -408,7 +409,8 @@ static int arrival_verify(struct table *table, struct arrival *arrival, struct b
 {
     if (envelope_parse(input, &arrival->envelope) != 0)
         return TABLE_MALFORMED;
-    if (arrival->envelope.kind < ENVELOPE_DEFINITION || arrival->envelope.kind > ENVELOPE_SECRET)
+    if ((arrival->envelope.kind < ENVELOPE_DEFINITION || arrival->envelope.kind > ENVELOPE_SECRET) &&
+        arrival->envelope.kind != ENVELOPE_OUTLINE)
         return TABLE_WRONG_KIND;
     const struct authority_log_operator *signer =
         authority_log_find_operator(arrival->log, &arrival->envelope.signer);

@@ -380,12 +380,12 @@ bool table_job_update(struct table_job *job, struct fingerprint *live)
     return is_changed;
 }
 
-struct table_record *table_job_find_surplus(const struct table_job *job)
+static struct table_record *find_surplus(const struct table_job *job, enum table_record_kind kind)
 {
     struct table_record *lowest = NULL;
     size_t count = 0;
     for (struct table_record *record = job->records; record; record = record->next) {
-        if (!table_record_is_versioned(record) || record->is_live)
+        if (record->kind != kind || record->is_live)
             continue;
         lowest = record;
         count++;
@@ -393,7 +393,27 @@ struct table_record *table_job_find_surplus(const struct table_job *job)
     return count > TABLE_JOB_OLD_DEFINITION_COUNT_MAX ? lowest : NULL;
 }
 
+struct table_record *table_job_find_surplus(const struct table_job *job)
+{
+    struct table_record *surplus =
+        find_surplus(job, job->is_secret ? TABLE_RECORD_SECRET : TABLE_RECORD_DEFINITION);
+    return surplus ? surplus : find_surplus(job, TABLE_RECORD_OUTLINE);
+}
+
 // --- queries -----------------------------------------------------------------
+
+const struct table_record *table_job_outline(const struct table_job *job)
+{
+    const struct table_record *outline = find_first(job, TABLE_RECORD_OUTLINE);
+    if (!outline || outline->incarnation < job->incarnation)
+        return NULL;
+    const struct envelope envelope = table_record_envelope(outline);
+    const struct hash definition = envelope_neighbour(&envelope);
+    return !job->active || hash_equal(&definition, &job->active->id.hash) ||
+                   table_record_compare(outline, job->active) < 0
+               ? outline
+               : NULL;
+}
 
 bool table_job_is_paused(const struct table_job *job, int64_t wall_ms)
 {

@@ -73,9 +73,11 @@ void table_job_remove(struct table_job *job, struct table_record *record);
 // anything changed.
 bool table_job_update(struct table_job *job, struct fingerprint *live);
 // Returns the job's oldest superseded definition if the job has more than TABLE_JOB_OLD_DEFINITION_COUNT_MAX
-// superseded definitions. Otherwise returns NULL.
+// superseded definitions, and likewise for outlines. Otherwise returns NULL.
 struct table_record *table_job_find_surplus(const struct table_job *job);
 
+// Returns the job's newest outline, or NULL if there is none or a later definition or deletion is known.
+const struct table_record *table_job_outline(const struct table_job *job);
 // Returns true if the job has a pause that no resume has ended and that has not expired at `wall_ms`.
 bool table_job_is_paused(const struct table_job *job, int64_t wall_ms);
 // Returns the earliest pause that was over by `wall_ms` but lasted beyond `after_ms`, or NULL. Sets

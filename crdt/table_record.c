@@ -3,6 +3,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
 #include "proto/base/time_units.h"
+#include "proto/record/job_outline.h"
 #include "proto/record/secret_record.h"
 #include "proto/record/transient_job.h"
 
@@ -44,12 +45,19 @@ static uint64_t schedule_tag_of(const struct definition *definition)
     return bytes_load(tag.b, sizeof(uint64_t));
 }
 
-static int read_definition(struct bytes body, struct arena *arena, struct table_record_fields *fields)
+static int decode_version(const struct envelope *envelope, struct arena *arena, struct definition *ret)
+{
+    return (envelope->kind == ENVELOPE_OUTLINE ? outline_decode : definition_decode)(envelope->body, arena,
+                                                                                     ret);
+}
+
+static int read_definition(const struct envelope *envelope, struct arena *arena,
+                           struct table_record_fields *fields)
 {
     struct definition definition;
-    if (definition_decode(body, arena, &definition) != 0)
+    if (decode_version(envelope, arena, &definition) != 0)
         return TABLE_RECORD_MALFORMED;
-    fields->kind = TABLE_RECORD_DEFINITION;
+    fields->kind = envelope->kind == ENVELOPE_OUTLINE ? TABLE_RECORD_OUTLINE : TABLE_RECORD_DEFINITION;
     memcpy(fields->namespace_name, definition.namespace_name, NAME_SIZE);
     memcpy(fields->name, definition.name, NAME_SIZE);
     memcpy(fields->user, definition.user, NAME_SIZE);
@@ -140,7 +148,8 @@ static int read_fields(const struct envelope *envelope, struct arena *arena,
     *ret_fields = (struct table_record_fields){0};
     switch (envelope->kind) {
     case ENVELOPE_DEFINITION:
-        return read_definition(envelope->body, arena, ret_fields);
+    case ENVELOPE_OUTLINE:
+        return read_definition(envelope, arena, ret_fields);
     case ENVELOPE_SECRET:
         return read_secret(envelope->body, arena, ret_fields);
     case ENVELOPE_PAUSE:
@@ -171,16 +180,17 @@ struct permission_request table_record_request(const struct table_record_fields 
     static const char *const actions[] = {
         [TABLE_RECORD_DEFINITION] = SCOPE_DEFINE, [TABLE_RECORD_PAUSE] = SCOPE_PAUSE,
         [TABLE_RECORD_RESUME] = SCOPE_PAUSE,      [TABLE_RECORD_DELETE] = SCOPE_DEFINE,
-        [TABLE_RECORD_SECRET] = SCOPE_DEFINE,
+        [TABLE_RECORD_SECRET] = SCOPE_DEFINE,     [TABLE_RECORD_OUTLINE] = SCOPE_DEFINE,
     };
+    const bool places_job = fields->kind == TABLE_RECORD_DEFINITION || fields->kind == TABLE_RECORD_OUTLINE;
     if (fields->kind == TABLE_RECORD_RUN_REQUEST)
         return permission_for_run_request(fields->namespace_name, fields->user, fields->stamp,
                                           fields->authority_number);
     return (struct permission_request){
         .action = actions[fields->kind],
         .namespace_name = fields->namespace_name,
-        .user = fields->kind == TABLE_RECORD_DEFINITION ? fields->user : NULL,
-        .labels = fields->kind == TABLE_RECORD_DEFINITION ? &fields->where : NULL,
+        .user = places_job ? fields->user : NULL,
+        .labels = places_job ? &fields->where : NULL,
         .priority = fields->priority,
         .stamp = fields->stamp,
         .authority_number = fields->authority_number,
@@ -238,9 +248,23 @@ struct node_id table_record_signer(const struct table_record *record)
 
 void table_record_definition(const struct table_record *record, struct arena *arena, struct definition *ret)
 {
-    assert(record->kind == TABLE_RECORD_DEFINITION);
-    int outcome = definition_decode(table_record_envelope(record).body, arena, ret);
+    assert(table_record_places_job(record));
+    const struct envelope envelope = table_record_envelope(record);
+    int outcome = decode_version(&envelope, arena, ret);
     assert(outcome == 0);
+}
+
+bool table_record_outline(const struct table_record *record, const struct authority_log *log,
+                          struct buffer *out)
+{
+    const struct envelope envelope = table_record_envelope(record);
+    const struct public_key *key = authority_log_find_key(log, &envelope.signer);
+    return record->kind == TABLE_RECORD_DEFINITION && key && outline_derive(&envelope, &log->fleet, key, out);
+}
+
+bool table_record_places_job(const struct table_record *record)
+{
+    return record->kind == TABLE_RECORD_DEFINITION || record->kind == TABLE_RECORD_OUTLINE;
 }
 
 void table_record_pause(const struct table_record *record, struct arena *arena, struct pause *ret)

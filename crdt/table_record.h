@@ -20,6 +20,7 @@ enum table_record_kind {
     TABLE_RECORD_DELETE,
     TABLE_RECORD_RUN_REQUEST,
     TABLE_RECORD_SECRET,
+    TABLE_RECORD_OUTLINE, // only workers hold these; never live, and no part of the job's state
 };
 
 struct table_record {
@@ -47,7 +48,8 @@ struct table_record {
     uint8_t permission;      // enum permission, as of the last check against the authority log
     bool is_live;            // the record is in effect, so it is fingerprinted and synchronized with peers
     bool is_charged, is_charged_as_live, is_obsolete; // private to crdt/table_shares.c
-    uint8_t envelope[];                               // the signed bytes as received
+    bool has_outline;   // a definition that table_record_outline() has succeeded on; a cache
+    uint8_t envelope[]; // the signed bytes as received
 };
 
 // The fields decoded from a record body. Pointers are valid as long as the body and the arena.
@@ -95,6 +97,12 @@ void table_record_definition(const struct table_record *record, struct arena *ar
 void table_record_pause(const struct table_record *record, struct arena *arena, struct pause *ret);
 void table_record_run_request(const struct table_record *record, struct arena *arena,
                               struct run_request *ret);
+
+// Appends the signed outline of a definition to `out` (proto/record/job_outline.h). Returns false if it has
+// none.
+bool table_record_outline(const struct table_record *record, const struct authority_log *log,
+                          struct buffer *out);
+bool table_record_places_job(const struct table_record *record); // true for a definition or an outline
 
 // Sets whether the record is in effect and updates `live`, the fingerprint of all such records. Returns true
 // if the flag changed.

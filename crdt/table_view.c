@@ -27,7 +27,7 @@ static bool has_live(const struct table_job *job)
     for (const struct table_record *record = job->records; record; record = record->next)
         if (record->is_live)
             return true;
-    return false;
+    return table_job_outline(job) != NULL;
 }
 
 static struct table_job *job_after(const struct table *table, const struct table_job *job)

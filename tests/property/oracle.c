@@ -429,13 +429,7 @@ static enum expectation upstream_allows(const struct model *model, const struct 
     const struct fact *record = start->cause, *definition = start->definition;
     if (record->job != definition->upstream || record->node || (definition->needs_success && !record->is_ok))
         return MUST_NOT;
-    const enum expectation answer = has_say(model, record, true);
-    // A worker that lacks the upstream definition leaves other signers to the peers (see SECURITY.md).
-    const bool is_left_to_peers = oracle_is_worker(model, start->node) &&
-                                  oracle_is_member(model, record->signer) && record->signer != start->node &&
-                                  !record->is_forged &&
-                                  (model->is_partial || !oracle_job(model, record->job).definition);
-    return answer == MUST_NOT && is_left_to_peers ? MAY : answer;
+    return has_say(model, record, true);
 }
 
 static enum expectation cause_allows(const struct model *model, const struct start *start, unsigned labels)

@@ -8,11 +8,14 @@
 #include "crdt/record_queue.h"
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/join/join_sessions.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/workers/upstream_outlines.h"
 #include "proto/record/transient_job.h"
 
 #include <string.h>
@@ -33,12 +36,13 @@ static void reply_with_id(struct api *api, uint64_t client, const struct record_
 
 // Sends the record without its body, which the client does not need. The bodies of one key's records could
 // overflow the client's queue, and so prevent the key's revocation.
-static void reply_header(struct api *api, uint64_t client, const struct table_record *record)
+static void reply_header(struct api *api, uint64_t client, const struct record_id *id,
+                         const struct table_record *record)
 {
     uint8_t header[ENVELOPE_HEADER_SIZE] = {0};
     memcpy(header, record->envelope, sizeof header - sizeof(uint32_t)); // all but the size of the body
     header[1] = ENVELOPE_VERSION; // without the proof of a group signature
-    reply_with_id(api, client, &record->id, bytes_of(header, sizeof header));
+    reply_with_id(api, client, id, bytes_of(header, sizeof header));
 }
 
 // Sends the client the job and secret records that `signer` signed and that are still in effect. Run requests
@@ -50,8 +54,24 @@ static void reply_jobs(struct api *api, uint64_t client, const struct node_id *s
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));) {
             const struct node_id by = table_record_signer(record);
             if (record->is_live && node_id_equal(&by, signer) && record->incarnation < INT64_MAX / 2)
-                reply_header(api, client, record);
+                reply_header(api, client, &record->id, record);
         }
+}
+
+// Sends the ids of the signer's outlines that workers need, each with the header of its definition.
+static void reply_outlines(struct api *api, uint64_t client, const struct node_id *signer)
+{
+    for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));) {
+        const struct node_id by = job->active ? table_record_signer(job->active) : (struct node_id){0};
+        const struct table_job_key key = table_job_get_key(job);
+        char name[NAME_JOB_SIZE];
+        struct record_id id;
+        name_join_job(key.namespace_name, key.name, name);
+        if (node_id_equal(&by, signer) && job->incarnation < INT64_MAX / 2 &&
+            completions_may_reach_worker(api->ingest->sources, name) &&
+            outlines_find(api->self, job, &id) == OUTLINES_VALID)
+            reply_header(api, client, &id, job->active);
+    }
 }
 
 // Sends the node records signed by `signer`, and its invites with the records of the nodes that used them.
@@ -99,6 +119,7 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
         reply_transient(api, client, &signer);
     } else {
         reply_jobs(api, client, &signer);
+        reply_outlines(api, client, &signer);
         reply_nodes(api, client, &signer);
         reply_revocations(api, client, &signer);
     }

@@ -35,7 +35,7 @@ static bool concerns_runner(uint8_t kind)
 {
     return kind == ENVELOPE_AUTHORITY || kind == ENVELOPE_NODE || kind == ENVELOPE_DEFINITION ||
            kind == ENVELOPE_PAUSE || kind == ENVELOPE_DELETE || kind == ENVELOPE_RUN_REQUEST ||
-           kind == ENVELOPE_SECRET;
+           kind == ENVELOPE_SECRET || kind == ENVELOPE_OUTLINE;
 }
 
 // Returns true for the very first definition of a job, which is not forwarded to the runner until the runner
@@ -45,7 +45,9 @@ static bool is_fetched_on_demand(const struct ingest *ingest, const struct envel
                                  const struct record_id *id)
 {
     const struct table_record *record =
-        envelope->kind == ENVELOPE_DEFINITION ? table_find_record(&ingest->self->table, id) : NULL;
+        envelope->kind == ENVELOPE_DEFINITION || envelope->kind == ENVELOPE_OUTLINE
+            ? table_find_record(&ingest->self->table, id)
+            : NULL;
     return record && record->incarnation == 1 && record->version == 1;
 }
 
@@ -201,6 +203,22 @@ static int add_to_table(struct ingest *ingest, const struct envelope *envelope, 
                                                                           : INGEST_REFUSED;
 }
 
+// Only an attached worker keeps an outline. A peer gets one back when it has left the worker's view.
+static int add_outline(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
+                       struct ingest_result *result)
+{
+    if (origin == INGEST_CLIENT)
+        return refuse(result, "an outline is accepted only from a node");
+    if (origin == INGEST_DISK || fleet_is_attached(ingest->fleet, &ingest->self->id))
+        return add_to_table(ingest, envelope, origin, result);
+    const struct authority_log_operator *signer =
+        authority_log_find_operator(&ingest->self->authority, &envelope->signer);
+    if (!signer)
+        return INGEST_SIGNER_UNKNOWN;
+    const int outcome = envelope_verify(envelope, &ingest->self->fleet, &signer->key, NULL);
+    return outcome ? refuse(result, envelope_outcome_text(outcome)) : INGEST_KNOWN;
+}
+
 // Returns true if the record names a worker as its signer, and workers may not sign its kind. The worker is
 // reported only if the signature is its own.
 static bool is_refused_from_worker(struct ingest *ingest, const struct envelope *envelope)
@@ -246,6 +264,8 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
     case ENVELOPE_RUN_REQUEST:
     case ENVELOPE_SECRET:
         return add_to_table(ingest, envelope, origin, result);
+    case ENVELOPE_OUTLINE:
+        return add_outline(ingest, envelope, origin, result);
     case ENVELOPE_EVENT:
         return custom_events_add(ingest->sources, envelope->raw, origin, result);
     default:

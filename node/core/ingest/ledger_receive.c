@@ -94,7 +94,7 @@ static bool is_job_known(const struct ingest *ingest, const struct event_row *ro
     const struct table_job *job = jobs_row(ingest->jobs, row_job(row));
     uint64_t incarnation =
         row->kind == EVENT_ROW_CURSOR ? row->is.cursor.incarnation : row_occurrence(row)->incarnation;
-    if (signer_is_judged_by_peers(ingest->jobs, row_job(row)) &&
+    if ((!job || !job->active || job->is_withdrawn) && fleet_is_attached(ingest->fleet, &ingest->self->id) &&
         completions_is_upstream(ingest->sources, row_job(row), false))
         return true;
     return job && incarnation <= job->incarnation + max_ahead;

@@ -41,6 +41,17 @@ static void set_mark(struct ingest *ingest, struct table_job *row, bool is_withd
 
 // --- deleting ---
 
+// Deletes either the job's outlines, or all of its other records.
+static void delete_records(struct table *table, const struct table_job *row, bool are_outlines)
+{
+    for (const struct table_record *record = row->records; record;) {
+        const bool is_deleted = (record->kind == TABLE_RECORD_OUTLINE) == are_outlines;
+        if (is_deleted)
+            table_forget(table, &record->id);
+        record = is_deleted ? row->records : record->next;
+    }
+}
+
 // Deletes the withdrawn jobs whose history the peers have. Returns false if some must wait.
 static bool delete_jobs(struct ingest *ingest)
 {
@@ -61,8 +72,10 @@ static bool delete_jobs(struct ingest *ingest)
             is_done &= !row->is_withdrawn;
             continue;
         }
-        while (row->records)
-            table_forget(table, &row->records->id);
+        if (!table_job_outline(row))
+            delete_records(table, row, true);
+        delete_records(table, row, false);
+        table_set_withdrawn(table, row, false);
         store_mark(ingest, row, (struct bytes){0});
     }
     return is_done;
@@ -133,6 +146,9 @@ static void withdraw(struct ingest *ingest, const struct record_id *id)
         event_set_withdraw(&self->events, &id->hash);
     } else if (!row) {
         table_forget(&self->table, id);
+    } else if (record->kind == TABLE_RECORD_OUTLINE) {
+        if (record == table_job_outline(row))
+            delete_records(&self->table, row, true);
     } else if (!row->is_withdrawn && (!row->active || row->active == record)) {
         set_mark(ingest, row, true);
         anti_entropy_recheck(ingest->ledger);

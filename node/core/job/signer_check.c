@@ -45,6 +45,25 @@ static bool is_peer(const void *context, const char *name, const struct labels *
     return !is_worker;
 }
 
+// Returns the job's outline if this node lacks the definition of that version, or NULL.
+static const struct table_record *find_newer_outline(const struct jobs *jobs,
+                                                     const struct table_job *versions)
+{
+    const struct table_record *outline =
+        fleet_is_attached(jobs->fleet, &jobs->self->id) ? table_job_outline(versions) : NULL;
+    return outline && (!versions->active || versions->active->stamp != outline->stamp) ? outline : NULL;
+}
+
+// Returns true if this node has followed the job up to that incarnation.
+static bool can_judge(const struct table_job *versions, uint64_t incarnation)
+{
+
+    if (!versions->is_withdrawn && incarnation <= versions->incarnation)
+        return true;
+    const struct table_record *outline = table_job_outline(versions);
+    return outline && incarnation <= outline->incarnation;
+}
+
 // Returns the highest verdict among all versions of the job. A node that was offline or has joined since
 // lacks some of them. The versions that it has say until when those may have selected other nodes.
 // The versions of an earlier incarnation give no say on `incarnation`, which is 0 to ask about any.
@@ -60,7 +79,7 @@ static enum signer_verdict judge_by_versions(const struct table_job *versions, u
     for (const struct table_record *record = NULL;
          verdict != SIGNER_SELECTED && (record = table_job_next_record(versions, record));) {
         if (!table_record_counts(record) ||
-            (record->kind != TABLE_RECORD_DEFINITION && record->kind != TABLE_RECORD_DELETE))
+            (!table_record_places_job(record) && record->kind != TABLE_RECORD_DELETE))
             continue;
         const int64_t signed_ms = stamp_wall_ms(record->stamp);
         if (newer && (record->incarnation != newer->incarnation || record->version + 1 < newer->version))
@@ -69,7 +88,7 @@ static enum signer_verdict judge_by_versions(const struct table_job *versions, u
             recreated_ms = record->incarnation > subject ? signed_ms : 0;
         deleted_ms = recreated_ms ? recreated_ms : deleted_ms;
         selected_ms = 0;
-        if (record->kind == TABLE_RECORD_DEFINITION && record->incarnation >= incarnation) {
+        if (table_record_places_job(record) && record->incarnation >= incarnation) {
             CLEANUP(arena_deinit) struct arena arena = {0};
             struct definition definition;
             table_record_definition(record, &arena, &definition);
@@ -99,9 +118,9 @@ static enum signer_verdict judge_worker(const struct jobs *jobs, const char *nam
 {
     const struct job *job = jobs_find(jobs, name);
     const struct table_job *versions = job && job->row ? job->row : jobs_row(jobs, name);
-    if (!signer || !versions || incarnation > versions->incarnation)
+    if (!signer || !versions || (incarnation && !can_judge(versions, incarnation)))
         return SIGNER_NOT_YET;
-    if (job && job->row && versions->active) {
+    if (job && job->row && versions->active && !find_newer_outline(jobs, versions)) {
         const struct definition *current = jobs_definition(jobs, job);
         const enum signer_verdict verdict = signer_judge(statement, signer, current, INT64_MAX);
         if (verdict == SIGNER_SELECTED || (current->version == 1 && versions->incarnation == 1))
@@ -175,24 +194,18 @@ bool signer_is_limited(const struct jobs *jobs, const struct event_row *row)
     return !peer_until_ms || row_written_ms(row) - LIMIT_REPLACED_UNSIGNED_MS > peer_until_ms;
 }
 
-bool signer_is_judged_by_peers(const struct jobs *jobs, const char *job)
-{
-    if (!fleet_is_attached(jobs->fleet, &jobs->self->id))
-        return false;
-    const struct table_job *row = jobs_row(jobs, job);
-    return !row || !row->active || row->is_withdrawn;
-}
-
 enum signer_verdict signer_check(const struct jobs *jobs, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
-    if (of && row->kind != EVENT_ROW_CLAIM && signer_is_judged_by_peers(jobs, of->job))
-        return SIGNER_SELECTED;
+
     if (signer_is_limited(jobs, row)) {
         const enum signer_verdict verdict = check_worker_row(jobs, row);
-        // An attached worker never gets the versions that selected other workers only.
-        return verdict == SIGNER_NOT_YET && fleet_is_attached(jobs->fleet, &jobs->self->id) ? SIGNER_SELECTED
-                                                                                            : verdict;
+        // Of its own jobs, an attached worker never gets the versions that selected other workers only.
+        const struct table_job *own =
+            verdict == SIGNER_NOT_YET && fleet_is_attached(jobs->fleet, &jobs->self->id)
+                ? jobs_row(jobs, row_job(row))
+                : NULL;
+        return own && own->active && !own->is_withdrawn ? SIGNER_SELECTED : verdict;
     }
     if (!of || node_id_equal(&row->signer, &jobs->self->id))
         return SIGNER_SELECTED;
@@ -202,10 +215,10 @@ enum signer_verdict signer_check(const struct jobs *jobs, const struct event_row
     const struct directory_node *signer = directory_find(&jobs->self->directory, &row->signer);
     const struct job *job = jobs_find(jobs, of->job);
     const struct table_job *versions = job && job->row ? job->row : jobs_row(jobs, of->job);
-    if (!signer || !versions || of->incarnation > versions->incarnation)
+    if (!signer || !versions || !can_judge(versions, of->incarnation))
         return SIGNER_NOT_YET;
     // Nearly every record is decided by the current version, which needs no decoding.
-    if (job && job->row && versions->active &&
+    if (job && job->row && versions->active && !find_newer_outline(jobs, versions) &&
         ((job->spec.runs_anywhere && !signer->is_worker) ||
          signer_judge(&statement, signer, jobs_definition(jobs, job), INT64_MAX) == SIGNER_SELECTED))
         return SIGNER_SELECTED;

@@ -12,9 +12,6 @@ struct node_id;
 // than claims, results and skip records. A worker's row is SIGNER_NOT_YET if only a version of the job that
 // this node lacks could select it.
 enum signer_verdict signer_check(const struct jobs *jobs, const struct event_row *row);
-// Returns true if this node is an attached worker and the job is outside its view. It gets results of such a
-// job for the jobs that depend on it, and relies on the peers to send only those that count.
-bool signer_is_judged_by_peers(const struct jobs *jobs, const char *job);
 // Returns true if the row is a ledger item that a worker other than this node signed. A former peer's rows
 // are judged as a peer's until it must have heard of its new role (ledger/record_signer.h).
 bool signer_is_limited(const struct jobs *jobs, const struct event_row *row);

@@ -122,8 +122,10 @@ bool replication_send_needed(struct ledger *ledger, const struct node_id *to, co
 {
     bool is_sent = true;
     struct node_id signer = {0};
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         sync_prove_signer(ledger->net, to, envelopes[i], &signer);
+        sync_prove_versions(ledger->net, to, envelopes[i]);
+    }
     for (size_t at = 0; is_sent && at < count;) {
         CLEANUP(buffer_deinit) struct buffer body = {0};
         at += message_list_encode(envelopes + at, count - at, &body);

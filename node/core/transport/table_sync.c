@@ -10,10 +10,13 @@
 #include "gossip/members.h"
 #include "gossip/overload.h"
 #include "gossip/random.h"
+#include "node/core/event.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/hash_index.h"
 #include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"
 #include "proto/record/signed_envelope.h"
@@ -137,6 +140,56 @@ static void send_records(struct net *net, const struct node_id *to, const struct
             batch_add(&batch, record);
     }
     batch_flush(&batch);
+}
+
+static void send_outline(struct net *net, const struct node_id *to, const struct table_record *definition)
+{
+    CLEANUP(buffer_deinit) struct buffer outline = {0};
+    if (links_unread_size(net, to) < SYNC_UNREAD_SIZE_MAX &&
+        table_record_outline(definition, &net->self->authority, &outline))
+        (void)links_send_record(net, to, MESSAGE_RECORDS, buffer_view(&outline));
+}
+
+// Sends an attached worker the outlines among the records that it lacks.
+static void send_outlines(struct net *net, const struct node_id *to, const struct record_queue *missing)
+{
+    const struct directory_node *worker = find_attached(net, to);
+    CLEANUP(hash_index_deinit) struct hash_index unstored = {0};
+    for (size_t i = 0; worker && i < missing->count; i++)
+        if (!find_record(net, &missing->ids[i].hash).size)
+            hash_index_put(&unstored, bytes_load(missing->ids[i].hash.b, 8), 1);
+    if (!unstored.count)
+        return;
+    CLEANUP(view_set_deinit) struct view_set upstreams = views_list_upstreams(&net->views, worker);
+    for (size_t i = 0; i < upstreams.count; i++) {
+        const struct table_record *definition =
+            table_find_record(&net->self->table, &(struct record_id){upstreams.items[i].id});
+        const struct envelope envelope = table_record_envelope(definition);
+        const struct hash id = envelope_neighbour(&envelope);
+        if (hash_index_get(&unstored, bytes_load(id.b, 8)))
+            send_outline(net, to, definition);
+    }
+}
+
+void sync_prove_versions(struct net *net, const struct node_id *to, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct row_list items;
+    struct event_row row = {0};
+    if (!find_attached(net, to) || envelope_parse(record, &envelope) || envelope.kind != ENVELOPE_RESULT ||
+        row_list_decode(&envelope, &arena, &items))
+        return;
+    for (size_t i = 0; i < items.count; i++) {
+        char namespace_name[NAME_SIZE], name[NAME_SIZE];
+        row_list_get(&items, i, &row);
+        const struct table_record *version =
+            table_find_record(&net->self->table, &(struct record_id){row.is.result.definition});
+        if (version && version->job && version != version->job->active &&
+            name_split_job(row_job(&row), namespace_name, name) &&
+            version->job == table_find_job(&net->self->table, namespace_name, name))
+            send_outline(net, to, version);
+    }
 }
 
 void sync_send(struct net *net, const struct node_id *to, const struct hash *id)
@@ -403,9 +456,11 @@ bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes bo
     int outcome = reconcile_answer(&view, reader.rest, &answer, &missing);
     if (outcome == 0)
         send_repair(net, from, MESSAGE_RECONCILE, &answer);
-    if (outcome != RECONCILE_MALFORMED)
-        send_records(net, from, missing.ids, missing.count);
-    return outcome != RECONCILE_MALFORMED;
+    if (outcome == RECONCILE_MALFORMED)
+        return false;
+    send_outlines(net, from, &missing);
+    send_records(net, from, missing.ids, missing.count);
+    return true;
 }
 
 void sync_announced(struct net *net, const struct node_id *from, const struct hash *id)

@@ -63,6 +63,9 @@ void sync_send_proof(struct net *net, const struct node_id *to,
 // Call before sending `record`. If an attached worker needs it, sends the proof of the record's signer,
 // unless that is `*last`, which starts as zero and is updated.
 void sync_prove_signer(struct net *net, const struct node_id *to, struct bytes record, struct node_id *last);
+// Sends an attached worker the outlines of the replaced versions that the results in `record` name. Its view
+// has only the current ones.
+void sync_prove_versions(struct net *net, const struct node_id *to, struct bytes record);
 // Queues a record whose signer or invite is unknown, and asks the sender for the records that it depends on.
 void sync_wait(struct net *net, const struct node_id *from, struct bytes envelope);
 // Removes entry `at` from the records that wait for their signer to become known. Called once the record has

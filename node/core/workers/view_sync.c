@@ -95,7 +95,9 @@ static bool is_kept(const struct self *self, const struct view_set *view, const 
 {
     const struct table_record *record = table_find_record(&self->table, &(struct record_id){upload->id});
     const struct table_record *active =
-        record && record->job && !record->job->is_secret ? record->job->active : NULL;
+        record && record->job && !record->job->is_secret && record->kind != TABLE_RECORD_OUTLINE
+            ? record->job->active
+            : NULL;
     return active ? view_set_has(view, active->stamp, &active->id.hash)
                   : view_set_has(view, upload->stamp, &upload->id);
 }
@@ -180,6 +182,15 @@ static void send_revocations(struct net *net, const struct node_id *to, const st
             (void)links_send_record(net, to, MESSAGE_RECORDS, directory_record_bytes(record));
 }
 
+// Returns true if this peer has yet to hear of the version. Unlike a definition, an outline does not bring
+// it.
+static bool is_ahead(const struct table *table, const struct table_record_fields *outline)
+{
+    const struct table_job *row = table_find_job(table, outline->namespace_name, outline->name);
+    return !row || row->incarnation < outline->incarnation ||
+           (row->incarnation == outline->incarnation && row->active->version < outline->version);
+}
+
 void view_sync_on_upload(struct net *net, const struct node_id *from, const struct envelope *envelope,
                          const struct record_id *id, uint64_t ticket)
 {
@@ -191,6 +202,8 @@ void view_sync_on_upload(struct net *net, const struct node_id *from, const stru
         send_revocations(net, from, id);
         return;
     }
+    if (fields.kind == TABLE_RECORD_OUTLINE && is_ahead(&net->self->table, &fields))
+        return;
     if (fields.kind == TABLE_RECORD_DEFINITION) {
         send_cancellations(net, from, &fields);
         send_deletion(net, from, &fields);

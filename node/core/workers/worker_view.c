@@ -6,6 +6,7 @@
 #include "crdt/event_match.h"
 #include "crdt/secret_reach.h"
 #include "node/core/state/self.h"
+#include "node/core/workers/upstream_outlines.h"
 #include "proto/base/sorted_array.h"
 #include "proto/record/transient_job.h"
 
@@ -278,6 +279,20 @@ static bool listens_to(const struct self *self, const struct definition *definit
     return false;
 }
 
+static void add_upstreams(struct worker_views *views, struct view_set *set,
+                          const struct definition *definition)
+{
+    for (struct outlines_cursor at = {0}; outlines_next_upstream(&views->self->table, definition, &at);
+         views->effort++) {
+        struct record_id id;
+        const enum outlines_state state = outlines_find(views->self, at.row, &id);
+        if (state == OUTLINES_VALID)
+            add(set, at.row->active->stamp, &id);
+        else if (state == OUTLINES_NONE)
+            add_row(set, at.row);
+    }
+}
+
 // Adds what all workers of the job need.
 static void add_common(struct worker_views *views, struct view_set *set, struct table_job *row)
 {
@@ -285,6 +300,7 @@ static void add_common(struct worker_views *views, struct view_set *set, struct 
     const struct definition *definition = table_definition(&self->table, row);
     size_t event_count = 0;
     add_row(set, row);
+    add_upstreams(views, set, definition);
     for (const struct table_run_request *request = NULL; (request = next_request(views, row, request));)
         if (!request->body.target_count)
             add(set, request->record->stamp, &request->record->id);
@@ -409,6 +425,19 @@ bool views_allow(struct worker_views *views, const struct directory_node *worker
     return false;
 }
 
+struct view_set views_list_upstreams(struct worker_views *views, const struct directory_node *worker)
+{
+    const struct table *table = &views->self->table;
+    struct view_set set = {0};
+    for (const struct view_job *job = NULL; (job = next_job(views, worker, job));)
+        for (struct outlines_cursor at = {0};
+             outlines_next_upstream(table, table_definition(table, job->row), &at);)
+            if (at.row->active)
+                add(&set, at.row->active->stamp, &at.row->active->id);
+    sort(&set);
+    return set;
+}
+
 bool views_have_member_trigger(const struct worker_views *views)
 {
     return FIND_BY(views->jobs, views->job_count, has_member_trigger, &(bool){true}) != NULL;
@@ -436,9 +465,13 @@ struct view_set views_list_own(struct worker_views *views)
     struct view_set set = {0};
     add_set(&set, peers_of(views));
     add_proof(self, &set, &self->id);
-    for (const struct table_job *row = NULL; (row = table_next_entry(&self->table, row));)
+    for (const struct table_job *row = NULL; (row = table_next_entry(&self->table, row));) {
+        const struct table_record *outline = table_job_outline(row);
+        if (outline)
+            add(&set, outline->stamp, &outline->id);
         if (!row->is_withdrawn)
             add_row(&set, row);
+    }
     for (const struct table_run_request *request = NULL;
          (request = table_next_run_request(&self->table, request));)
         add(&set, request->record->stamp, &request->record->id);

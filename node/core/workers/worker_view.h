@@ -4,7 +4,8 @@
 // - the records that prove the worker itself and every node that is or was a peer;
 // - the jobs that select it, with their pauses and the run requests that do not name other nodes only. A
 //   transient job counts only if such a request starts it;
-// - the secrets that those jobs use, and the events that can trigger them.
+// - the secrets that those jobs use, and the events that can trigger them;
+// - the outlines of the jobs that they depend on (upstream_outlines.h).
 // Every node also has the whole authority log. Another worker's proof is sent along with a record that it
 // signed.
 //
@@ -47,6 +48,8 @@ uint64_t views_generation(const struct self *self); // changes whenever a view m
 struct view_set views_list(struct worker_views *views, const struct directory_node *worker);
 // Returns the digest of that list, in a time that does not depend on the size of the class's part.
 struct packet_fingerprint views_digest(struct worker_views *views, const struct directory_node *worker);
+// Lists the definitions of the jobs that the worker's jobs depend on. The caller frees the result.
+struct view_set views_list_upstreams(struct worker_views *views, const struct directory_node *worker);
 bool view_set_has(const struct view_set *set, uint64_t stamp, const struct hash *id);
 // Returns true if the record with this id may be sent to `worker` outside a sync: it is a version of one of
 // its jobs that selects it, or an event that triggered such a version.

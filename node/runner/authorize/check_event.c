@@ -17,6 +17,7 @@
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/watch/streams.h"
 #include "node/runner/watch/watchers_supervisor.h"
+#include "proto/record/job_outline.h"
 
 // Verifies a start caused by a boot trigger.
 static int verify_boot(struct check *check, const struct definition_trigger *trigger)
@@ -285,19 +286,30 @@ static int verify_upstream_cause(struct check *check, const struct definition_tr
                                                            : check_deny(check, REASON_UPSTREAM_OTHER_CAUSE);
 }
 
+// Decodes a version of an upstream job from its definition, or else from `outlines`.
+static bool decode_upstream(struct verified_records *verified, struct definition_cache *outlines,
+                            const struct hash *id, struct arena *arena, struct definition *ret)
+{
+    const struct definition_cache_entry *outline = definition_cache_find(outlines, id);
+    return definition_cache_decode(&verified->definitions, id, arena, ret) ||
+           (outline && !outline_decode(bytes_of(outline->body, outline->size), arena, ret));
+}
+
 // Judges an upstream result by the version that it names, which an edit or a deletion has replaced. `current`
 // is NULL if the job is deleted.
 static enum signer_verdict judge_by_own_version(const struct check *check, const struct proofs_result *result,
-                                                const struct rollback_entry *latest,
-                                                const struct definition *current)
+                                                uint64_t incarnation, const struct definition *current)
 {
     struct verified_records *verified = check->context->verified;
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition own;
-    if (!definition_cache_decode(&verified->definitions, &result->definition, &arena, &own) ||
-        rollback_find(&verified->rollback, own.namespace_name, own.name) != latest)
+    char job[NAME_JOB_SIZE];
+    if (!decode_upstream(verified, &verified->outlined, &result->definition, &arena, &own))
         return SIGNER_REFUSED;
-    int64_t until_ms = own.incarnation + 1 == rollback_incarnation(latest) ? INT64_MAX : 0;
+    name_join_job(own.namespace_name, own.name, job);
+    if (strcmp(job, result->job) != 0)
+        return SIGNER_REFUSED;
+    int64_t until_ms = own.incarnation + 1 == incarnation ? INT64_MAX : 0;
     if (current)
         until_ms =
             stamp_wall_ms(own.incarnation == current->incarnation ? current->nodes_since : current->since);
@@ -305,7 +317,7 @@ static enum signer_verdict judge_by_own_version(const struct check *check, const
 }
 
 // Checks that the signer of an upstream result has a say on that job (ledger/record_signer.h). The rollback
-// guard names the job's current definition, so the network process cannot present an older one in its place.
+// guard names the job's current version, so the network process cannot present an older one in its place.
 static int verify_upstream_signer(struct check *check, const struct proofs_result *result)
 {
     struct verified_records *verified = check->context->verified;
@@ -319,22 +331,17 @@ static int verify_upstream_signer(struct check *check, const struct proofs_resul
     // run.
     if (result->statement.is_open_to_all && !signer->is_worker)
         return 0;
-    const struct rollback_entry *latest = name_split_job(result->job, namespace_name, name)
-                                              ? rollback_find(&verified->rollback, namespace_name, name)
-                                              : NULL;
-    const bool exists = latest && rollback_incarnation(latest) % 2;
-    // A worker may not read a job that runs elsewhere, so the peers judge its signers. This node's own key,
-    // which the network process holds, still has no say.
-    if (check->self->is_worker && (!exists || latest->definition.is_withdrawn) &&
-        !node_id_equal(&result->signer, &verified->self))
-        return 0;
+    const struct rollback_newest latest =
+        name_split_job(result->job, namespace_name, name)
+            ? rollback_find_newest(&verified->rollback, namespace_name, name)
+            : (struct rollback_newest){0};
+    const bool exists = latest.incarnation % 2;
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition current;
-    if (exists &&
-        !definition_cache_decode(&verified->definitions, &latest->definition.by.id, &arena, &current))
-        return check_need(check, &latest->definition.by.id);
+    if (exists && !decode_upstream(verified, &verified->outlines, &latest.id, &arena, &current))
+        return check_need(check, &latest.id);
     if ((exists && signer_counts(signer_judge(&result->statement, signer, &current, INT64_MAX))) ||
-        (latest && signer_counts(judge_by_own_version(check, result, latest, exists ? &current : NULL))))
+        signer_counts(judge_by_own_version(check, result, latest.incarnation, exists ? &current : NULL)))
         return 0;
     return check_deny(check, REASON_UPSTREAM_SIGNER_REFUSED, signer->name, result->job);
 }

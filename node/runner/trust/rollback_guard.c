@@ -15,10 +15,14 @@ enum {
     FORMAT = 2,
 };
 
-static void hash_name(const char *namespace_name, const char *name, bool is_secret, uint8_t out[16])
+// The hash tags that keep the three kinds of names apart
+static const char JOB[] = "katydid-floor-1", SECRET[] = "katydid-floor-secret-1",
+                  OUTLINE[] = "katydid-floor-outline-1";
+
+static void hash_name(const char *namespace_name, const char *name, const char *tag, uint8_t out[16])
 {
     struct hasher hasher;
-    hasher_start(&hasher, is_secret ? "katydid-floor-secret-1" : "katydid-floor-1");
+    hasher_start(&hasher, tag);
     hasher_add_text(&hasher, namespace_name);
     hasher_add_text(&hasher, name);
     struct hash hash = hasher_finish(&hasher);
@@ -106,12 +110,12 @@ static struct rollback_entry *get(struct rollback_guard *guard, const uint8_t jo
 }
 
 static struct rollback_entry *get_named(struct rollback_guard *guard, const char *namespace_name,
-                                        const char *name, bool is_secret)
+                                        const char *name, const char *tag)
 {
     uint8_t job[16];
-    hash_name(namespace_name, name, is_secret, job);
+    hash_name(namespace_name, name, tag, job);
     struct rollback_entry *entry = get(guard, job);
-    if (entry && !is_secret && transient_is_job(name)) {
+    if (entry && tag != SECRET && transient_is_job(name)) {
         entry->expires_ms = transient_expires_ms(name);
         guard->next_expiry_ms = MIN_OF(guard->next_expiry_ms, entry->expires_ms);
     }
@@ -122,7 +126,7 @@ const struct rollback_entry *rollback_find(const struct rollback_guard *guard, c
                                            const char *name)
 {
     uint8_t job[16];
-    hash_name(namespace_name, name, false, job);
+    hash_name(namespace_name, name, JOB, job);
     return find(guard, job);
 }
 
@@ -130,7 +134,7 @@ const struct rollback_entry *rollback_find_secret(const struct rollback_guard *g
                                                   const char *namespace_name, const char *name)
 {
     uint8_t secret[16];
-    hash_name(namespace_name, name, true, secret);
+    hash_name(namespace_name, name, SECRET, secret);
     return find(guard, secret);
 }
 
@@ -451,6 +455,23 @@ static int compare(const struct rollback_definition *a, const struct rollback_de
     return memcmp(a->by.id.b, b->by.id.b, sizeof a->by.id.b);
 }
 
+struct rollback_newest rollback_find_newest(const struct rollback_guard *guard, const char *namespace_name,
+                                            const char *name)
+{
+    uint8_t key[16];
+    hash_name(namespace_name, name, OUTLINE, key);
+    const struct rollback_entry *job = rollback_find(guard, namespace_name, name),
+                                *outline = find(guard, key);
+    struct rollback_definition newest = job ? job->definition : (struct rollback_definition){0};
+    newest.by.id = (struct hash){0}; // an outline wins against its own definition, which may be withdrawn
+    const bool is_outlined = outline && compare(&outline->definition, &newest) > 0;
+    const struct rollback_entry *winner = is_outlined ? outline : job;
+    if (!winner)
+        return (struct rollback_newest){0};
+    return (struct rollback_newest){
+        MAX_OF(winner->definition.incarnation, job ? job->deleted.incarnation : 0), winner->definition.by.id};
+}
+
 // Makes `candidate` the entry's definition if it is newer. `entry` is NULL if the guard is full.
 static int advance(struct rollback_guard *guard, struct rollback_entry *entry,
                    const struct rollback_definition *candidate)
@@ -472,7 +493,15 @@ int rollback_define(struct rollback_guard *guard, const struct definition *defin
 {
     const struct rollback_definition candidate = {definition->incarnation, definition->version,
                                                   definition->stamp, *by, false};
-    return advance(guard, get_named(guard, definition->namespace_name, definition->name, false), &candidate);
+    return advance(guard, get_named(guard, definition->namespace_name, definition->name, JOB), &candidate);
+}
+
+int rollback_outline(struct rollback_guard *guard, const struct definition *outline,
+                     const struct rollback_signed *by)
+{
+    const struct rollback_definition candidate = {outline->incarnation, outline->version, outline->stamp, *by,
+                                                  false};
+    return advance(guard, get_named(guard, outline->namespace_name, outline->name, OUTLINE), &candidate);
 }
 
 int rollback_set_secret(struct rollback_guard *guard, const struct secret *secret,
@@ -480,14 +509,14 @@ int rollback_set_secret(struct rollback_guard *guard, const struct secret *secre
 {
     const struct rollback_definition candidate = {secret->incarnation, secret->version, secret->stamp, *by,
                                                   false};
-    return advance(guard, get_named(guard, secret->namespace_name, secret->name, true), &candidate);
+    return advance(guard, get_named(guard, secret->namespace_name, secret->name, SECRET), &candidate);
 }
 
 int rollback_delete(struct rollback_guard *guard, const struct removal *removal,
                     const struct rollback_signed *by)
 {
     struct rollback_entry *entry =
-        get_named(guard, removal->namespace_name, removal->name, removal->is_secret);
+        get_named(guard, removal->namespace_name, removal->name, removal->is_secret ? SECRET : JOB);
     if (!entry)
         return ROLLBACK_FULL;
     if (removal->incarnation <= entry->deleted.incarnation)
@@ -532,7 +561,7 @@ static int add_lifts(struct rollback_entry *entry, const struct pause *resume,
 
 int rollback_pause(struct rollback_guard *guard, const struct pause *pause, const struct rollback_signed *by)
 {
-    struct rollback_entry *entry = get_named(guard, pause->namespace_name, pause->name, false);
+    struct rollback_entry *entry = get_named(guard, pause->namespace_name, pause->name, JOB);
     if (!entry)
         return ROLLBACK_FULL;
     if (pause->incarnation < rollback_incarnation(entry))

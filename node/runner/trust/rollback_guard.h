@@ -7,6 +7,7 @@
 // and deletes become void unless the revocation lists them (crdt/permission_check.h), and the network process
 // resends the records that they had replaced.
 // Secrets are protected in the same way, under names of their own, with the secret record as the definition.
+// So are the outlines of upstream jobs (proto/record/job_outline.h).
 // These are the rules of crdt/table_job_merge.h in compact form: a name costs about 200 bytes, because
 // definitions are not stored here.
 //
@@ -100,8 +101,18 @@ bool rollback_has_definition(const struct rollback_guard *guard, const struct ha
 uint64_t rollback_incarnation(const struct rollback_entry *entry);
 bool rollback_is_paused(const struct rollback_entry *entry, int64_t wall_ms);
 
+struct rollback_newest {
+    uint64_t incarnation; // see rollback_incarnation()
+    struct hash id;       // of a definition or an outline, if the job exists
+};
+// Returns the newest state of a job, by its outlines too.
+struct rollback_newest rollback_find_newest(const struct rollback_guard *guard, const char *namespace_name,
+                                            const char *name);
+
 int rollback_define(struct rollback_guard *guard, const struct definition *definition,
                     const struct rollback_signed *by) WARN_UNUSED;
+int rollback_outline(struct rollback_guard *guard, const struct definition *outline,
+                     const struct rollback_signed *by) WARN_UNUSED;
 int rollback_set_secret(struct rollback_guard *guard, const struct secret *secret,
                         const struct rollback_signed *by) WARN_UNUSED;
 int rollback_delete(struct rollback_guard *guard, const struct removal *removal,

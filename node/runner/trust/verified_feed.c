@@ -7,6 +7,7 @@
 #include "node/ledger/row_accessors.h"
 #include "node/runner/trust/verified_records.h"
 #include "proto/reason/reason.h"
+#include "proto/record/job_outline.h"
 
 enum { OTHER_RECORD_COUNT_MAX = BOUND(16384, 8) };
 
@@ -161,6 +162,23 @@ static int feed_definition(struct input *input, const struct rollback_signed *by
     return handle_outcome(input, outcome);
 }
 
+// Verifies and caches an outline, with the same shortcut as feed_definition().
+static int feed_outline(struct input *input, const struct rollback_signed *by)
+{
+    struct verified_records *verified = input->verified;
+    struct definition outline;
+    if (!rollback_has_definition(&verified->rollback, &by->id) && !verify(input))
+        return 0;
+    if (outline_decode(input->envelope.body, &input->arena, &outline) != 0)
+        return refuse(input, "the outline is malformed");
+    if (!is_permitted(input, permission_for_definition(&outline)))
+        return 0;
+    const struct hash definition = envelope_neighbour(&input->envelope);
+    definition_cache_add(&verified->outlines, &by->id, &input->envelope);
+    definition_cache_add(&verified->outlined, &definition, &input->envelope);
+    return handle_outcome(input, rollback_outline(&verified->rollback, &outline, by));
+}
+
 // Verifies and caches a secret record, with the same shortcut as feed_definition().
 static int feed_secret(struct input *input, const struct rollback_signed *by)
 {
@@ -268,6 +286,8 @@ static int feed(struct input *input)
         return feed_node(input);
     case ENVELOPE_DEFINITION:
         return feed_definition(input, &by);
+    case ENVELOPE_OUTLINE:
+        return feed_outline(input, &by);
     case ENVELOPE_SECRET:
         return feed_secret(input, &by);
     case ENVELOPE_PAUSE:

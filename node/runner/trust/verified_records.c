@@ -194,6 +194,8 @@ void verified_close(struct verified_records *verified)
     proofs_deinit(&verified->proofs);
     rollback_close(&verified->rollback);
     definition_cache_deinit(&verified->definitions);
+    definition_cache_deinit(&verified->outlines);
+    definition_cache_deinit(&verified->outlined);
     definition_cache_deinit(&verified->secrets);
 }
 

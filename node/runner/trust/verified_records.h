@@ -33,8 +33,10 @@ struct verified_records {
     struct append_log node_file;
     struct rollback_guard rollback;
     struct definition_cache definitions;
-    struct definition_cache secrets; // still encrypted
-    struct directory others;         // other nodes that sign events and results; in memory only
+    struct definition_cache outlines; // by their own ids
+    struct definition_cache outlined; // the same, by the definition ids that their signers claim
+    struct definition_cache secrets;  // still encrypted
+    struct directory others;          // other nodes that sign events and results; in memory only
     struct proofs proofs;
 };
 

@@ -2,6 +2,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "proto/local/runner_frame.h"
+#include "proto/record/job_outline.h"
 #include "proto/record/transient_job.h"
 #include "tests/sim/world/sim.h"
 #include "tests/sim/world/sim_node.h"
@@ -285,6 +286,15 @@ static void list_replaced(struct sim *sim, struct sim_name *name, int64_t until_
     item->until_ms = until_ms;
 }
 
+// Only workers use outlines, so other fleets cover the signatures of 1.0.
+static bool has_workers(const struct sim *sim)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->nodes[i]->identity->is_worker)
+            return true;
+    return false;
+}
+
 struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
 {
     struct sim_name *name = find_or_add(sim, job->name);
@@ -318,7 +328,11 @@ struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
     }
     definition.schedule_version = name->schedule_version;
     definition.since = name->since;
-    record.id = support_sign_definition(&sim->fleet->operator_, &definition, &record.envelope);
+    struct envelope_draft draft = {.kind = ENVELOPE_DEFINITION, .record = &record.envelope};
+    definition_encode(&definition, &record.envelope);
+    (has_workers(sim) && !job->lacks_outline ? outline_sign_all : envelope_sign_all)(&sim->fleet->operator_,
+                                                                                     &draft, 1);
+    record.id = draft.id;
     name->definition = record.id.hash;
     remember(sim, name);
     return record;

@@ -51,6 +51,7 @@ struct sim_job {
     const char *not_node, *prefer; // node names, or NULL
     struct labels where;
     enum definition_workers workers;
+    bool lacks_outline;     // signed as by version 1.0
     int64_t nodes_since_ms; // when an edit last changed which nodes are selected, or 0
     const char *needs;      // required feature, or NULL
     uint32_t retry_times;

@@ -529,6 +529,7 @@ static void sign_plain(const struct plain *plain)
     case TABLE_RECORD_RUN_REQUEST:
         put(support_run_request(&fx, signer, name, plain->at_ms));
         break;
+    case TABLE_RECORD_OUTLINE:
     case TABLE_RECORD_SECRET:
         fail_msg("secrets are not drawn here");
     }

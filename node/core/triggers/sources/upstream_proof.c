@@ -84,6 +84,16 @@ static void prove_signer(struct trigger_sources *sources, const struct completio
         runner_feed_record(sources->self, &current->id.hash);
     if (!current || !hash_equal(&current->id.hash, &item->definition))
         runner_feed_record(sources->self, &item->definition);
+    const struct table_record *newest = upstream ? table_job_outline(upstream) : NULL;
+    for (const struct table_record *record = upstream ? upstream->records : NULL; record;
+         record = record->next) {
+        if (record->kind != TABLE_RECORD_OUTLINE || !table_record_counts(record))
+            continue;
+        const struct envelope outline = table_record_envelope(record);
+        const struct hash definition = envelope_neighbour(&outline);
+        if (record == newest || hash_equal(&definition, &item->definition))
+            runner_feed_bytes(sources->self, outline.raw);
+    }
 }
 
 bool completions_prove(struct trigger_sources *sources, const struct job *job, const struct attempts_key *key)

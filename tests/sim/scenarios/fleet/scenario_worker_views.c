@@ -6,6 +6,7 @@
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_hostile.h"
+#include "tests/sim/world/sim_malicious.h"
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -404,6 +405,67 @@ static const struct definition_trigger AFTER_A = {
 static const struct definition_trigger AFTER_B = {
     .kind = DEFINITION_AFTER, .jobs = A_AND_B + 1, .job_count = 1};
 
+static void forge_success(struct sim *sim, size_t forger)
+{
+    struct ledger_result result = {.occurrence =
+                                       sim_malicious_due(sim->nodes[0], "main/b", sim_wall_ms(sim))};
+    sim_malicious_result(sim->nodes[forger], sim->nodes[SPY], &result);
+    sim_run(sim, SECONDS(3));
+}
+
+static void worker_judges_the_signer_of_an_upstream_result(void **state)
+{
+    (void)state;
+    for (size_t is_old = 0; is_old < 2; is_old++) {
+        struct sim *sim = begin(1);
+        struct sim_job upstream = {.name = "b", .node = "n2", .lacks_outline = is_old, .work = {MARKER}};
+        define(sim, upstream);
+        define(sim, (struct sim_job){.name = "a", .node = "n4", .waits = &AFTER_B});
+        scenario_until(sim, "2026-09-22 10:01:10");
+        forge_success(sim, 2);
+        assert_int_equal(scenario_starts(sim, "a"), 1);
+        assert_int_equal(marker_counts[SPY] > 0, is_old);
+        upstream.lacks_outline = false;
+        define(sim, upstream);
+        sim_run(sim, SECONDS(30));
+        assert_null(table_find_job(&sim->nodes[SPY]->core->self.table, "main", "b")->active);
+        sim_node_power_cut(sim->nodes[SPY]);
+        sim_node_switch_on(sim->nodes[SPY]);
+        scenario_until(sim, "2026-09-22 10:02:10");
+        forge_success(sim, 2);
+        assert_int_equal(scenario_starts(sim, "a"), 2);
+        expect_agreement(sim);
+        scenario_delete(sim->nodes[0], "a");
+        sim_run(sim, SECONDS(30));
+        assert_false(holds(sim->nodes[SPY], "b"));
+        scenario_end(sim);
+    }
+}
+
+static void upstream_run_outlasts_its_version(void **state)
+{
+    (void)state;
+    static const char *const moves[][2] = {{"n5", "n6"}, {"n4", "n2"}, {"n2", "n4"}, {"n5", NULL}};
+    for (size_t i = 0; i < COUNT_OF(moves); i++) {
+        struct sim *sim = begin(i);
+        struct sim_job job = {
+            .name = "b", .node = moves[i][0], .at_ms = sim_wall_ms(sim) + 5000, .work = {"for=40000"}};
+        define(sim, job);
+        sim_run(sim, SECONDS(10));
+        job.node = moves[i][1];
+        job.nodes_since_ms = sim_wall_ms(sim);
+        if (job.node)
+            define(sim, job);
+        else
+            scenario_delete(sim->nodes[0], "b");
+        define(sim, (struct sim_job){.name = "a", .node = "n4", .waits = &AFTER_B});
+        sim_run(sim, SECONDS(80));
+        assert_int_equal(scenario_starts(sim, "a"), 1);
+        expect_agreement(sim);
+        scenario_end(sim);
+    }
+}
+
 static void cycle_across_workers_is_throttled(void **state)
 {
     (void)state;
@@ -628,6 +690,8 @@ int main(int count, char **arguments)
         cmocka_unit_test(causes_pass_between_workers),
         cmocka_unit_test(restarted_worker_is_asked_before_its_first_heartbeat),
         cmocka_unit_test(cancellation_reaches_a_withdrawn_job),
+        cmocka_unit_test(worker_judges_the_signer_of_an_upstream_result),
+        cmocka_unit_test(upstream_run_outlasts_its_version),
         cmocka_unit_test(cycle_across_workers_is_throttled),
         cmocka_unit_test(each_skipped_run_of_a_worker_triggers),
         cmocka_unit_test(peers_report_an_overdue_join_of_workers),

@@ -16,6 +16,7 @@
 #include "node/os/clock.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/ballot.h"
+#include "proto/record/job_outline.h"
 #include "tests/unit/support/runner/support_attack.h"
 
 #define BIT(kind) (1u << (kind))
@@ -383,6 +384,39 @@ static void repeated_summary_needs_a_signer_that_may_run_the_job(void **state)
     support_attack_started(runner, &start);
 }
 
+static bool feed_outline(struct support_runner *runner, const struct definition *definition, bool is_altered)
+{
+    CLEANUP(buffer_deinit) struct buffer record = {0}, outline = {0};
+    struct envelope envelope;
+    definition_encode(definition, &record);
+    outline_sign_all(&runner->alice, &(struct envelope_draft){.kind = ENVELOPE_DEFINITION, .record = &record},
+                     1);
+    assert_int_equal(envelope_parse(buffer_view(&record), &envelope), 0);
+    assert_true(outline_derive(&envelope, &runner->alice.fleet, &runner->alice.key, &outline));
+    assert_null(memmem(outline.data, outline.size, "private", 7));
+    outline.data[ENVELOPE_HEADER_SIZE + 2] ^= is_altered;
+    return support_runner_feed(runner, buffer_view(&outline));
+}
+
+static void newest_outline_decides_who_may_run_the_job(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    const struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
+    struct definition anywhere = support_runner_definition(runner, "up", "private"), pinned = anywhere;
+    strcpy(pinned.node, "elsewhere");
+    anywhere.version = 2;
+    pinned.version = 3;
+    assert_true(feed_outline(runner, &pinned, false) && feed_outline(runner, &anywhere, false));
+    anywhere.version = 4;
+    assert_false(feed_outline(runner, &anywhere, true));
+    start.cause_record = occurrence_of(&result);
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "no known definition lets it run");
+    assert_true(feed_outline(runner, &anywhere, false));
+    support_attack_started(runner, &start);
+}
+
 static void result_of_a_deleted_job_needs_its_definition(void **state)
 {
     struct support_runner *runner = *state;
@@ -489,6 +523,7 @@ int main(int argc, char **argv)
         TEST(single_job_does_not_take_the_cause_of_a_repeated_run),
         TEST(repeated_summary_needs_a_signer_that_may_run_the_job),
         TEST(result_of_a_deleted_job_needs_its_definition),
+        TEST(newest_outline_decides_who_may_run_the_job),
         TEST(one_upstream_due_time_is_one_run_to_the_voters),
         TEST(fan_in_needs_all_upstream_results),
         TEST(dependent_starts_are_rate_limited_per_hour),
