@@ -11,6 +11,7 @@
 #include "node/cli/doctor/not_run_check.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
+#include "proto/record/job_outline.h"
 
 enum {
     FAILURE_COUNT_MAX = 2000, // unsuccessful runs fetched from the whole fleet
@@ -23,13 +24,31 @@ struct survey {
     struct queues queues;
     struct job_facts *jobs; // owned; sorted by job name
     size_t count, capacity;
+    struct buffer worker_upstreams; // the patterns that jobs for workers depend on, each ending with a NUL
 };
+
+static bool has_outline(const struct trust *trust, const struct job_view *view)
+{
+    CLEANUP(buffer_deinit) struct buffer unused = {0};
+    struct envelope envelope;
+    return !envelope_parse(view->row->definition, &envelope) &&
+           outline_derive(&envelope, &trust->log.fleet, authority_log_find_key(&trust->log, &envelope.signer),
+                          &unused);
+}
 
 static int add_job(void *context, const struct job_view *view)
 {
     struct survey *survey = context;
-    if (view->row)
-        facts_init(APPEND(survey->jobs, survey->count, survey->capacity), survey->doctor, view);
+    const struct definition *definition = &view->signed_.definition;
+    if (!view->row)
+        return COMMAND_DONE;
+    struct job_facts *facts = APPEND(survey->jobs, survey->count, survey->capacity);
+    facts_init(facts, survey->doctor, view);
+    facts->has_outline = has_outline(&survey->trust, view);
+    for (size_t i = 0; definition_allows_workers(definition) && i < definition->trigger_count; i++)
+        for (size_t k = 0; k < definition->triggers[i].job_count; k++)
+            buffer_add(&survey->worker_upstreams, definition->triggers[i].jobs[k],
+                       strlen(definition->triggers[i].jobs[k]) + 1);
     return COMMAND_DONE;
 }
 
@@ -299,6 +318,26 @@ static int examine_one(struct survey *survey)
     return status == COMMAND_DONE ? print_failure("the job was added a moment ago; try again") : status;
 }
 
+// Reports the upstream jobs that workers get whole (core/workers/upstream_outlines.h).
+static void check_outlines(const struct survey *survey)
+{
+    const char *patterns = (const char *)survey->worker_upstreams.data;
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct job_facts *facts = &survey->jobs[i];
+        bool is_exposed = false;
+        for (size_t at = 0; !facts->has_outline && at < survey->worker_upstreams.size;
+             at += strlen(patterns + at) + 1)
+            is_exposed |= name_glob(patterns + at, facts->job);
+        if (!is_exposed)
+            continue;
+        report_add(&survey->doctor->report, &(struct report_finding){.kind = "version"},
+                   "%s was signed by version 1.0, so the workers of its downstream jobs can read it; any "
+                   "edit ends that",
+                   name_short_job(facts->job));
+        report_command(&survey->doctor->report, "katydid edit %s", name_short_job(facts->job));
+    }
+}
+
 static int examine_all(struct survey *survey)
 {
     if (survey->count)
@@ -309,6 +348,7 @@ static int examine_all(struct survey *survey)
         return examine_one(survey);
     if (survey->count)
         examine_fleet(survey);
+    check_outlines(survey);
     return COMMAND_DONE;
 }
 
@@ -323,6 +363,7 @@ int job_check_all(struct doctor_context *doctor, const struct command_line *line
     while (survey.count)
         facts_deinit(&survey.jobs[--survey.count]);
     free(survey.jobs);
+    buffer_deinit(&survey.worker_upstreams);
     queues_deinit(&survey.queues);
     trust_close(&survey.trust);
     return status;

@@ -156,10 +156,17 @@ class WorkerViews(fleet_case.FleetCase):
         self.assertNotRegex(" ".join(new.run("doctor", status=None).stdout.split()), "only their own jobs|version on all nodes")
         for status, *command in (1, "role", "new", "peer"), (4, "role", "other", "peer"), (1, "backup", self.fleet.path("backup")):
             self.assertIn(" a peer", new.run(*command, status=status).stderr)
+        old.run("set", "second", "--note", "signed by 1.0")
+        self.await_jobs(new, "first", "second", "third")
+        self.assertIn("katydid edit second", peer.run("doctor", status=None).stdout)
+        run_chain(2)
+        peer.run("set", "second", "--note", "signed again")
+        self.assertNotIn("katydid edit", peer.run("doctor", status=None).stdout)
         old.binary = None
         old.run("restart")
         self.await_jobs(old, "second")
-        run_chain(2)
+        self.await_jobs(new, "first", "third")
+        run_chain(3)
         self.assertEqual(peer.status()["problems"], [])
         old.stop()
         database, mirror = (f"{old.directory}/net/{name}" for name in ("katydid.db", "mirror"))
