@@ -130,7 +130,8 @@
     ROW(NO_NODE_KNOWS_ZONE, OTHER, "no node knows the time zone {zone}; install or update tzdata") \
     ROW(NO_PEER_ONLINE, OTHER, \
         "no peer is online, so workers run only their pinned and `--spread all` jobs and no alert is sent|; " \
-        "start a peer, or promote a node with `katydid role NODE peer`") \
+        "start a peer, or promote a node with `katydid role NODE peer`. If the peers were replaced, " \
+        "start this agent with `--seed` and the address of a new one") \
     ROW(NO_NODE_HAS_LABEL, OTHER, "no node has {label}") \
     ROW(NODE_UNKNOWN, OTHER, "{node} is not in the fleet") \
     ROW(NODE_LACKS_LABEL, OTHER, "{node} does not have {key}={value}") \
