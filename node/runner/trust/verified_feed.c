@@ -368,8 +368,8 @@ static const char *read_result(const struct envelope *envelope, const struct fra
     return NULL;
 }
 
-// Verifies that a current node of the fleet signed an upstream result. Returns NULL, or the reason for
-// refusing it.
+// Verifies that a node of the fleet signed an upstream result. Returns NULL, or the reason for refusing it.
+// An expelled node's result is kept, so that the start is denied instead of waiting for its proof.
 static const char *verify_result(const struct verified_records *verified, const struct frame *frame,
                                  struct proofs_result *ret_result)
 {
@@ -379,7 +379,7 @@ static const char *verify_result(const struct verified_records *verified, const 
         return envelope_outcome_text(malformed);
     if (envelope.kind != ENVELOPE_RESULT && envelope.kind != ENVELOPE_SKIP)
         return "the record is not a result or skip record";
-    const struct directory_node *node = verified_find_node(verified, &envelope.signer);
+    const struct directory_node *node = verified_node(verified, &envelope.signer);
     if (!node)
         return "the record is not signed by a known node";
     int outcome = envelope_verify(&envelope, &verified->pin.fleet, &node->key, NULL);

@@ -466,6 +466,33 @@ static void upstream_run_outlasts_its_version(void **state)
     }
 }
 
+static void count_denied(const struct control_reply *reply, void *count)
+{
+    *(size_t *)count += reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_DENIED;
+}
+
+static void waiting_run_is_denied_when_its_upstream_node_is_expelled(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3);
+    size_t count = 0;
+    define(sim, (struct sim_job){.name = "b", .node = "n5", .at_ms = sim_wall_ms(sim) + 5000});
+    define(sim, (struct sim_job){.name = "a", .node = "n4", .waits = &AFTER_B, .work = {"for=20000"}});
+    sim_run(sim, SECONDS(2));
+    scenario_run_now(sim->nodes[0], "b");
+    sim_run(sim, SECONDS(10));
+    scenario_expel(sim->nodes[0], sim->nodes[4]);
+    sim_run(sim, SECONDS(30));
+    assert_int_equal(sim->check->denied_count, 1); // the simulator stops at every denial
+    sim->failure[0] = 0;
+    sim_run(sim, SECONDS(5));
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/a"},
+                     count_denied, &count);
+    assert_int_equal(count, 1);
+    assert_int_equal(scenario_starts(sim, "a"), 1);
+    scenario_end(sim);
+}
+
 static void cycle_across_workers_is_throttled(void **state)
 {
     (void)state;
@@ -692,6 +719,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(cancellation_reaches_a_withdrawn_job),
         cmocka_unit_test(worker_judges_the_signer_of_an_upstream_result),
         cmocka_unit_test(upstream_run_outlasts_its_version),
+        cmocka_unit_test(waiting_run_is_denied_when_its_upstream_node_is_expelled),
         cmocka_unit_test(cycle_across_workers_is_throttled),
         cmocka_unit_test(each_skipped_run_of_a_worker_triggers),
         cmocka_unit_test(peers_report_an_overdue_join_of_workers),
