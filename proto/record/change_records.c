@@ -47,6 +47,7 @@ static const struct codec_field REMOVAL_FIELDS[] = {
     CODEC_STAMP(4, struct removal, stamp),
     CODEC_COUNTER(5, struct removal, authority_number),
     CODEC_ANY(440, struct removal, is_secret),
+    CODEC_COUNTER(461, struct removal, schedule_version),
 };
 static const struct codec_record REMOVAL = {CODEC_ROWS(REMOVAL_FIELDS, struct removal),
                                             .descriptor = &katydid__change__delete__descriptor,

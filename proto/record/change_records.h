@@ -51,6 +51,7 @@ struct removal { // kind 0x22: deletes a job or a secret
     uint64_t incarnation; // the job's incarnation plus 1; an even number marks the job as deleted
     uint64_t stamp;
     uint64_t authority_number;
+    uint64_t schedule_version; // of the deleted job, or 0 if unknown
     bool is_secret;
 };
 

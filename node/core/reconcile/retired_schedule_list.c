@@ -73,6 +73,21 @@ static int64_t later_incarnation_ms(const struct table_job *row, uint64_t incarn
     return later_ms;
 }
 
+// Returns true if the job's deletion shows that a later schedule had replaced that of `last`.
+static bool was_replaced_before_deletion(const struct table_job *row, const struct definition *last)
+{
+    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct removal removal;
+        if (record->kind == TABLE_RECORD_DELETE && record->incarnation == last->incarnation + 1 &&
+            table_record_counts(record) &&
+            !removal_decode(table_record_envelope(record).body, &arena, &removal) &&
+            removal.schedule_version > last->schedule_version)
+            return true;
+    }
+    return false;
+}
+
 // Returns when the last schedule of this incarnation of the job ended. Returns INT64_MAX if the schedule is
 // still in force, or if recording its missed due times is left to other nodes.
 static int64_t last_end_ms(const struct table_job *row, uint64_t incarnation, bool is_per_node,
@@ -242,7 +257,9 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
         if (record->incarnation != incarnation)
             until_ms = last_end_ms(row, record->incarnation, item.is_per_node, &item.is_end_unknown);
         bool is_seen = record->incarnation == incarnation && definition.schedule_version >= version;
-        bool is_after_gap = record->incarnation == incarnation && definition.schedule_version + 1 < version;
+        bool is_after_gap = record->incarnation == incarnation
+                                ? definition.schedule_version + 1 < version
+                                : was_replaced_before_deletion(row, &definition);
         incarnation = record->incarnation;
         version = is_seen ? version : definition.schedule_version;
         if (!is_seen) {

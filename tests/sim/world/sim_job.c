@@ -386,6 +386,7 @@ struct sim_record sim_job_delete(struct sim *sim, const char *job)
     struct sim_record record = {0};
     struct removal removal = {.namespace_name = "main",
                               .incarnation = ++name->incarnation,
+                              .schedule_version = name->schedule_version,
                               .stamp = next_stamp(sim),
                               .authority_number = 1};
     snprintf(removal.name, sizeof removal.name, "%s", job);

@@ -229,6 +229,7 @@ static int plan_jobs(struct plan *plan)
 static void draft_removal(struct session *session, struct step *step, const struct definition *definition)
 {
     struct removal removal = {.incarnation = definition->incarnation + 1,
+                              .schedule_version = definition->schedule_version,
                               .stamp = sign_stamp(&session->signer),
                               .authority_number = session->signer.authority_number};
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);

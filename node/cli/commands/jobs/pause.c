@@ -199,6 +199,7 @@ static int remove_job(struct change *change)
         return print_failure("%s: %s", name_short_job(session->view.job),
                              reason_text(validator_check(definition).packed).text);
     struct removal removal = {.incarnation = definition->incarnation + 1,
+                              .schedule_version = definition->schedule_version,
                               .stamp = sign_stamp(&session->signer)};
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(removal.name, definition->name, NAME_SIZE);

@@ -232,6 +232,25 @@ static void peer_that_missed_a_deleted_version_blames_no_worker(void **state)
     scenario_end(sim);
 }
 
+static void peer_that_missed_an_edit_and_the_deletion_invents_no_due_times(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3);
+    define(sim, (struct sim_job){.name = "job", .node = "n2"});
+    sim_run(sim, SECONDS(5));
+    sim_node_power_cut(sim->nodes[1]);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "job",
+                                                     .node = "n1",
+                                                     .every_ms = HOURS(1),
+                                                     .nodes_since_ms = sim_wall_ms(sim)});
+    sim_run(sim, MINUTES(2));
+    scenario_delete(sim->nodes[0], "job");
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(scenario_count(sim->nodes[0], "job", LEDGER_MISSED), 0);
+    scenario_end(sim);
+}
+
 static void withdrawal_lasts_and_loses_no_history(void **state)
 {
     (void)state;
@@ -713,6 +732,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(event_arrives_although_other_workers_have_filled_the_set),
         cmocka_unit_test(peer_with_few_sockets_admits_a_crowd_and_says_so),
         cmocka_unit_test(labels_selectors_and_roles_bring_and_remove_jobs),
+        cmocka_unit_test(peer_that_missed_an_edit_and_the_deletion_invents_no_due_times),
         cmocka_unit_test(withdrawal_lasts_and_loses_no_history),
         cmocka_unit_test(causes_pass_between_workers),
         cmocka_unit_test(restarted_worker_is_asked_before_its_first_heartbeat),
