@@ -68,6 +68,7 @@ static const struct command_option INVITE[] = {
     {"label", "K=V", .help = "give the new node this label, like site=berlin", .is_repeatable = true},
     {"worker", NULL,
      .help = "make the new node a worker: it runs only jobs with --workers and has no say on others"},
+    {"view-only", NULL, .help = "like --worker, but exclude version 1.0, whose workers can read all jobs"},
     {"uses", "N", .help = "how many nodes may join with the token", .default_text = "1"},
     {"expires", "DUR", .help = "how long the token is valid", .default_text = "24h"},
     {"replace", "NODE",

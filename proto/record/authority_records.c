@@ -154,6 +154,7 @@ static const struct codec_field INVITE_FIELDS[] = {
     CODEC_BYTES(8, struct invite, expels, LIMIT_AUTHORITY_SIZE_MAX),
     CODEC_NUMBER(9, struct invite, made_ms, 0, LIMIT_WALL_MS_MAX),
     CODEC_ANY(10, struct invite, is_worker),
+    CODEC_ANY(487, struct invite, is_view_only),
     CODEC_ANY(465, struct invite, is_final),
     CODEC_BYTES(466, struct invite, kept, LIMIT_KEPT_COUNT_MAX *AUTHORITY_KEPT_SIZE),
 };

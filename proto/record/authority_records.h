@@ -103,6 +103,7 @@ struct invite { // envelope kind 0x10, signed by an operator
     uint64_t authority_number;
     struct bytes expels; // a signed node record that expels another node when this invite is used, or empty
     bool is_worker;      // the invited nodes are workers, not peers
+    bool is_view_only;   // as workers they are attached, whatever their keys say. 1.0 rejects such an invite
     // Only with 0 uses, and from a key without restrictions: every admission for this token is void unless
     // `kept` lists the first AUTHORITY_KEPT_SIZE bytes of its id
     bool is_final;

@@ -161,6 +161,18 @@ static void worker_stays_a_worker_and_admits_nobody(void **state)
     assert_int_equal(directory_node_matched_until_ms(node(SECOND), is_peer, NULL), 0);
 }
 
+static void view_only_worker_cannot_pose_as_an_old_version(void **state)
+{
+    (void)state;
+    struct invite invite = an_invite(FIRST, lab, true);
+    invite.is_view_only = true;
+    const struct admission admission = invited(&alice, invite, SECOND);
+    const struct record_id id = add(support_sign_admission(&first, &admission));
+    assert_true(node(SECOND)->is_attached);
+    (void)add(support_sign_keys(&second, &id, 1));
+    assert_true(node(SECOND)->is_attached);
+}
+
 static void inviter_that_becomes_a_worker_unseats_nobody(void **state)
 {
     (void)state;
@@ -239,6 +251,7 @@ int main(void)
         TEST(second_runner_key_is_not_used),
         TEST(node_cannot_choose_a_restricted_keys_labels),
         TEST(worker_stays_a_worker_and_admits_nobody),
+        TEST(view_only_worker_cannot_pose_as_an_old_version),
         TEST(inviter_that_becomes_a_worker_unseats_nobody),
         TEST(restricted_key_gives_only_its_own_labels),
         TEST(labelled_node_keeps_its_weak_name),
