@@ -1,4 +1,5 @@
 // test_api_signed_listing.c - tests listing a signer's effective records and the open invites.
+#include "proto/record/job_outline.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"
 #include "tests/unit/support/support_nodes.h"
@@ -46,6 +47,38 @@ static void effective_records_of_a_signer_are_listed(void **state)
     got = query_signed_by(alice);
     assert_true(has(got, &deletion_id) && !has(got, &first_id));
     assert_int_equal(got->count, 2); // the second is this node's record, which Alice signed
+}
+
+static void outline_that_a_worker_needs_is_listed(void **state)
+{
+    (void)state;
+    static const char *const upstream = "main/c";
+    static const struct definition_trigger after = {
+        .kind = DEFINITION_AFTER, .jobs = &upstream, .job_count = 1};
+    struct support_record records[5];
+    struct envelope_draft drafts[COUNT_OF(records)];
+    for (size_t i = 0; i < COUNT_OF(records); i++) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct envelope envelope;
+        struct definition definition;
+        records[i] = support_define(&core->keys, &core->keys.bob, (char[]){"abcde"[i], 0}, 1, 1);
+        CLEANUP(buffer_deinit) struct buffer plain = records[i].envelope;
+        assert_int_equal(envelope_parse(buffer_view(&plain), &envelope), 0);
+        assert_int_equal(definition_decode(envelope.body, &arena, &definition), 0);
+        definition.workers = DEFINITION_WORKERS_YES;
+        definition.triggers = &after;
+        definition.trigger_count = i == 0;
+        records[i].envelope = (struct buffer){0};
+        definition_encode(&definition, &records[i].envelope);
+        drafts[i] = (struct envelope_draft){.kind = ENVELOPE_DEFINITION, .record = &records[i].envelope};
+    }
+    outline_sign_all(&core->keys.bob, drafts, COUNT_OF(drafts));
+    for (size_t i = 0; i < COUNT_OF(records); i++)
+        support_core_add_record(core, records[i]);
+    ingest_apply_changes(&core->ingest);
+    const struct support_replies *got = query_signed_by(&core->keys.bob);
+    assert_int_equal(got->count, COUNT_OF(records) + 1);
+    assert_true(has(got, &(struct record_id){drafts[2].neighbour}));
 }
 
 static void malformed_signer_id_is_refused(void **state)
@@ -103,6 +136,7 @@ int main(void)
         SUPPORT_CORE_TEST(effective_records_of_a_signer_are_listed),
         SUPPORT_CORE_TEST(revocations_of_tokens_are_listed),
         SUPPORT_CORE_TEST(malformed_signer_id_is_refused),
+        SUPPORT_CORE_TEST(outline_that_a_worker_needs_is_listed),
         SUPPORT_CORE_TEST(invite_is_open_until_expired_or_revoked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
