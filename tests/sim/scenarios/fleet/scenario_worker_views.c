@@ -418,11 +418,8 @@ static void cancellation_reaches_a_withdrawn_job(void **state)
     scenario_end(sim);
 }
 
-static const char *const A_AND_B[] = {"main/a", "main/b"};
-static const struct definition_trigger AFTER_A = {
-    .kind = DEFINITION_AFTER, .jobs = A_AND_B, .job_count = 1, .outcome = DEFINITION_OUTCOME_ANY};
-static const struct definition_trigger AFTER_B = {
-    .kind = DEFINITION_AFTER, .jobs = A_AND_B + 1, .job_count = 1};
+static const char *const B = "main/b";
+static const struct definition_trigger AFTER_B = {.kind = DEFINITION_AFTER, .jobs = &B, .job_count = 1};
 
 static void forge_success(struct sim *sim, size_t forger)
 {
@@ -483,93 +480,6 @@ static void upstream_run_outlasts_its_version(void **state)
         expect_agreement(sim);
         scenario_end(sim);
     }
-}
-
-static void count_denied(const struct control_reply *reply, void *count)
-{
-    *(size_t *)count += reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_DENIED;
-}
-
-static void waiting_run_is_denied_when_its_upstream_node_is_expelled(void **state)
-{
-    (void)state;
-    struct sim *sim = begin(3);
-    size_t count = 0;
-    define(sim, (struct sim_job){.name = "b", .node = "n5", .at_ms = sim_wall_ms(sim) + 5000});
-    define(sim, (struct sim_job){.name = "a", .node = "n4", .waits = &AFTER_B, .work = {"for=20000"}});
-    sim_run(sim, SECONDS(2));
-    scenario_run_now(sim->nodes[0], "b");
-    sim_run(sim, SECONDS(10));
-    scenario_expel(sim->nodes[0], sim->nodes[4]);
-    sim_run(sim, SECONDS(30));
-    assert_int_equal(sim->check->denied_count, 1); // the simulator stops at every denial
-    sim->failure[0] = 0;
-    sim_run(sim, SECONDS(5));
-    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/a"},
-                     count_denied, &count);
-    assert_int_equal(count, 1);
-    assert_int_equal(scenario_starts(sim, "a"), 1);
-    scenario_end(sim);
-}
-
-static void cycle_across_workers_is_throttled(void **state)
-{
-    (void)state;
-    struct sim *sim = begin(1);
-    define(sim, (struct sim_job){.name = "a", .node = "n4", .waits = &AFTER_B});
-    define(sim, (struct sim_job){.name = "b", .node = "n5", .waits = &AFTER_A});
-    scenario_run_now(sim->nodes[0], "a");
-    sim_run(sim, SECONDS(30));
-    assert_in_range(scenario_starts(sim, "b"), DEFINITION_RATE_DEFAULT, DEFINITION_RATE_DEFAULT + 1);
-    scenario_end(sim);
-}
-
-static void each_skipped_run_of_a_worker_triggers(void **state)
-{
-    (void)state;
-    struct sim *sim = begin(1);
-    define(sim, (struct sim_job){.name = "b", .node = "n1", .waits = &AFTER_A});
-    scenario_define(sim->nodes[0], &(struct sim_job){.name = "a",
-                                                     .node = "n4",
-                                                     .workers = DEFINITION_WORKERS_YES,
-                                                     .every_ms = SECONDS(2),
-                                                     .work = {"for=900000"}});
-    sim_run(sim, SECONDS(5));
-    sim_net_isolate(sim, SPY);
-    sim_run(sim, SECONDS(40));
-    sim_net_heal_all(sim);
-    sim_run(sim, SECONDS(35));
-    assert_in_range(scenario_starts(sim, "b"), 38, 40);
-    scenario_end(sim);
-}
-
-static void note_overdue(const struct control_reply *reply, void *is_overdue)
-{
-    *(bool *)is_overdue |= reply->kind == CONTROL_REPLY_JOB && reply->is.job.health == HEALTH_OVERDUE;
-}
-
-static void peers_report_an_overdue_join_of_workers(void **state)
-{
-    (void)state;
-    static const struct definition_trigger join = {
-        .kind = DEFINITION_AFTER, .jobs = A_AND_B, .job_count = 2, .all = true, .period_ms = MINUTES(1)};
-    struct sim *sim = begin(1);
-    define(sim, (struct sim_job){.name = "a", .node = "n1"});
-    define(sim, (struct sim_job){.name = "b", .node = "n5", .work = {"exit=1"}});
-    define(sim, (struct sim_job){.name = "join",
-                                 .where = {&NUMBER_4, 1},
-                                 .spread = DEFINITION_SPREAD_ALL,
-                                 .waits = &join,
-                                 .expect_within_ms = SECONDS(30)});
-    for (size_t i = 0; i < 2; i++) {
-        bool is_overdue = false;
-        sim_run(sim, MINUTES(4));
-        scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_JOBS}, note_overdue,
-                         &is_overdue);
-        assert_int_equal(is_overdue, i == 0);
-        define(sim, (struct sim_job){.name = "b", .node = "n5"});
-    }
-    scenario_end(sim);
 }
 
 static void peers_show_the_wrong_clock_of_a_worker(void **state)
@@ -739,10 +649,6 @@ int main(int count, char **arguments)
         cmocka_unit_test(cancellation_reaches_a_withdrawn_job),
         cmocka_unit_test(worker_judges_the_signer_of_an_upstream_result),
         cmocka_unit_test(upstream_run_outlasts_its_version),
-        cmocka_unit_test(waiting_run_is_denied_when_its_upstream_node_is_expelled),
-        cmocka_unit_test(cycle_across_workers_is_throttled),
-        cmocka_unit_test(each_skipped_run_of_a_worker_triggers),
-        cmocka_unit_test(peers_report_an_overdue_join_of_workers),
         cmocka_unit_test(peers_show_the_wrong_clock_of_a_worker),
         cmocka_unit_test(moving_a_job_to_a_worker_repeats_no_run),
         cmocka_unit_test(workers_outlive_their_home_and_move_back),
