@@ -207,15 +207,25 @@ static void seal_and_send(struct net *net, struct peer_state *peer, const struct
         peers_send_packet(net, to, &packet);
 }
 
+// Returns true if the node is silent, and so may have lost the session.
+static bool may_have_restarted(const struct net *net, const struct node_id *id)
+{
+    const struct members_node *member = gossip_find(net->fleet->gossip, id);
+    // The state of another peer's worker does not follow its replies. Each answer to a session request is
+    // followed by a ping, so asking again with that ping would never end.
+    const struct path *path = member && member->is_attached ? paths_find(net, id) : NULL;
+    if (!member || (path && path->heard_ms && net->self->now_ms - path->heard_ms < PEERS_RETRY_MS))
+        return false;
+    return member->unanswered > 0 || member->state != MEMBERS_ALIVE ||
+           (member->route.datagram_misses && fleet_is_attached(net->fleet, &net->self->id));
+}
+
 void peers_send(struct net *net, const struct node_id *to, const struct address *address, struct bytes data)
 {
     struct peer_state *peer = peers_find(&net->peers, to);
     if (!peer || fleet_is_out(net->fleet))
         return;
-    // A silent peer may have restarted and lost the session, so keep requesting a new one.
-    const struct members_node *member = gossip_find(net->fleet->gossip, to);
-    if (member && (member->unanswered > 0 || member->state != MEMBERS_ALIVE ||
-                   (member->route.datagram_misses && fleet_is_attached(net->fleet, &net->self->id))))
+    if (may_have_restarted(net, to))
         request_session(net, peer, address);
     if (datagram_payload_max(&peer->datagram) >= data.size) {
         seal_and_send(net, peer, address, data);

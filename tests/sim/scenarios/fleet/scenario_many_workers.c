@@ -273,6 +273,25 @@ static void only_peers_judge_whether_an_upstream_job_exists(void **state)
     scenario_end(sim);
 }
 
+// The peer takes the workers of the others for dead, although they answer it.
+static void a_peer_that_is_cut_off_does_not_flood_workers(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(5, PEER_COUNT, 4, "2026-09-22 10:00:00");
+    sim_run(sim, SECONDS(10));
+    for (size_t i = 1; i < PEER_COUNT; i++)
+        sim_net_cut_wire(sim, 0, i);
+    sim_run(sim, SECONDS(40));
+    for (size_t i = PEER_COUNT; i < sim->node_count; i++)
+        sim->nodes[i]->wire_bytes = 0;
+    sim_run(sim, SECONDS(20));
+    for (size_t i = PEER_COUNT; i < sim->node_count; i++)
+        assert_in_range(sim->nodes[i]->wire_bytes / 20, 1, 2000);
+    sim_net_heal_all(sim);
+    sim_run(sim, SECONDS(30));
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -280,6 +299,7 @@ int main(void)
         cmocka_unit_test(a_hung_task_is_reported_despite_losses_and_restarts),
         cmocka_unit_test(failures_and_recoveries_show_without_a_channel),
         cmocka_unit_test(only_peers_judge_whether_an_upstream_job_exists),
+        cmocka_unit_test(a_peer_that_is_cut_off_does_not_flood_workers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
