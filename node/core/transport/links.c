@@ -106,6 +106,8 @@ void links_forget(struct net *net, struct link *link)
         join_sessions_remove(net, link->id);
     link->next_closed = links->closed;
     links->closed = link;
+    if (link->is_test && node_id_is_zero(&link->node) && socket_was_peer_busy(net, link))
+        net->paths.identify_ms = net->self->now_ms + random_below(&net->self->random, PATHS_BUSY_MS_MAX);
     if (link->is_test)
         reachability_on_test_closed(net, link);
     else
@@ -257,6 +259,8 @@ void links_connect(struct net *net, const struct node_id *node, const struct add
 
 void links_identify(struct net *net, const struct address *address)
 {
+    if (net->self->now_ms < net->paths.identify_ms)
+        return;
     LINKS_FOR_POOL (link, &net->links, LINK_TESTING)
         if (address_equal(&link->dialed, address))
             return;

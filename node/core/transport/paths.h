@@ -88,6 +88,7 @@ struct paths {
     struct node_id last_relay;   // the relay that worked most recently, for any node
     struct timeout review_timer; // see link_monitor_review_soon()
     uint64_t failing_until_ms;   // up to this time, paths_unreachable_ms() may be long for some live node
+    uint64_t identify_ms;        // links_identify() dials nothing until then, because a seed was busy
 };
 
 void paths_deinit(struct paths *paths);

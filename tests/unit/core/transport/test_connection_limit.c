@@ -294,6 +294,25 @@ static void refused_worker_backs_off_however_often_it_sends(void **state)
     assert_in_range(dial_count, 10, 30);
 }
 
+static void refused_worker_backs_off_from_its_seeds(void **state)
+{
+    (void)state;
+    (void)make_worker(core->self.id);
+    size_t dial_count = 0;
+    for (int second = 0; second < 120; second++) {
+        const struct address seed = ip4(1, (uint8_t)(second % 5));
+        links_identify(&core->net, &seed);
+        struct link *link = core->net.links.pools[LINK_TESTING].oldest;
+        if (link) {
+            dial_count++;
+            link->is_connected = true;
+            links_forget(&core->net, link);
+        }
+        advance(1000);
+    }
+    assert_in_range(dial_count, 7, 30);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +324,7 @@ int main(void)
         SUPPORT_CORE_TEST(crowd_behind_one_address_is_paced_and_locks_nobody_out),
         SUPPORT_CORE_TEST(only_first_datagram_sessions_of_workers_are_paced),
         SUPPORT_CORE_TEST(refused_worker_backs_off_however_often_it_sends),
+        SUPPORT_CORE_TEST(refused_worker_backs_off_from_its_seeds),
         SUPPORT_CORE_TEST(ipv6_network_counts_as_one_source),
         SUPPORT_CORE_TEST(unknown_addresses_are_evicted_first),
         SUPPORT_CORE_TEST(outgoing_connections_are_not_counted),
