@@ -1,6 +1,7 @@
 #include "gossip/indirect_probe_relay.h"
 
 #include "gossip/failure_detector.h"
+#include "gossip/member_claims.h"
 #include "gossip/packet_builder.h"
 #include "gossip/state.h"
 #include "proto/base/sorted_array.h"
@@ -173,6 +174,15 @@ void relay_begin(struct gossip *gossip, const struct packet_builder_target *requ
     relay.sequence = probe_next_sequence(&gossip->probe);
     *APPEND(relays->items, relays->count, relays->capacity) = relay;
     ping_target(gossip, &relay, node, request);
+}
+
+void relay_pass_suspicion(struct gossip *gossip, const struct member_suspicion *suspicion,
+                          struct bytes envelope)
+{
+    struct members_node *node = members_find(&gossip->members, &suspicion->target);
+    if (node && members_is_trusted(node) &&
+        claims_compare(suspicion->generation, suspicion->incarnation, node) == 0)
+        packet_builder_send_item(gossip, node, RUMOR_SUSPICION, envelope);
 }
 
 bool relay_acked(struct gossip *gossip, const struct node_id *from, const struct packet *ack,

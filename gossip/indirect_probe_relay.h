@@ -16,6 +16,8 @@
 
 struct gossip;
 
+struct member_suspicion;
+
 enum { RELAY_COUNT_MAX = 512 };
 
 struct relay {
@@ -50,6 +52,10 @@ bool relay_is_proven(const struct gossip *gossip, const struct node_id *target, 
 // Handles a PING_REQ.
 void relay_begin(struct gossip *gossip, const struct packet_builder_target *requester,
                  const struct packet *request);
+// Sends a worker's verified suspicion to the suspect. No peer spreads it, and the worker may have no route of
+// its own, so it would take the suspect for dead forever.
+void relay_pass_suspicion(struct gossip *gossip, const struct member_suspicion *suspicion,
+                          struct bytes envelope);
 // Handles an ack. If it answers a ping that this node sent on behalf of another node, notifies that node,
 // sets *ret_ping and returns true.
 bool relay_acked(struct gossip *gossip, const struct node_id *from, const struct packet *ack,

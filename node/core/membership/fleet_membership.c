@@ -4,6 +4,7 @@
 #include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
+#include "gossip/indirect_probe_relay.h"
 #include "gossip/member_claims.h"
 #include "gossip/members.h"
 #include "node/core/clock/clock_trust.h"
@@ -159,8 +160,10 @@ static void add_suspicion(struct fleet *fleet, const struct gossip_record *recor
             contact_history_on_refutation(fleet, self);
     } else if (is_allowed || node_id_equal(&record->signer, self)) {
         (void)gossip_add_suspicion(fleet->gossip, record, suspicion);
-    } else if (fleet_is_worker(fleet, &suspicion->target) && !fleet_is_worker(fleet, self)) {
-        gossip_check(fleet->gossip, &suspicion->target);
+    } else if (!fleet_is_worker(fleet, self)) {
+        relay_pass_suspicion(fleet->gossip, suspicion, record->envelope);
+        if (fleet_is_worker(fleet, &suspicion->target))
+            gossip_check(fleet->gossip, &suspicion->target);
     }
 }
 

@@ -1,0 +1,40 @@
+# test_old_workers.py - workers of 1.0.0, which still probe each other, among peers of this version.
+import shutil
+import time
+import unittest
+
+import chaos_network
+import fleet
+import fleet_case
+import released
+
+
+class TwoBehindNat(chaos_network.FilteredNetwork):
+    def __init__(self):
+        super().__init__(behind_nat=(4, 5))
+
+
+@unittest.skipUnless(shutil.which("nft"), "no nft command")
+class OldWorkers(fleet_case.FleetCase):
+    network_kind = TwoBehindNat
+
+    def await_state(self, observer, node, state):
+        fleet.wait_until(lambda: (node.name, state) in ((row["name"], row["state"]) for row in observer.ask("members")["items"]),
+                         60, f"{observer} sees {node} as {state}")
+
+    def test_suspicion_is_refuted_without_a_direct_route(self):
+        old, first = released.binary("1.0.0"), self.fleet.first_node()
+        for name in ("two", "three"):
+            self.fleet.join(name, first)
+        suspect, accuser = (self.fleet.join(name, first, "--worker", binary=old) for name in ("suspect", "accuser"))
+        self.await_state(accuser, suspect, "alive")
+        time.sleep(15)  # a node that has just started renews its record, which would refute the suspicion by chance
+        heal = self.fleet.network.drop(chaos_network.both_ways([accuser.index], range(1, accuser.index)))
+        for observer, node in ((accuser, suspect), (accuser, first), (suspect, accuser)):
+            self.await_state(observer, node, "dead")
+        heal()
+        self.await_state(accuser, suspect, "alive")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
