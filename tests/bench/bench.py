@@ -29,6 +29,7 @@ import budgets  # noqa: E402
 import devices  # noqa: E402
 import events  # noqa: E402
 import failover  # noqa: E402
+import false_failovers  # noqa: E402
 import flash  # noqa: E402
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
 import history  # noqa: E402
@@ -324,7 +325,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "devices": devices.measure, "thousand": scale.measure_thousand,
          "at-most-once": functools.partial(at_most_once.measure, build=BUILD),
          "outbound": failover.measure_outbound, "drain": failover.measure_drain, "regression": regression.measure,
-         "kill": regression.measure_kill}
+         "kill": regression.measure_kill, "delay": regression.measure_delay, "false-failovers": false_failovers.measure}
 
 
 def main():
@@ -345,6 +346,8 @@ def main():
     parts = {**PARTS, "drain": functools.partial(PARTS["drain"], soak_minutes=options.soak_minutes)}
     parts["regression"] = functools.partial(PARTS["regression"], build=BUILD, against=options.against, only=options.only)
     parts["kill"] = functools.partial(PARTS["kill"], against=options.against)
+    parts["delay"] = functools.partial(PARTS["delay"], build=BUILD, against=options.against)
+    parts["false-failovers"] = functools.partial(PARTS["false-failovers"], against=options.against)
     parts["batch"] = functools.partial(PARTS["batch"], against=options.against)
     parts["fleet"] = functools.partial(PARTS["fleet"], node_count=options.nodes)
     parts["mass-start"] = functools.partial(PARTS["mass-start"], node_count=options.nodes)

@@ -25,16 +25,30 @@ def alternate(number, pair, measure_one):
     return failover.in_turn(number, *map(measure_one, failover.in_turn(number, *pair)))
 
 
-def compare_starts(table, rounds, binaries, mark):
+def compare_delay(table, rounds, binaries, mark):
     for number in range(rounds):
-        paced = alternate(number, binaries, lambda binary: starts.run_ours(mark, 200, gap_ms=5, binary=binary))
-        table.add("start delay p50, 200 starts a second", *(starts.late_ms(result, 50) for result in paced), "ms", AT_MOST)
-        table.add("  p99 of that delay", *(starts.late_ms(result, 99) for result in paced), "ms")
-        table.add("  CPU of such a run", *(result.cpu_us for result in paced), "us")
+        for user in ("root", "nobody") if os.geteuid() == 0 else (None,):
+            paced = alternate(number, binaries, lambda binary: starts.run_ours(mark, 200, 5, binary, user))
+            name = f"as {user or 'this user'}"
+            table.add(f"start delay p50 {name}, 200 a second", *(starts.late_ms(result, 50) for result in paced), "ms", AT_MOST)
+            table.add(f"  p99 {name}", *(starts.late_ms(result, 99) for result in paced), "ms")
+            table.add(f"  CPU of a run {name}", *(result.cpu_us for result in paced), "us")
+            if any(result.missing for result in paced):
+                table.remark("regression: runs were missed, so the start delay is unreliable; is the machine busy?")
+
+
+def measure_delay(table, rounds, build, against):
+    binaries = (fleet.BINARY, released.resolve(against, is_optimized=True))
+    compare_delay(table, rounds, binaries, os.path.join(build, "tests", "bench", "bench_mark"))
+
+
+def compare_starts(table, rounds, binaries, mark):
+    compare_delay(table, rounds, binaries, mark)
+    for number in range(rounds):
         bursts = alternate(number, binaries, lambda binary: starts.run_ours(mark, 500, binary=binary))
         table.add("start rate, bursts of 500", *(starts.burst_rate(result, 500) for result in bursts), "/s", AT_LEAST)
-        if any(result.missing for result in paced + bursts):
-            table.remark("regression: runs were missed, so start delay and start rate are unreliable; is the machine busy?")
+        if any(result.missing for result in bursts):
+            table.remark("regression: runs were missed, so the start rate is unreliable; is the machine busy?")
 
 
 def compare_failover(table, rounds, binaries):

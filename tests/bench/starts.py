@@ -58,13 +58,16 @@ def observe(find_pids, path, count):
     return Result(len(late_us) / SECONDS, count * SECONDS - len(late_us), late_us, used * 1e6 / max(1, len(late_us)))
 
 
-def run_ours(mark, count, gap_ms=0, binary=None):
+def run_ours(mark, count, gap_ms=0, binary=None, user=None):
     agents = fleet.Fleet("starts")
     try:
         node, path = agents.first_node(binary=binary), agents.path("marks")
+        mark = shutil.copy(mark, agents.path("mark"))  # another user may not be able to enter the build folder
+        os.mknod(path)
+        os.chmod(path, 0o666)
         jobs = {f"tick-{i}": {"every": {"period": "1s", "anchor": history.text_of(ANCHOR_MS + i * gap_ms)},
                               "run": [mark, path]} for i in range(count)}
-        node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
+        node.run("apply", "-", *(["--user", user] if user else fleet.USER), stdin=json.dumps({"katydid": 1, "jobs": jobs}))
         return observe(node.own_processes, path, count)
     finally:
         agents.close()
