@@ -1,5 +1,7 @@
 #include "node/core/replication/anti_entropy.h"
 
+#include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "gossip/overload.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
@@ -165,11 +167,34 @@ static void end_page_if_answered(struct ledger *ledger)
         end_page(ledger);
 }
 
+// Returns true if an offer of this worker is still in a replica's queue, perhaps behind thousands of others
+// (catch_up_turns.h). Repeating it would only add to the load.
+static bool awaits_turn(const struct ledger *ledger)
+{
+    enum { WAIT_MS_MAX = 120 * 1000 };
+    const struct anti_entropy_page *page = &ledger->anti_entropy.page;
+    if (!fleet_is_attached(ledger->fleet, &ledger->self->id) || page->serial != ledger->anti_entropy.serial ||
+        ledger->self->now_ms >= page->began_ms + WAIT_MS_MAX)
+        return false;
+    for (const struct anti_entropy_peer *peer = page->peers; peer < page->peers + page->peer_count; peer++) {
+        const struct members_node *member = gossip_find(ledger->fleet->gossip, &peer->id);
+        const struct link *link = links_find_working(ledger->net, &peer->id, false);
+        // A full disk drops offers, and a newer link means that this one may have been lost.
+        if (peer->is_offered && member && member->storage == MEMBER_STORAGE_OK && link &&
+            link->opened_ms + ANTI_ENTROPY_TIMEOUT_MS <= page->deadline_ms)
+            return true;
+    }
+    return false;
+}
+
 void anti_entropy_advance(void *context, struct timeout *timer)
 {
     struct ledger *ledger = context;
     struct anti_entropy *state = CONTAINER_OF(timer, struct anti_entropy, timer);
-    if (state->is_walking && ledger->self->now_ms >= state->page.deadline_ms) {
+    const bool is_overdue = state->is_walking && ledger->self->now_ms >= state->page.deadline_ms;
+    if (is_overdue && awaits_turn(ledger)) {
+        extend_deadline(ledger);
+    } else if (is_overdue) {
         state->is_unsettled |= state->page.reading > 0;
         end_page(ledger);
     } else if (!state->is_walking && state->is_wanted && ledger->self->now_ms >= state->start_ms &&

@@ -172,6 +172,24 @@ static void unresponsive_replica_is_retried_with_backoff(void **state)
     }
 }
 
+static void worker_awaits_its_turn_while_the_link_holds(void **state)
+{
+    (void)state;
+    reply_compared(compare(), &(struct message_windows){0});
+    answer_query(EFFECT_QUERY_IDS, bytes_of(records, sizeof records));
+    ((struct directory_node *)(uintptr_t)directory_find(&core->self.directory, &core->self.id))->is_attached =
+        true;
+    struct link *link = links_add(&core->net, 2, false);
+    links_set_open(&core->net, link, &replica);
+    for (int i = 0; i <= 5; i++) {
+        if (i == 5)
+            links_forget(&core->net, link);
+        support_core_advance(core, ANTI_ENTROPY_TIMEOUT_MS);
+        anti_entropy_advance(ledger, &ledger->anti_entropy.timer);
+        assert_int_equal(ledger->anti_entropy.is_walking, i < 5);
+    }
+}
+
 static void replica_gets_time_to_read_a_long_history(void **state)
 {
     (void)state;
@@ -306,6 +324,7 @@ int main(void)
         TEST(offer_omits_matching_and_pruned_windows),
         TEST(unresponsive_replica_is_retried_with_backoff),
         TEST(replica_gets_time_to_read_a_long_history),
+        TEST(worker_awaits_its_turn_while_the_link_holds),
         TEST(replica_restart_invalidates_running_comparison),
         TEST(responder_lists_the_jobs_that_differ),
         TEST(record_from_departed_node_unsettles_the_job),
