@@ -95,7 +95,9 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_EVENT_DATA",
      .help =
          "the data of the event or of `run --data`, or the line of a stream; not set with --stdin event or "
-         "if the data contains a zero byte"},
+         "if the data contains a zero byte or exceeds 131,052 bytes"},
+    {"KATYDID_EVENT_FILE", .help = "a file with the same data, whatever it contains; only the job's user can "
+                                   "read it, until the run ends"},
     {"KATYDID_FILE", .help = "the changed files, one path per line, escaped for `printf %b`"},
     {"KATYDID_FILE_CHANGE", .help = "create, change, remove, move or write, one line per file"},
     {"KATYDID_FILE_MORE", .help = "the number of changed files that are left for the next runs"},

@@ -320,6 +320,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_ZONE_REQUEST:
     case FRAME_RESUME:
     case FRAME_VOTES:
+    case FRAME_PAYLOAD:
     case FRAME_WEBHOOK_SECRET:
     case FRAME_KIND_COUNT:
         return; // these frames are sent to the runner, never by it

@@ -78,6 +78,9 @@ enum frame_kind {
     // has the
     // same kind, `record` and `cause`, and the value in `data` unless there is a `reason`.
     FRAME_WEBHOOK_SECRET,
+    // A piece of the payload of the event or run request `cause`, for the next START only; with `ok`, the
+    // first
+    FRAME_PAYLOAD,
     FRAME_KIND_COUNT,
 };
 

@@ -108,6 +108,7 @@
     ROW(OVERDUE_QUEUED, OTHER, "a run is waiting for a slot or other resources") \
     ROW(OVERDUE_GROUP, OTHER, "a run is waiting for group {group}") \
     ROW(OVERDUE_CONDITIONS, OTHER, "a run is waiting for its conditions") \
+    ROW(OVERDUE_PAYLOAD, OTHER, "a run is waiting for the event's data from another node") \
     ROW(OVERDUE_PREVIOUS_RUN, OTHER, "a run is waiting for the previous one to end") \
     ROW(OVERDUE_JOIN, OTHER, "it is waiting for {upstream:job}") \
     ROW(OVERDUE_FROZEN, OTHER, "a run is frozen") \
@@ -170,6 +171,7 @@
     ROW(WAITS_FOR_CONDITIONS, OTHER, "its start conditions") \
     ROW(WAITS_FOR_NODE, OTHER, "a node that can run the job") \
     ROW(WAITS_FOR_RECORDS, OTHER, "records from other nodes") \
+    ROW(WAITS_FOR_PAYLOAD, OTHER, "the event's data from another node") \
     ROW(WAITS_FOR_RESUME, OTHER, "the end of the pause") \
     ROW(WAITS_FOR_RETURN, OTHER, "the node's return") \
     ROW(MAY_WAIT_FOR_RETURN, OTHER, "the node's return, unless it ran there earlier") \

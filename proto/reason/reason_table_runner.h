@@ -123,6 +123,9 @@
     ROW(EVENT_SOURCE_REVOKED, OTHER, "the node that emitted the event is revoked") \
     ROW(EVENT_OTHER_SOURCE, OTHER, "the job does not accept events from {node}") \
     ROW(EVENT_OTHER_NAME, OTHER, "the job is not triggered by event {event}") \
+    ROW(PAYLOAD_DIFFERS, OTHER, "the event's data does not match its signed hash") \
+    ROW(PAYLOAD_MISSING, OTHER, "no node has the event's data any more; send it again") \
+    ROW(PAYLOAD_UNREACHABLE, OTHER, "no reachable node has the event's data; use `katydid retry` when all are online") \
     ROW(EVENT_LIFETIME, OTHER, "the event's lifetime is more than 30 days") \
     ROW(EVENT_BEFORE_SCHEDULE, OTHER, "the event came before this schedule began") \
     ROW(EVENT_IN_FUTURE, OTHER, "the event is in the future by this node's clock") \
@@ -218,6 +221,7 @@
     ROW(ENV_FILE_DENIED, OTHER, \
         "env file {path}: the variable in line {line:number} needs an `allow env` line in the policy {policy}") \
     ROW(SECRET_FILE_ERROR, OTHER, "cannot create the file for a secret: {error}") \
+    ROW(EVENT_FILE_ERROR, OTHER, "cannot create the file for the event's data: {error}") \
     ROW(STDIN_ERROR, OTHER, "stdin: {error}") \
     ROW(START_ERROR, OTHER, "start: {error}") \
     ROW(STOPPED_BEFORE_START, OTHER, "stopped before the command started") \

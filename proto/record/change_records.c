@@ -5,7 +5,6 @@
 #include "proto/base/text.h"
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/change_records.pb-c.h"
-#include "proto/record/signed_envelope.h"
 
 _Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
@@ -98,6 +97,7 @@ static void read_overrides(struct codec *codec, struct run_request *request)
                            (request->has_arguments || request->variable_count > 0 || request->data.size > 0));
     codec_check(codec, request->has_arguments || request->argument_count == 0);
     codec_check(codec, !is_changed || request->from_ms == 0);
+    codec_check(codec, !request->payload_bytes || request->data.size == HASH_SIZE);
     codec_check(codec, run_request_override_size(request) <= RUN_REQUEST_OVERRIDE_SIZE_MAX);
     for (size_t i = 0; i < request->variable_count; i++)
         codec_check(codec, !run_request_variable_problem(request, i));
@@ -121,6 +121,14 @@ static bool is_context(const char *entry)
         value = text_after(entry, NAMES[i]);
     return value &&
            !value[strspn(value, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-/: ")];
+}
+
+struct content_ref run_request_payload(const struct run_request *request)
+{
+    struct content_ref payload = {.size_bytes = request->payload_bytes};
+    if (payload.size_bytes)
+        memcpy(&payload.hash, request->data.data, HASH_SIZE);
+    return payload;
 }
 
 bool run_request_has_context(const struct run_request *request, const char *entry)
@@ -188,6 +196,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
                 (LIMIT_UPSTREAM_COUNT_MAX + 1) * NAME_JOB_SIZE),
     CODEC_IDS(213, struct run_request, done, done_count, LIMIT_TARGET_COUNT_MAX),
     CODEC_BYTES(220, struct run_request, data, LIMIT_EVENT_DATA_SIZE_MAX),
+    CODEC_NUMBER(221, struct run_request, payload_bytes, 0, LIMIT_PAYLOAD_SIZE_MAX),
     CODEC_ANY(626, struct run_request, tasks.kind),
     CODEC_ANY(627, struct run_request, tasks.first),
     CODEC_ANY(628, struct run_request, tasks.last),
@@ -258,15 +267,4 @@ struct range event_record_range(const struct event_record *event)
 {
     return (struct range){event->position.series, event->position.offset,
                           event->position.offset + event_record_weight(event)};
-}
-
-struct content_ref event_record_find_payload(struct bytes envelope)
-{
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct envelope parsed;
-    struct event_record event;
-    if (envelope_parse(envelope, &parsed) || parsed.kind != ENVELOPE_EVENT ||
-        event_record_decode(parsed.body, &arena, &event))
-        return (struct content_ref){0};
-    return event.payload;
 }

@@ -95,6 +95,8 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     const char *const *variables; // "NAME=VALUE" entries that override the definition's
     size_t variable_count;
     struct bytes data; // passed to the command like the data of an event
+    // If not 0, `data` is only the hash of a payload of this size. Nodes of 1.0 can thus pass the record on.
+    uint64_t payload_bytes;
     // For `katydid retry`, the root of the run that this one repeats. Otherwise zero, and the fields below
     // are unset.
     struct ledger_root root;
@@ -111,6 +113,7 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
 #define RUN_REQUEST_FILES "KATYDID_FILE=" // context: the files of the batch whose token is the root's cause
 #define RUN_REQUEST_BOOT  "KATYDID_BOOT=" // context: the present boot
 
+struct content_ref run_request_payload(const struct run_request *request); // empty if it has none
 bool run_request_has_context(const struct run_request *request, const char *entry);
 
 // The place of a delivery among those of its job. A sender numbers its deliveries like the bytes of a TCP
@@ -154,8 +157,6 @@ bool event_series_is_open(uint64_t series, int64_t wall_ms);
 int64_t event_series_expires_ms(uint64_t series); // Unix time by which all its deliveries have expired
 uint64_t event_record_weight(const struct event_record *event); // in bytes; part of the protocol
 struct range event_record_range(const struct event_record *event);
-// Returns the payload of a signed event, without verifying it. It is empty for any other bytes.
-struct content_ref event_record_find_payload(struct bytes envelope);
 
 int pause_decode(struct bytes body, struct arena *arena, struct pause *ret) WARN_UNUSED;
 void pause_encode(const struct pause *pause, struct buffer *out);

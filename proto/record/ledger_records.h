@@ -133,8 +133,9 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     int32_t exit_code;   // -1 if the command did not exit normally
     int32_t signal;      // signal that ended the command, or 0
     struct bytes values; // for downstream jobs (step_values.h); empty if the result covers several runs
-    // A copy of the event, run request or membership change that triggered an unsuccessful run. The original
-    // expires, and `katydid retry` needs it to repeat the run.
+    // A copy of the event, run request or membership change that triggered the run, if that has data or did
+    // not
+    // succeed. The original expires, and `katydid why` and `retry` need it.
     struct bytes cause_record;
     uint64_t output_bytes;
     struct hash log; // hash of the last log segment, or zero if there was no output

@@ -23,11 +23,12 @@ enum attempt_state {
 enum attempt_hold {
     ATTEMPT_HOLD_NONE,
     ATTEMPT_HOLD_CONDITION, // a start condition is false (scheduler/condition_wait.h)
-    // The others are for at-most-once jobs (scheduler/vote_wait.h).
-    ATTEMPT_HOLD_CAUSE,  // its event or run request has not arrived
-    ATTEMPT_HOLD_VOTES,  // a majority has answered, but has not voted for it
-    ATTEMPT_HOLD_VOTERS, // too few voters have answered, so later runs need not try
-    ATTEMPT_HOLD_RESULT, // another node has the votes, and its result is awaited
+    ATTEMPT_HOLD_PAYLOAD,   // no reachable node has its payload (scheduler/payload_wait.h)
+                            // The others are for at-most-once jobs (scheduler/vote_wait.h).
+    ATTEMPT_HOLD_CAUSE,     // its event or run request has not arrived
+    ATTEMPT_HOLD_VOTES,     // a majority has answered, but has not voted for it
+    ATTEMPT_HOLD_VOTERS,    // too few voters have answered, so later runs need not try
+    ATTEMPT_HOLD_RESULT,    // another node has the votes, and its result is awaited
 };
 
 struct attempt_progress { // all zero for a new claim

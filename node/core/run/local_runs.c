@@ -18,6 +18,7 @@ static void run_free(struct run *run)
     log_deinit(&run->log);
     buffer_deinit(&run->values);
     buffer_deinit(&run->cause_record);
+    buffer_deinit(&run->payload.data);
     free(run->round);
     free(run);
 }

@@ -29,6 +29,19 @@ struct run_name { // identifies a run in messages about waiting in the queue
     uint8_t priority;
 };
 
+struct run_payload { // see scheduler/payload_wait.h
+    enum {
+        RUN_PAYLOAD_NONE,
+        RUN_PAYLOAD_LOADING,
+        RUN_PAYLOAD_LOADED,
+        RUN_PAYLOAD_SENT,
+        RUN_PAYLOAD_MISSING,
+        RUN_PAYLOAD_UNREACHABLE,
+    } state;
+    uint64_t transfer;
+    struct buffer data; // until the command has started
+};
+
 struct run {
     struct run_id id;
     char job[NAME_JOB_SIZE];
@@ -57,6 +70,7 @@ struct run {
     struct buffer values;  // owned; the data of the ENDED frame
     uint64_t ended_now_ms; // monotonic time at which the run ended
     struct buffer cause_record; // owned; the event or run request, which may expire before the run ends
+    struct run_payload payload;
     struct log log;
     struct vote_round *round;  // owned; NULL unless the runner has asked for votes (scheduler/vote_wait.h)
     struct queue_entry *entry; // owned run queue entry, or NULL if there is none yet

@@ -7,6 +7,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/condition_wait.h"
 #include "node/core/scheduler/exit_policy.h"
+#include "node/core/scheduler/payload_wait.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
@@ -56,6 +57,7 @@ void launch_resend(struct schedule *schedule, struct run *run)
             frame.start.cause = FRAME_QUEUED;
     }
     exit_policy_prepare(schedule, run);
+    payload_wait_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
     attempt_move(&run->progress, ATTEMPT_STARTING);
     // If a node's change of membership triggered this run, send the runner that node's signed records, so

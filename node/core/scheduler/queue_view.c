@@ -21,6 +21,11 @@ static bool is_voting(const struct schedule *schedule, const struct run *run)
     return job && job->spec.is_at_most_once && run->entry && run->entry->state == QUEUE_RUNNING;
 }
 
+static bool is_loading(const struct run *run)
+{
+    return run->payload.state == RUN_PAYLOAD_LOADING && run->entry && run->entry->state == QUEUE_RUNNING;
+}
+
 // Returns true for a claimed run outside the run queue that is due, or whose retry holds up later runs.
 static bool is_held_back(const struct job *job, const struct jobs_pending *pending)
 {
@@ -32,9 +37,8 @@ static bool is_held_back(const struct job *job, const struct jobs_pending *pendi
 
 static const enum reason_code WAITS_FOR[] = {
     // REASON_NONE stands for votes
-    [ATTEMPT_HOLD_NONE] = REASON_WAITS_FOR_TURN,
-    [ATTEMPT_HOLD_CONDITION] = REASON_WAITS_FOR_CONDITIONS,
-    [ATTEMPT_HOLD_CAUSE] = REASON_WAITS_FOR_RECORDS,
+    [ATTEMPT_HOLD_NONE] = REASON_WAITS_FOR_TURN,       [ATTEMPT_HOLD_CONDITION] = REASON_WAITS_FOR_CONDITIONS,
+    [ATTEMPT_HOLD_PAYLOAD] = REASON_WAITS_FOR_PAYLOAD, [ATTEMPT_HOLD_CAUSE] = REASON_WAITS_FOR_RECORDS,
     [ATTEMPT_HOLD_RESULT] = REASON_WAITS_FOR_RECORDS,
 };
 
@@ -46,7 +50,7 @@ static size_t count_lanes(const struct job *job)
 static void count_outside_queue(const struct schedule *schedule, struct control_queue *summary)
 {
     for (size_t i = 0; i < schedule->runs->count; i++)
-        if (is_voting(schedule, schedule->runs->items[i])) {
+        if (is_voting(schedule, schedule->runs->items[i]) || is_loading(schedule->runs->items[i])) {
             summary->running--;
             summary->waiting++;
         }
@@ -124,8 +128,12 @@ static void fill_run(const struct schedule *schedule, const struct queue_entry *
         row->due_ms = run->key.due_ms;
         row->task = task_number_of(schedule->jobs, jobs_find(schedule->jobs, run->job), &run->key);
         row->start_ms = run->started_ms ? run->started_ms : schedule->self->wall_ms;
-        if (is_voting(schedule, run))
+        if (is_voting(schedule, run) || is_loading(run))
             show_vote_wait(schedule, run->progress.ready_ms, row);
+        if (is_loading(run)) {
+            row->awaits_votes = false;
+            row->waits_for = REASON_CONST(WAITS_FOR_PAYLOAD);
+        }
         return;
     }
     const struct job *job = entry->owner;

@@ -16,6 +16,7 @@
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/scheduler/live_run_reports.h"
 #include "node/core/scheduler/orphan_runs.h"
+#include "node/core/scheduler/payload_wait.h"
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/vote_wait.h"
@@ -26,6 +27,7 @@
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "node/core/voting/vote_round.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/cause_data.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
@@ -137,6 +139,13 @@ static void keep_cause_record(const struct schedule *schedule, struct run *run)
     buffer_add(&run->cause_record, record.data, record.size);
 }
 
+// Returns true if `why` needs the cause in a successful result. One copy is enough for all shards.
+static bool shows_data(const struct run *run, struct bytes cause_record)
+{
+    CLEANUP(cause_data_deinit) struct cause_data cause = cause_data_of(cause_record);
+    return run->start.task.number <= 1 && (cause.data.size || cause.payload.size_bytes);
+}
+
 // Returns the part of the run's result that does not depend on how the run ends.
 static struct ledger_result result_of(const struct run *run, enum ledger_status status, const char *reason)
 {
@@ -177,7 +186,8 @@ static void finish_run(struct schedule *schedule, struct run *run)
     result.exit_code = ended->kind == FRAME_DENIED ? -1 : ended->exit_code;
     result.signal = ended->signal;
     result.values = buffer_view(&values);
-    result.cause_record = status == LEDGER_OK ? (struct bytes){0} : buffer_view(&cause_record);
+    if (status != LEDGER_OK || shows_data(run, buffer_view(&cause_record)))
+        result.cause_record = buffer_view(&cause_record);
     result.output_bytes = run->log.offset;
     result.log = run->log.last;
     result.usage = admission_usage(schedule, run);
@@ -339,6 +349,21 @@ static void handle_held(struct schedule *schedule, struct run *run, const struct
     discard_run(schedule, run, job);
 }
 
+static void handle_missing_payload(struct schedule *schedule, struct run *run, const struct frame *frame)
+{
+    struct job *job = job_of(schedule, run);
+    const char *failure = payload_wait_find_failure(schedule, run);
+    if (run->is_cancelled || !job || !job->row)
+        return;
+    if (failure) {
+        record_end(schedule, run, frame);
+        reason_copy(run->ended.reason, sizeof run->ended.reason, failure);
+        finish_if_over(schedule, run);
+    } else if (payload_wait_on_refusal(schedule, job, run)) {
+        discard_run(schedule, run, job);
+    }
+}
+
 static void handle_denied(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     if (!attempt_is_starting(&run->progress))
@@ -364,6 +389,10 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
             withdraw(schedule, run);
         return;
     }
+    if (reason_code(frame->reason) == REASON_WAITS_FOR_PAYLOAD) {
+        handle_missing_payload(schedule, run, frame);
+        return;
+    }
     if (frame->rule == FRAME_RULE_NOT_NOW || frame->rule == FRAME_RULE_PENDING) {
         handle_held(schedule, run, frame);
         return;
@@ -381,6 +410,7 @@ static void record_start(struct schedule *schedule, struct run *run, int64_t sta
     const struct job *job = job_of(schedule, run);
     bool is_first = job && job->row && run->attempt == 1;
     run->started_ms = started_ms;
+    buffer_deinit(&run->payload.data);
     if (started_ms && run->progress.ready_ms) // a run without ready_ms was started by a previous process
         metrics_count_start(&schedule->self->metrics,
                             run->started_ms - (is_first ? start_time_first_ms(schedule->jobs, job, &run->key,

@@ -1,7 +1,7 @@
 #include "node/io/store/chunk_table.h"
 
 #include "node/io/store/pack_files.h"
-#include "proto/record/change_records.h"
+#include "node/ledger/cause_data.h"
 
 #define EXTENT(extent) SQL_NUMBER((extent).pack), SQL_NUMBER((extent).offset), SQL_NUMBER((extent).size)
 #define SELECT_COPY    "SELECT pack, start, size, data FROM chunk WHERE "
@@ -68,11 +68,11 @@ int chunk_table_read(struct result_set *set, const struct effect_query *query)
 
 int chunk_table_mark_failed(struct database *database, const char *job, struct bytes cause_record)
 {
-    const struct content_ref payload = event_record_find_payload(cause_record);
-    if (!payload.size_bytes)
+    CLEANUP(cause_data_deinit) struct cause_data cause = cause_data_of(cause_record);
+    if (!cause.payload.size_bytes)
         return 0;
     return database_run(database, "UPDATE chunk SET has_failed = 1 WHERE hash = ?1 AND job = ?2",
-                        SQL_VALUES(SQL_ID(payload.hash), SQL_TEXT(job)));
+                        SQL_VALUES(SQL_ID(cause.payload.hash), SQL_TEXT(job)));
 }
 
 static int drop_rows(struct database *database, const struct chunk_sweep *sweep)

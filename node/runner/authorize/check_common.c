@@ -3,6 +3,7 @@
 
 #include "node/calendar/due_times.h"
 #include "node/runner/authorize/start_check.h"
+#include "proto/base/text.h"
 #include "proto/record/transient_job.h"
 
 enum {
@@ -44,8 +45,20 @@ bool check_is_backfill(const struct check *check)
     return check->start->cause == FRAME_BACKFILL;
 }
 
+bool check_has_event_data(const struct check *check)
+{
+    if (check->event || check_event_data(check).size)
+        return true;
+    for (size_t i = 0; check->request && i < check->request->request.context_count; i++)
+        if (text_starts_with(check->request->request.context[i], "KATYDID_EVENT="))
+            return true;
+    return false;
+}
+
 struct bytes check_event_data(const struct check *check)
 {
+    if (check->payload.size)
+        return check->payload;
     if (check->line)
         return buffer_view(check->line);
     if (check->event)

@@ -290,6 +290,27 @@ static struct definition_due find_due(const struct check *check)
     }
 }
 
+// Verifies the payload that has come before the START against the signed reference. The whole data is cut and
+// hashed anew, so no manifest is parsed.
+static int verify_payload(struct check *check)
+{
+    const struct proofs *proofs = &check->context->verified->proofs;
+    const struct content_ref ref = check->event     ? check->event->event.payload
+                                   : check->request ? run_request_payload(&check->request->request)
+                                                    : (struct content_ref){0};
+    if (!ref.size_bytes)
+        return 0;
+    if (!hash_equal(&proofs->payload_cause, &check->start->cause_record) ||
+        proofs->payload.size < ref.size_bytes) {
+        check->rule = FRAME_RULE_PENDING;
+        return check_deny(check, REASON_WAITS_FOR_PAYLOAD);
+    }
+    if (!content_ref_matches(&ref, buffer_view(&proofs->payload)))
+        return check_deny(check, REASON_PAYLOAD_DIFFERS);
+    check->payload = buffer_view(&proofs->payload);
+    return 0;
+}
+
 static int rule_due(struct check *check)
 {
     int outcome = check_due(check);
@@ -297,7 +318,7 @@ static int rule_due(struct check *check)
         !definition_lets_finish(&check->current, &check->start->definition, find_due(check),
                                 check->context->wall_ms))
         return check_deny(check, REASON_DEFINITION_REPLACED, check->occurrence.job);
-    return outcome;
+    return outcome ? outcome : verify_payload(check);
 }
 
 // Returns true if the occurrence started too early because the clock was wrong, and may start again at its

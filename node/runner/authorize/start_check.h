@@ -93,6 +93,7 @@ struct check {
     struct ballot ballot;                // for an at-most-once job, as described by rule 6; otherwise zero
     struct hash receipt;                 // of that ballot, once it has a majority
     const struct proofs_event *event;    // event that triggers the run, or NULL
+    struct bytes payload;                // of that event or of the run request, verified; or empty
     const struct directory_node *member; // node whose membership change triggers the run, or NULL
     size_t starts_per_hour; // maximum starts per hour for this trigger and task, or 0 for no limit
     int64_t event_ms;       // time of the trigger event, or 0 for scheduled and manual runs
@@ -185,6 +186,7 @@ int check_inputs(struct check *check);
 int check_secrets(struct check *check);
 // Returns the data of the event that triggers the run, or the data that a manual run passes in its place.
 struct bytes check_event_data(const struct check *check);
+bool check_has_event_data(const struct check *check); // also true for an event whose data is empty
 int check_due(struct check *check); // Checks that the run is really due or was requested (runner rule 4).
 // Checks that the event behind a non-calendar trigger really occurred and is recent (runner rule 4).
 int check_event(struct check *check, const struct definition_trigger *trigger);

@@ -35,18 +35,16 @@ static bool make_folder(struct secret_files *files)
            lock_folder(files) && fchmod(files->folder, 0711) == 0;
 }
 
-bool secret_files_add(struct secret_files *files, const struct opened_secrets *secrets, size_t index,
-                      uid_t user, char ret_path[SECRET_FILES_PATH_SIZE])
+bool secret_files_add(struct secret_files *files, struct bytes contents, size_t index, uid_t user,
+                      char ret_path[SECRET_FILES_PATH_SIZE])
 {
-    const struct opened_secret *secret = &secrets->items[index];
     char name[12];
     if (!files->folder && !make_folder(files))
         return false;
     snprintf(name, sizeof name, "%u", (unsigned)index);
     CLEANUP(file_close_fd)
     int file = openat(files->folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0400);
-    if (file < 0 || file_write(file, bytes_of(secret->value, secret->size)) != 0 ||
-        fchown(file, user, (gid_t)-1) != 0)
+    if (file < 0 || file_write(file, contents) != 0 || fchown(file, user, (gid_t)-1) != 0)
         return false;
     snprintf(ret_path, SECRET_FILES_PATH_SIZE, "%s/%s", files->path, name);
     return true;
@@ -56,7 +54,7 @@ void secret_files_close(struct secret_files *files)
 {
     if (!files->folder)
         return;
-    for (unsigned i = 0; rmdir(files->path) != 0 && i < LIMIT_JOB_SECRET_COUNT_MAX; i++) {
+    for (unsigned i = 0; rmdir(files->path) != 0 && i <= LIMIT_JOB_SECRET_COUNT_MAX; i++) {
         char name[12];
         snprintf(name, sizeof name, "%u", i);
         (void)unlinkat(files->folder, name, 0);

@@ -18,10 +18,10 @@ struct secret_files { // zeroed if there is no folder
     char path[SECRET_FILES_PATH_SIZE / 4 * 3];
 };
 
-// Writes the secret with this index to a file for `user`. Returns false if /dev/shm is missing, full or not
-// in memory.
-bool secret_files_add(struct secret_files *files, const struct opened_secrets *secrets, size_t index,
-                      uid_t user, char ret_path[SECRET_FILES_PATH_SIZE]) WARN_UNUSED;
+// Writes the file with this index, at most LIMIT_JOB_SECRET_COUNT_MAX, for `user`. Returns false if /dev/shm
+// is missing, full or not in memory.
+bool secret_files_add(struct secret_files *files, struct bytes contents, size_t index, uid_t user,
+                      char ret_path[SECRET_FILES_PATH_SIZE]) WARN_UNUSED;
 void secret_files_close(struct secret_files *files); // removes the folder
 void secret_files_sweep(void);                       // removes the folders of killed supervisors
 

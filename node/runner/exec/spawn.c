@@ -40,6 +40,7 @@ enum stage {
     STAGE_ENV_FILE,
     STAGE_ENV_FILE_TYPE,
     STAGE_SECRET_FILE,
+    STAGE_EVENT_FILE,
     STAGE_HOME,
     STAGE_DIRECTORY,
     STAGE_EXEC,
@@ -65,6 +66,7 @@ struct child_state {
     struct env_text *env_text; // if set, the child only reads the env file into it
     char
         *secret_paths[LIMIT_JOB_SECRET_COUNT_MAX]; // for each secret that needs a memfd, its variable's value
+    char *event_path;                              // the same for the event's data
     const char *home;
     cpu_set_t cpus;
     pid_t parent;
@@ -240,6 +242,12 @@ IN_CHILD static bool open_secret_files(struct child_state *child)
                                                          secrets->items[i].size, SPAWN_SECRET_FD + i) ||
                                        !write_secret_path(child->secret_paths[i], SPAWN_SECRET_FD + i)))
             return fail(child, STAGE_SECRET_FILE);
+    const struct bytes *event = &child->request->event_data;
+    const int event_fd = SPAWN_SECRET_FD + (int)secrets->count;
+    if (child->event_path &&
+        (!open_sealed_file("katydid-event", (const char *)event->data, event->size, event_fd) ||
+         !write_secret_path(child->event_path, event_fd)))
+        return fail(child, STAGE_EVENT_FILE);
     return true;
 }
 
@@ -399,6 +407,8 @@ static struct reason explain(const struct child_state *child)
         return reason_make(REASON_ENV_FILE_NOT_REGULAR, request->env_file.path);
     case STAGE_SECRET_FILE:
         return reason_make(REASON_SECRET_FILE_ERROR, error);
+    case STAGE_EVENT_FILE:
+        return reason_make(REASON_EVENT_FILE_ERROR, error);
     case STAGE_HOME:
         return reason_make(REASON_HOME_ERROR, error, child->home);
     case STAGE_DIRECTORY:
@@ -558,7 +568,7 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
                 struct spawn_diagnosis *ret_result)
 {
     struct child_state child = new_child(request, pipes);
-    if (!request->env_file.path && !request->secrets.count)
+    if (!request->env_file.path && !request->secrets.count && !request->has_event_file)
         return run_child(&child, ret_pid, ret_result);
     CLEANUP(environment_deinit) struct environment environment = {0};
     environment_init_copy(&environment, request->environment);
@@ -570,11 +580,20 @@ bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *p
     for (size_t i = 0; i < request->secrets.count; i++) {
         const struct opened_secret *secret = &request->secrets.items[i];
         char path[SECRET_FILES_PATH_SIZE] = SECRET_PATH_PLACEHOLDER;
-        const bool needs_memfd = secret->is_file && !secret_files_add(pipes->secret_files, &request->secrets,
-                                                                      i, request->account->user, path);
+        const bool needs_memfd =
+            secret->is_file && !secret_files_add(pipes->secret_files, bytes_of(secret->value, secret->size),
+                                                 i, request->account->user, path);
         environment_set(&environment, secret->variable, secret->is_file ? path : secret->value);
         if (needs_memfd)
             child.secret_paths[i] = (char *)(uintptr_t)environment_find(&environment, secret->variable);
+    }
+    if (request->has_event_file) {
+        char path[SECRET_FILES_PATH_SIZE] = SECRET_PATH_PLACEHOLDER;
+        const bool needs_memfd = !secret_files_add(pipes->secret_files, request->event_data,
+                                                   request->secrets.count, request->account->user, path);
+        environment_set(&environment, "KATYDID_EVENT_FILE", path);
+        if (needs_memfd)
+            child.event_path = (char *)(uintptr_t)environment_find(&environment, "KATYDID_EVENT_FILE");
     }
     struct spawn_request complete = *request;
     complete.environment = environment.entries;

@@ -60,6 +60,8 @@ struct spawn_request {
     const struct account *account; // user to switch to; must be our own unless we are root
     const char *directory;         // working directory, relative to the home; NULL for the home itself
     struct bytes standard_input;   // data for stdin; if empty, stdin is /dev/null
+    bool has_event_file;           // sets KATYDID_EVENT_FILE, which is protected like one more secret file
+    struct bytes event_data;       // the contents of that file
     // Text of the script at the path argv[script_index], or NULL. If the user cannot read that file, the path
     // is overwritten with SPAWN_SCRIPT_PATH, a sealed copy in memory, so it must be at least as long.
     const char *script;

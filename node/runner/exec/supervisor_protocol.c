@@ -118,6 +118,7 @@ static void walk_request(struct walk *walk, const struct spawn_request *request)
     block(walk, &request->account->groups, request->account->group_count * sizeof(gid_t));
     text(walk, &request->directory);
     block(walk, &request->standard_input.data, request->standard_input.size);
+    block(walk, &request->event_data.data, request->event_data.size);
     text(walk, &request->script);
     text(walk, &request->limits.cpus);
     text(walk, &file->path);

@@ -123,6 +123,12 @@ static void on_start(struct runner *runner, const struct frame *frame)
 {
     flush_records(runner); // the records that authorize a start must be on disk first
     try_start(runner, &frame->start);
+    buffer_deinit(&runner->verified.proofs.payload);
+}
+
+static void on_payload(struct runner *runner, const struct frame *frame)
+{
+    proofs_add_payload(&runner->verified.proofs, frame);
 }
 
 static void on_votes(struct runner *runner, const struct frame *frame)
@@ -221,6 +227,7 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_WITHDRAW] = on_withdraw,
     [FRAME_START] = on_start,
     [FRAME_VOTES] = on_votes,
+    [FRAME_PAYLOAD] = on_payload,
     [FRAME_SIGNAL] = on_signal,
     [FRAME_ENDED_ACK] = on_ended_ack,
     [FRAME_ZONE_REQUEST] = on_zone_request,

@@ -91,6 +91,8 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
                                     .script_index = shebang.argument[0] ? 2 : 1,
                                     .env_file = check->env_file,
                                     .secrets = check->secrets,
+                                    .event_data = check_event_data(check),
+                                    .has_event_file = check_has_event_data(check),
                                     .forwarding.keeps_background =
                                         run->keeps_background && run->kind != PROCESSES_SERVICE,
                                     .gets_own_program = is_channel,

@@ -9,7 +9,8 @@
 //     boot    KATYDID_BOOT           the kernel's boot id
 //     event   KATYDID_EVENT          namespace/name
 //             KATYDID_EVENT_FROM     the operator or node that emitted the event
-//             KATYDID_EVENT_DATA     its data, unless it has a zero byte or goes to standard input
+//             KATYDID_EVENT_DATA     its data, unless it does not fit or goes to standard input
+//             KATYDID_EVENT_FILE     a file with any such data (set by exec/spawn.h)
 //     order   KATYDID_EVENT_DATA     likewise, the data of `katydid run --data`
 //     stream  KATYDID_EVENT_DATA     likewise, the line
 //     retry   KATYDID_DUE and the variables of `event`, `member`, `after` and `file`, as the repeated run
@@ -178,10 +179,12 @@ static void add_event(struct environment *environment, const struct check *check
 
 static void add_event_data(struct environment *environment, const struct check *check)
 {
+    enum { ENTRY_SIZE_MAX = 128 * 1024 }; // MAX_ARG_STRLEN of Linux, beyond which exec fails
     const struct bytes data = check_event_data(check);
     struct buffer text = {0};
-    if (check->definition.event_input ||
-        (data.size ? memchr(data.data, 0, data.size) != NULL : !check->event && !check->line))
+    const bool fits = data.size + sizeof "KATYDID_EVENT_DATA=" <= ENTRY_SIZE_MAX &&
+                      !(data.size && memchr(data.data, 0, data.size));
+    if (check->definition.event_input || !fits || !check_has_event_data(check))
         return;
     buffer_add(&text, data.data, data.size);
     set_text(environment, "KATYDID_EVENT_DATA", &text);

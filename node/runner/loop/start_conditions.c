@@ -27,6 +27,8 @@ static void start_command(struct runner *runner, const struct check *check, cons
                                           .directory = check->definition.directory,
                                           .env_file = check->env_file,
                                           .secrets = check->secrets,
+                                          .event_data = check_event_data(check),
+                                          .has_event_file = check_has_event_data(check),
                                           .limits.may_gain =
                                               check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
     condition_commands_start(&runner->conditions, &runner->children, id, &request, check_share_owner(check));

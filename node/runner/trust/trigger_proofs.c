@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/base/sorted_array.h"
+#include "proto/local/runner_frame.h"
 
 static void cause_deinit(struct proofs_cause *cause)
 {
@@ -24,6 +25,7 @@ void proofs_deinit(struct proofs *proofs)
     free(proofs->requests);
     free(proofs->events);
     free(proofs->causes);
+    buffer_deinit(&proofs->payload);
     *proofs = (struct proofs){0};
 }
 
@@ -113,4 +115,13 @@ void proofs_add_result(struct proofs *proofs, const struct hash *cause, uint8_t 
     buffer_deinit(&item->results[index]->values);
     *item->results[index] = *result;
     item->results[index]->upstream.job = NULL;
+}
+
+void proofs_add_payload(struct proofs *proofs, const struct frame *piece)
+{
+    if (piece->ok)
+        buffer_clear(&proofs->payload);
+    proofs->payload_cause = piece->cause;
+    if (proofs->payload.size + piece->data.size <= LIMIT_PAYLOAD_SIZE_MAX)
+        buffer_add(&proofs->payload, piece->data.data, piece->data.size);
 }

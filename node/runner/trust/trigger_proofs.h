@@ -63,6 +63,8 @@ struct proofs {
     size_t oldest_event;         // index of the next event to evict
     struct proofs_cause *causes; // owned, oldest first
     size_t cause_count, cause_capacity;
+    struct buffer payload; // not verified; what FRAME_PAYLOAD has brought since the last START
+    struct hash payload_cause;
 };
 
 void proofs_deinit(struct proofs *proofs); // safe on a zeroed struct
@@ -78,5 +80,8 @@ void proofs_add_event(struct proofs *proofs, const struct proofs_event *event); 
 // Takes ownership of the result's values.
 void proofs_add_result(struct proofs *proofs, const struct hash *cause, uint8_t index,
                        const struct proofs_result *result);
+
+struct frame;
+void proofs_add_payload(struct proofs *proofs, const struct frame *piece);
 
 #endif

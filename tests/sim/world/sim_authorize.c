@@ -105,7 +105,7 @@ static void deny(struct sim_runner *runner, const struct check *check)
     runner->denied[check->rule]++;
     if (check->rule < FRAME_RULE_NOT_NOW) // the core cannot predict conditions and votes
         sim_check_denied(runner->node->sim, runner->node, &denied);
-    else
+    else if (reason_code(denied.reason) != REASON_WAITS_FOR_PAYLOAD)
         rate_limiter_refund(&runner->real->start_limiter, CHECK_START_COST_US);
     sim_runner_send(runner, &denied);
 }

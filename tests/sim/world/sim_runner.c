@@ -230,6 +230,10 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
         return;
     case FRAME_START:
         sim_authorize_start(runner, &frame->start);
+        buffer_deinit(&runner->real->verified.proofs.payload);
+        return;
+    case FRAME_PAYLOAD:
+        proofs_add_payload(&runner->real->verified.proofs, frame);
         return;
     case FRAME_FILE_SETTLED:
         sim_host_settle_files(runner, &frame->cause);

@@ -123,12 +123,102 @@ static void knowing_a_hash_is_no_permission(void **state)
     scenario_end(sim);
 }
 
+static void define_hook(struct sim *sim, struct sim_job job)
+{
+    job.name = "hook";
+    job.waits = &EVENT;
+    job.webhook = (struct definition_webhook){.gateways = "n1", .port = 5281};
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, MINUTES(1));
+}
+
+static void post(struct sim *sim, size_t size)
+{
+    const struct webhook_report report = {.job = "main/hook", .data = {noise, size, size}};
+    assert_int_equal(sim_client_response(sim, sim_client_post(sim->nodes[0], report)), WEBHOOK_ACCEPTED);
+    sim_run(sim, SECONDS(30));
+}
+
+static void shards_workers_and_retries_get_the_payload(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    define_hook(sim, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 6},
+                                      .workers = DEFINITION_WORKERS_YES});
+    post(sim, 150000);
+    assert_int_equal(scenario_starts(sim, "hook"), 6);
+    define_hook(sim, (struct sim_job){.where = {&(struct label){"number", "5"}, 1},
+                                      .workers = DEFINITION_WORKERS_YES,
+                                      .work = {"exit=1"},
+                                      .retry_times = 1,
+                                      .retry_delay_ms = 1000});
+    post(sim, 9000);
+    assert_int_equal(scenario_starts(sim, "hook"), 8);
+    scenario_end(sim);
+}
+
+static void find_code(const struct control_reply *reply, void *code)
+{
+    if (reply->kind == CONTROL_REPLY_QUEUE_ENTRY)
+        *(enum reason_code *)code = reason_code(reply->is.queue_entry.waits_for);
+    if (reply->kind == CONTROL_REPLY_RUN)
+        *(enum reason_code *)code = reason_code(reply->is.run.reason);
+}
+
+static enum reason_code ask(struct sim *sim, enum control_request_kind kind)
+{
+    enum reason_code code = REASON_NONE;
+    scenario_request(
+        sim->nodes[1],
+        &(struct control_request){.kind = kind, .job = "main/hook", .run = "", .limit = 1, .local = true},
+        find_code, &code);
+    return code;
+}
+
+// Makes a run due whose payload is only on the gateway, which is off.
+static void strand(struct sim *sim, size_t size)
+{
+    scenario_pause(sim->nodes[1], "hook");
+    post(sim, size);
+    for (size_t i = 1; i < 3; i++)
+        assert_int_equal(database_execute(&sim->nodes[i]->disk.database, "DELETE FROM chunk"), 0);
+    sim_node_power_cut(sim->nodes[0]);
+    scenario_resume(sim->nodes[1], "hook");
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(ask(sim, CONTROL_QUEUE), REASON_WAITS_FOR_PAYLOAD);
+}
+
+static void a_run_waits_for_an_offline_holder_but_not_for_lost_data(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    define_hook(sim, (struct sim_job){.node = "n2"});
+    strand(sim, 8000);
+    sim_node_switch_on(sim->nodes[0]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "hook"), 1);
+
+    strand(sim, 8001);
+    assert_int_equal(database_execute(&sim->nodes[0]->disk.database, "DELETE FROM chunk"), 0);
+    sim_node_switch_on(sim->nodes[0]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(ask(sim, CONTROL_RUNS), REASON_PAYLOAD_MISSING);
+
+    strand(sim, 8002);
+    sim_run(sim, HOURS(1));
+    assert_int_equal(ask(sim, CONTROL_RUNS), REASON_PAYLOAD_UNREACHABLE);
+    assert_int_equal(scenario_starts(sim, "hook"), 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_burst_is_copied_and_outlives_its_source),
         cmocka_unit_test(damage_is_repaired_and_never_passed_on),
         cmocka_unit_test(knowing_a_hash_is_no_permission),
+        cmocka_unit_test(shards_workers_and_retries_get_the_payload),
+        cmocka_unit_test(a_run_waits_for_an_offline_holder_but_not_for_lost_data),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -157,6 +157,38 @@ static struct hash send_event(struct support_runner *runner, const struct envelo
 
 static const struct definition_trigger LISTENS = {.kind = DEFINITION_EVENT, .name = "main/deploy*"};
 
+static void send_piece(struct support_runner *runner, const struct frame_start *start, bool is_first,
+                       const char *text)
+{
+    support_runner_send(runner, &(struct frame){.kind = FRAME_PAYLOAD,
+                                                .cause = start->cause_record,
+                                                .ok = is_first,
+                                                .data = bytes_of_text(text)});
+}
+
+static void payload_must_match_its_signed_hash(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_event(runner, &LISTENS);
+    struct event_record event = deploy_event("deploy");
+    event.payload = content_ref_of(bytes_of_text("v43"));
+    event.data = (struct bytes){0};
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    support_attack_denied(runner, &start, FRAME_RULE_PENDING, "data");
+    send_piece(runner, &start, true, "v4");
+    support_attack_denied(runner, &start, FRAME_RULE_PENDING, "data");
+    send_piece(runner, &start, true, "v66");
+    support_attack_denied(runner, &start, 4, "signed hash");
+    send_piece(runner, &start, true, "v43; more");
+    support_attack_denied(runner, &start, 4, "signed hash");
+    send_piece(runner, &start, true, "abandoned");
+    send_piece(runner, &start, true, "v4");
+    send_piece(runner, &start, false, "3");
+    support_runner_run(runner, &start);
+    CLEANUP(buffer_deinit) struct buffer output = support_runner_output(runner);
+    assert_true(bytes_equal(buffer_view(&output), bytes_of_text("main/deploy v43\n")));
+}
+
 static void verified_event_starts_its_job_once(void **state)
 {
     struct support_runner *runner = *state;
@@ -449,6 +481,7 @@ int main(int argc, char **argv)
         TEST(boot_job_starts_once_per_boot),
         TEST(boot_job_is_denied_before_its_delay),
         TEST(verified_event_starts_its_job_once),
+        TEST(payload_must_match_its_signed_hash),
         TEST(unknown_event_is_requested_and_starts_nothing),
         TEST(event_with_wrong_name_or_time_is_denied),
         TEST(event_from_unauthorized_signer_is_denied),
