@@ -47,6 +47,9 @@ static const struct command_option WHY[] = {
     {"zone", "ZONE", .help = "the time zone in which times are entered and displayed",
      .default_text = "the job's zone", .alias = "timezone"},
     {"all", NULL, .help = "also show internal events: ownership, claims and replication"},
+    {"run", "RUN", .help = "explain the run with this id, instead of the one at TIME"},
+    {"data", NULL,
+     .help = "print only the data of the run's event or request; unchanged unless the output is a terminal"},
 };
 
 static const struct command_option NEXT[] = {

@@ -69,13 +69,13 @@ function blocksOf(lines, pattern) {
     return blocks.map(({ from, rows }) => <div class={from === "note" ? "remark" : from}>{rows}</div>);
 }
 
-// Saves the whole output, byte for byte. A plain link would not do, because it cannot send the token.
-function Download({ job, run, name }) {
+// Saves a response as the file `name`, byte for byte. A plain link would not do, because it cannot send the token.
+export function Download({ path, parameters, name }) {
     const [state, setState] = useState({});
     async function save() {
         setState({ isBusy: true });
-        const href = URL.createObjectURL(await (await request("/v1/logs/text", { job, run })).blob());
-        Object.assign(document.createElement("a"), { href, download: `${name.replace("/", "-")}.log` }).click();
+        const href = URL.createObjectURL(await (await request(path, parameters)).blob());
+        Object.assign(document.createElement("a"), { href, download: name.replace("/", "-") }).click();
         setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_MS);
         setState({});
     }
@@ -102,7 +102,7 @@ export function Log({ job, run, name, outcome, title, sizeBytes }) {
             {tail?.lines.length > 0 && (
                 <div class="tools log-tools">
                     <Search label="Search the log" value={search} onChange={setSearch} />
-                    <Download job={job} run={run} name={name} />
+                    <Download path="/v1/logs/text" parameters={{ job, run }} name={`${name}.log`} />
                     {search && <output class="quiet">{count(matchCount, "line matches", "lines match")}{tail.isTruncated && ` from line ${number(tail.lines[0].number)} on`}</output>}
                 </div>
             )}

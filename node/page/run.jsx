@@ -2,9 +2,9 @@
 // latest.
 import "./timeline.css";
 import { useRef, useState } from "preact/hooks";
-import { ask, itemsOf, runsWithTasks } from "./api.js";
+import { ask, itemsOf, request, runsWithTasks } from "./api.js";
 import { useLoad, useNow } from "./live.js";
-import { Log } from "./log.jsx";
+import { Download, Log } from "./log.jsx";
 import { LoadState, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, Table } from "./components.jsx";
 import { Outcome, useOperator, useSigning } from "./operator.jsx";
 import { loadRetries } from "./retries.js";
@@ -87,6 +87,26 @@ function EventLog({ lines, why, now }) {
     );
 }
 
+const DATA_SHOWN_BYTES = 2000, DATA_RELOAD_MS = 3600000;
+
+// Returns the size of a run's data and its beginning, in which invisible characters are escaped.
+async function loadData(parameters, signal) {
+    const data = await (await request("/v1/data", parameters, { signal })).blob();
+    const escaped = (char) => `\\u{${char.codePointAt(0).toString(16)}}`;
+    return { sizeBytes: data.size, text: (await data.slice(0, DATA_SHOWN_BYTES).text()).replace(/[^\P{C}\n\t]/gu, escaped) };
+}
+
+function Data({ job, row: { cause, outcome } }) {
+    const { answer, error } = useLoad(`${cause} ${outcome}`, (signal) => loadData({ job, cause }, signal), { everyMs: DATA_RELOAD_MS });
+    if (!answer?.sizeBytes) return error && <Section title="Data"><LoadState of={{ error }} /></Section>;
+    const download = <Download path="/v1/data" parameters={{ job, cause }} name={`${job}-${cause.slice(0, 8)}.data`} />;
+    return (
+        <Section title="Data" class="data" aside={<>{size(answer.sizeBytes)} {download}</>}>
+            <pre>{answer.text}{answer.sizeBytes > DATA_SHOWN_BYTES && "…"}</pre>
+        </Section>
+    );
+}
+
 // A run on every node has no id, so it is retried through one of its tasks, and cancelled with all runs of its job.
 function Actions({ job, answer: { why, row, parent, retry } }) {
     const session = useOperator(), signing = useSigning();
@@ -123,6 +143,7 @@ function RunDetails({ job, answer, named }) {
                 <Log key={`log ${run}`} job={job} run={run} name={`${job}-${run.slice(0, 8)}`} outcome={row ? outcomeOf(row) : outcome}
                     title={isOther ? `Log of run ${run.slice(0, 8)}, another attempt` : "Log"} sizeBytes={row?.ended_ms && !isOther ? row.output_bytes : Infinity} />
             )}
+            {row?.cause && <Data job={job} row={row} />}
             <div class="columns">
                 <Section title="Details" aside={<a href={linkTo("timeline", "", around)}>on the timeline</a>}>
                     <Facts facts={factsOf(answer, now)} />

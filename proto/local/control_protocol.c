@@ -8,7 +8,7 @@
 #include "proto/record/task_list.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_BATCHES),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_DATA),
     CODEC_JOB_TEXT(2, struct control_request, job),
     CODEC_TEXT(3, struct control_request, run, LIMIT_TEXT_SIZE_MAX),
     CODEC_BLOBS(4, struct control_request, records, record_count, CONTROL_RECORD_COUNT_MAX,
@@ -276,6 +276,7 @@ static const struct codec_field WHY_FIELDS[] = {
     CODEC_ANY(14, struct control_why, fence),
     CODEC_ANY(500, struct control_why, is_retrying),
     CODEC_ANY(501, struct control_why, is_manual_retry),
+    CODEC_ID_OR_ZERO(502, struct control_why, cause),
 };
 
 static void read_why(struct codec *codec, void *out)
@@ -602,6 +603,7 @@ bool control_is_unprivileged(enum control_request_kind kind)
     case CONTROL_JOB:
     case CONTROL_RUNS:
     case CONTROL_LOGS:
+    case CONTROL_DATA:
     case CONTROL_WHY:
     case CONTROL_OWNER:
     case CONTROL_WAIT:

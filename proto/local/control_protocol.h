@@ -95,6 +95,9 @@ enum control_request_kind {
     // for each task that `tasks`, `failed` or `task` selects. With `chunks`, sends only a reply.job with the
     // signed definition of each chunk.
     CONTROL_BATCHES,
+    // Returns the data of the event or run request of a run of `job`, in pieces (reply.log). `run` is the
+    // run's cause.
+    CONTROL_DATA,
 };
 
 // Returns true if users in the Unix group given by the agent's --group option may make this request. They may
@@ -130,7 +133,7 @@ struct control_request {
     bool with_spent;   // for CONTROL_INVITES: list every invite that has no final revocation, even a used one
     bool folds_last;   // for CONTROL_JOB(S): look up the last run of each per-node job as a whole
     bool unfinished;   // for CONTROL_RUNS: only the newest run and those that have not ended
-    struct hash cause; // for CONTROL_RUNS: only the runs with this cause, or zero for all
+    struct hash cause; // for CONTROL_RUNS and CONTROL_BACKUP: only the runs with this cause, or zero for all
     // The next three make CONTROL_RUNS search all history from `since_ms` up to `at_ms`, or up to now if that
     // is 0. Only the runs whose root has the time `root_ms`, or a time from then to before `root_end_ms`. A
     // run whose root has no time is found by 0 and by the time of its end, and may be listed for other times
@@ -377,6 +380,7 @@ struct control_why {
     enum ledger_status status;
     bool is_retrying;     // see run_reply_is_retrying(); `status` is then that of one attempt
     bool is_manual_retry; // the run was started by `katydid retry`
+    struct hash cause;    // as in struct control_run
     const char *reason;
     const char *owner;
     const char *node;

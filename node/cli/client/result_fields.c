@@ -27,6 +27,7 @@ struct bytes result_fetch_field(struct client *client, const struct result_query
     client_send(client, &(struct control_request){.kind = CONTROL_BACKUP,
                                                   .job = query->job,
                                                   .until_ms = query->listed_ms,
+                                                  .cause = query->cause ? *query->cause : (struct hash){{0}},
                                                   .limit = RECORD_RUN_COUNT});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply)) {
         CLEANUP(arena_deinit) struct arena scratch = {0};

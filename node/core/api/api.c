@@ -56,6 +56,7 @@ static const struct {
     [CONTROL_QUEUE] = {api_queue, api_queue_done},
     [CONTROL_BATCHES] = {api_batches, api_batches_done},
     [CONTROL_METRICS] = {api_metrics, NULL},
+    [CONTROL_DATA] = {api_data, api_data_done},
     [CONTROL_BACKUP] = {api_backup, NULL},
     [CONTROL_PREFLIGHT] = {api_preflight, NULL},
     [CONTROL_WATCH] = {api_watch, NULL},
@@ -130,6 +131,8 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         run_counter_on_record(answer, row);
     if (signer_check(api->jobs, row) == SIGNER_REFUSED)
         return;
+    if (answer->kind == CONTROL_DATA)
+        api_data_row(api, answer, row);
     if (answer->stage == ANSWER_SEGMENTS)
         answer_logs_row(answer, row);
     else if (row->kind == EVENT_ROW_LOG_ENTRY && answer->kind == CONTROL_EVENT_LOG)

@@ -93,6 +93,11 @@ void api_clock_trust(struct api *api, uint64_t client, const struct control_requ
 // Replies to `clock trust` once the change is on disk
 void api_clock_trusted(struct api *api, struct answer *answer);
 
+// api_data.c
+void api_data(struct api *api, uint64_t client, const struct control_request *request);
+void api_data_row(struct api *api, struct answer *answer, const struct event_row *row);
+void api_data_done(struct api *api, struct answer *answer);
+
 // api_backup.c
 void api_backup(struct api *api, uint64_t client, const struct control_request *request);
 void api_backup_row(struct api *api, struct answer *answer, const struct event_row *row);

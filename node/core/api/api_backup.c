@@ -40,6 +40,8 @@ void api_backup(struct api *api, uint64_t client, const struct control_request *
         answer_last(api->answers, client, 1, "invalid run id");
     } else {
         struct answer *answer = answer_new(api->answers, client, request);
+        if (!hash_is_zero(&request->cause))
+            query = (struct effect_query){.kind = EFFECT_QUERY_CAUSE, .cause = request->cause};
         query.job = request->run[0] ? "" : answer->job;
         peer_query_fleet(api->ingest, answer, &query);
     }

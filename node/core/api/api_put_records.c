@@ -23,7 +23,8 @@
 
 struct intent { // what a run request or a resume asks of a job
     char job[NAME_JOB_SIZE];
-    bool is_run, is_resume, changes_tasks;
+    bool is_run, is_resume;
+    const char *feature; // without which a node of the job would misread it, or NULL
 };
 
 static struct intent read_intent(const struct envelope *envelope)
@@ -35,11 +36,13 @@ static struct intent read_intent(const struct envelope *envelope)
     if (envelope->kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope->body, &arena, &request)) {
         name_join_job(request.namespace_name, request.name, intent.job);
         intent.is_run = request.action == RUN_REQUEST_RUN;
-        intent.changes_tasks = request.tasks.kind;
+        intent.feature = request.tasks.kind      ? FEATURES_TASK_CHANGES
+                         : request.payload_bytes ? FEATURES_DELIVERIES
+                                                 : NULL;
     } else if (envelope->kind == ENVELOPE_PAUSE && !pause_decode(envelope->body, &arena, &pause)) {
         name_join_job(pause.namespace_name, pause.name, intent.job);
         intent.is_resume = pause.lift_count;
-        intent.changes_tasks = pause.tasks.kind;
+        intent.feature = pause.tasks.kind ? FEATURES_TASK_CHANGES : NULL;
     }
     return intent;
 }
@@ -118,7 +121,7 @@ static struct reason validate(struct bytes record)
     return validator_check(&definition);
 }
 
-// Returns why a record about a transient job would have no effect, or NULL. The result may point to `text`.
+// Returns why a record about a job would have no effect, or NULL. The result may point to `text`.
 static const char *refuse_ineffective(const struct api *api, struct bytes record,
                                       char text[LIMIT_TEXT_SIZE_MAX])
 {
@@ -133,16 +136,15 @@ static const char *refuse_ineffective(const struct api *api, struct bytes record
     if (repeats && !jobs_may_repeat(api->jobs, job, &envelope.signer))
         return "repeating one-off work needs the permissions `define` and `trigger` for its user and nodes";
     for (const struct directory_node *node = NULL;
-         intent.changes_tasks && (node = directory_next(&api->self->directory, node));) {
+         intent.feature && (node = directory_next(&api->self->directory, node));) {
         const struct features *features = fleet_features(api->fleet, &node->id);
-        if (!features || features_has(features, FEATURES_TASK_CHANGES) || node->is_revoked ||
+        if (!features || features_has(features, intent.feature) || node->is_revoked ||
             fleet_state_of(api->fleet, &node->id) == FLEET_LEFT)
             continue;
         if (jobs_may_own(api->jobs, job, &node->id) || jobs_runs_on(api->jobs, job, &node->id)) {
             snprintf(text, LIMIT_TEXT_SIZE_MAX,
-                     "node %s has an older version and would ignore this; upgrade it, or cancel the whole "
-                     "submission",
-                     node->name);
+                     "node %s has an older version and would ignore this; upgrade it%s", node->name,
+                     job->spec.fanout_kind == SPREAD_TASKS ? ", or cancel the whole submission" : "");
             return text;
         }
     }

@@ -354,6 +354,7 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
         why->status = row.status;
         why->is_retrying = run_reply_is_retrying(&row);
         why->is_manual_retry = control_run_is_retry(&row);
+        why->cause = row.cause;
         why->reason = row.reason;
         why->owner = row.owner;
         why->node = row.node;

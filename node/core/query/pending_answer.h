@@ -240,6 +240,7 @@ struct answer {
     uint64_t ticket;          // In state STORING: the sequence number of the last disk write to wait for.
     struct control_put *puts; // owned; texts are owned copies
     size_t put_count;
+    struct buffer cause_record; // for a DATA request; `executor` has signed the outcome that holds it
     struct answer_metrics metrics;
     struct answer_list *list;      // owned; used by JOBS requests, and by OWNER requests without a job
     struct batch_listing *batches; // owned; used by BATCHES requests

@@ -101,6 +101,10 @@ static const struct route ROUTES[] = {
       PARAM(run, TEXT, "Selects a run if several were due at that time"),
       LOCAL}},
 
+    {"/v1/data", "The data that a run got from its event or request, byte for byte",
+     CONTROL_DATA, 0, &format_text, ROUTE_FINITE,
+     {NEEDS(job, JOB_NAME, "The name of the job"), {"cause", "The `cause` of the run", MEMBER(run), TEXT, true}}},
+
     {"/v1/logs", "The output of a run; for a fan-out run, its tasks",
      JSON(LOGS, KIND(LOG) | KIND(RUN)),
      {OF_LAST_RUN, OF_RUN,

@@ -2,6 +2,7 @@
 // about it.
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/calendar/due_times.h"
 #include "node/calendar/text/job_text.h"
@@ -10,6 +11,7 @@
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/last_run.h"
 #include "node/cli/client/queues.h"
+#include "node/cli/client/run_data.h"
 #include "node/cli/client/run_search.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/upstream_runs.h"
@@ -401,6 +403,48 @@ static const struct run_id *find_run_id(const struct inquiry *inquiry)
     return NULL;
 }
 
+// Adds the beginning of the run's data to the document, or prints it.
+static void show_data(struct client *client, const char *job, const struct inquiry *inquiry, json_t *document)
+{
+    enum { SHOWN_SIZE_MAX = 300 };
+    CLEANUP(buffer_deinit) struct buffer data = {0};
+    const struct hash *cause = &inquiry->why.cause;
+    const int status = hash_is_zero(cause) ? COMMAND_DONE : run_data_fetch(client, job, cause, &data);
+    if (status == COMMAND_DONE && !data.size)
+        json_object_set_new(document, "data", json_null());
+    else if (inquiry->is_json)
+        json_object_set_new(document, "data", run_data_document(buffer_view(&data), client->end.text));
+    else if (status == COMMAND_DONE)
+        run_data_print("data: ", buffer_view(&data), SHOWN_SIZE_MAX);
+    else
+        print_line("%s", client->end.text);
+}
+
+static int print_all_data(struct client *client, const struct control_request *request)
+{
+    CLEANUP(buffer_deinit) struct buffer data = {0}, escaped = {0};
+    struct control_reply reply;
+    struct hash cause = {{0}};
+    client_send(client, request);
+    while (client_next(client, CONTROL_REPLY_WHY, &reply))
+        cause = reply.is.why.cause;
+    if (hash_is_zero(&cause) && client->end.exit_status == COMMAND_DONE)
+        return print_status(COMMAND_NOT_FOUND,
+                            "no event or request started %s then; `katydid runs` lists the ids for --run",
+                            name_short_job(request->job));
+    if (hash_is_zero(&cause) || run_data_fetch(client, request->job, &cause, &data))
+        return client_end(client);
+    if (!data.size)
+        return print_status(
+            COMMAND_NOT_FOUND,
+            "no data is recorded for that run; if it has not ended, ask on the node that runs it");
+    if (isatty(STDOUT_FILENO))
+        terminal_escape(buffer_view(&data), TERMINAL_MANY_LINES, &escaped);
+    const struct buffer *out = escaped.size ? &escaped : &data;
+    fwrite(out->data, 1, out->size, stdout);
+    return COMMAND_DONE;
+}
+
 static int query_and_print(struct client *client, const struct control_request *request,
                            struct inquiry *inquiry)
 {
@@ -435,6 +479,7 @@ static int query_and_print(struct client *client, const struct control_request *
     const int status = client_end(client);
     // This comes last, because further requests invalidate the strings of `why`
     why_values_add(client, inquiry->definition, find_run_id(inquiry), document);
+    show_data(client, request->job, inquiry, document);
     if (inquiry->is_json) {
         document_print(document);
     } else {
@@ -461,12 +506,38 @@ static int read_time(const struct command_line *line, struct inquiry *inquiry, i
     return COMMAND_DONE;
 }
 
+// Points the request at the run whose id begins with `prefix`.
+static int select_run(struct client *client, const char *prefix, struct control_request *request)
+{
+    struct control_reply reply;
+    size_t count = 0;
+    request->run = prefix;
+    client_send(client, &(struct control_request){
+                            .kind = CONTROL_RUNS, .job = request->job, .run = prefix, .limit = 2});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        count += !reply.is.run.is_task;
+        request->at_ms = reply.is.run.due_ms;
+    }
+    if (count > 1)
+        return print_failure("several runs have an id that begins with %s; give more digits", prefix);
+    if (request->at_ms)
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(client_end(client));
+    return print_status(COMMAND_NOT_FOUND, "%s has no run %s; `katydid runs` lists them",
+                        name_short_job(request->job), prefix);
+}
+
 static int explain(const struct command_line *line, const char *job, struct inquiry *inquiry)
 {
     CLEANUP(session_close) struct session session = {0};
     struct control_request request = {.kind = CONTROL_WHY, .job = job};
+    const char *run = command_line_find(line, "run");
+    if (run && command_line_argument(line, 1))
+        return print_usage("give either TIME or --run");
+    if (inquiry->is_json && command_line_has(line, "data"))
+        return print_usage("--data prints the data itself, and cannot be combined with --json");
     RETURN_IF_ERROR(session_open(line, &session));
-    session.client.wants_health = !command_line_argument(line, 1);
+    session.client.wants_health = !command_line_argument(line, 1) && !run;
     RETURN_IF_ERROR(session_find_job(&session, job));
     if (session.view.row && session.client.wants_health) {
         inquiry->health = reply_json(&session.view.reply,
@@ -477,6 +548,11 @@ static int explain(const struct command_line *line, const char *job, struct inqu
     inquiry->definition = session.view.row ? &session.view.signed_.definition : NULL;
     RETURN_IF_ERROR(job_time_open_zone(line, inquiry->definition, &inquiry->zone));
     RETURN_IF_ERROR(read_time(line, inquiry, &request.at_ms));
+    inquiry->has_time |= run != NULL;
+    if (run)
+        RETURN_IF_ERROR(select_run(&session.client, run, &request));
+    if (command_line_has(line, "data"))
+        return print_all_data(&session.client, &request);
     if (inquiry->definition) {
         why_upstream_find(&session.client, inquiry->definition,
                           request.at_ms ? request.at_ms : inquiry->now_ms, &inquiry->upstream);

@@ -9,6 +9,7 @@
 #include "node/calendar/instant.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/result_fields.h"
+#include "node/cli/client/run_data.h"
 #include "node/cli/client/run_ref.h"
 #include "node/cli/client/upstream_runs.h"
 #include "node/cli/client/verified_nodes.h"
@@ -40,6 +41,8 @@ struct repeat {
     const char *typed;             // how the user named it
     const char *job;               // its short name
     const char *node;              // for a job on every node: the only node that is to run it, or NULL
+    struct hash payload;           // the request's data, if the event has a payload
+    struct buffer payload_data;
     struct run_request request;
     const char *context[RUN_REQUEST_CONTEXT_COUNT_MAX];
     const char *variables[LIMIT_INPUT_COUNT_MAX];
@@ -51,6 +54,7 @@ static void repeat_deinit(struct repeat *repeat)
 {
     session_close(&repeat->session);
     arena_deinit(&repeat->arena);
+    buffer_deinit(&repeat->payload_data);
     task_rows_deinit(&repeat->runs);
     task_rows_deinit(&repeat->tasks);
     free(repeat->targets);
@@ -140,6 +144,9 @@ static bool accepts_event(const struct session *session, const struct event_reco
                                                .authority_number = event->authority_number};
     char name[NAME_JOB_SIZE];
     name_join_job(event->namespace_name, event->name, name);
+    if (!hash_is_zero(&event->seal)) // a line, which copy_event() keeps on the node that has read it
+        return node && !node->is_revoked && definition_find_stream(definition) &&
+               directory_node_is_selected(node, definition) && strcmp(name, session->view.job) == 0;
     if (event->is_webhook)
         return directory_node_delivers(node, name, definition, definition_webhook_trigger(definition));
     if (node ? node->is_revoked
@@ -184,7 +191,13 @@ static int copy_event(struct repeat *repeat, struct bytes record)
     add_due(repeat, stamp_wall_ms(event.stamp));
     add_context(repeat, "KATYDID_EVENT", name);
     add_context(repeat, "KATYDID_EVENT_FROM", by ? by->name : node->name);
-    repeat->request.data = event.data;
+    repeat->payload = event.payload.hash;
+    repeat->request.payload_bytes = event.payload.size_bytes;
+    repeat->request.data = event.payload.size_bytes ? bytes_of(&repeat->payload, HASH_SIZE) : event.data;
+    if (!hash_is_zero(&event.seal)) {
+        repeat->targets[0] = envelope.signer;
+        repeat->target_count = 1;
+    }
     return COMMAND_DONE;
 }
 
@@ -240,6 +253,7 @@ static int copy_request(struct repeat *repeat, struct bytes record)
     request->variables = old.variables;
     request->variable_count = old.variable_count;
     request->data = old.data;
+    request->payload_bytes = old.payload_bytes;
     request->targets = old.targets;
     request->target_count = old.target_count;
     for (size_t i = 0; i < old.done_count; i++)
@@ -350,7 +364,7 @@ static int refuse(const struct repeat *repeat, const struct definition_trigger *
                              "use `katydid run %s --data DATA`, or `katydid emit` for all jobs of the event",
                              job, job);
     if (trigger && trigger->kind == DEFINITION_STREAM)
-        return print_failure("the lines of a stream are not stored; use `katydid run %s --data LINE`", job);
+        return print_failure("the line of that run is not stored; use `katydid run %s --data LINE`", job);
     if (trigger && trigger->kind == DEFINITION_MEMBER)
         return print_failure(
             "the member change of that run of %s is not stored; `katydid why %s` shows it, and "
@@ -511,13 +525,27 @@ static int warn_of_offline_nodes(struct repeat *repeat)
     return client_end(client);
 }
 
+// Fetches the payload that the request names, to show it and to refuse a retry that could not start.
+static int load_payload(struct repeat *repeat)
+{
+    const struct content_ref ref = run_request_payload(&repeat->request);
+    if (run_data_fetch(&repeat->session.client, repeat->run->job, &repeat->run->cause, &repeat->payload_data))
+        return client_end(&repeat->session.client);
+    return content_ref_matches(&ref, buffer_view(&repeat->payload_data))
+               ? COMMAND_DONE
+               : print_failure("the agent returned other data than that run of %s had; do not trust it",
+                               repeat->job);
+}
+
 // Shows what is about to be signed, because the agent has chosen it, and not the user.
 static void print_request(const struct repeat *repeat)
 {
     const struct run_request *request = &repeat->request;
     print_line("retrying %s", repeat->job);
     if (request->data.size)
-        print_line("  data      %.*s", (int)request->data.size, (const char *)request->data.data);
+        run_data_print("  data      ",
+                       request->payload_bytes ? buffer_view(&repeat->payload_data) : request->data,
+                       LIMIT_EVENT_DATA_SIZE_MAX);
     for (size_t i = 0; i < request->context_count; i++)
         if (text_starts_with(request->context[i], "KATYDID_MEMBER"))
             print_line("  variable  %s", request->context[i]);
@@ -551,6 +579,8 @@ int commands_retry(const struct command_line *line)
     if (is_per_node)
         RETURN_IF_ERROR(choose_nodes(&repeat, command_line_find(line, "on")));
     RETURN_IF_ERROR(copy_cause(&repeat));
+    if (request->payload_bytes)
+        RETURN_IF_ERROR(load_payload(&repeat));
     if (!is_per_node)
         RETURN_IF_ERROR(choose_tasks(&repeat));
     if (repeat.target_count > sign_target_count_max())
