@@ -50,6 +50,8 @@ katydid exec --json --user guest --process-limit 5 --shell 'while true; do sleep
 # This machine has no /dev/shm.
 echo -n 12345 | katydid secret set KEY
 katydid exec --user guest --secret-file KEY --shell 'test $(cat $KEY_FILE) = 12345'
+katydid add with-data --event go --user guest --secret-file KEY --shell 'test $(cat $KEY_FILE $KATYDID_EVENT_FILE) = 12345v42'
+katydid run with-data --data v42 --wait
 
 start_service graceful 10m
 katydid pause graceful

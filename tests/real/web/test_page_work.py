@@ -43,7 +43,7 @@ class Work(fleet_case.FleetCase):
         self.tab.open(self.web)
         for check in (self.check_new_job, self.check_script_and_stream, self.check_unknown_keys_survive, self.check_delete,
                       self.check_graph, self.check_plots, self.check_grid, self.check_log, self.check_batches,
-                      self.check_first_views, self.check_offline_node):
+                      self.check_data, self.check_first_views, self.check_offline_node):
             with self.subTest(check.__name__):
                 check()
                 self.assertEqual(self.tab.faults(), [])
@@ -212,6 +212,16 @@ class Work(fleet_case.FleetCase):
         self.assertRegex(tab.call("download", "button:text('Download')", path), r"^long-\w{8}\.log$")
         with open(path, "rb") as file:
             self.assertEqual(file.read(), b"a Nee\033[38;2;250;20;20mdle (\nred\033[m \377\n" + b"".join(b"%d\n" % n for n in range(1, 9001)))
+
+    def check_data(self):
+        path, data = self.fleet.path("downloaded"), "<b>\u202e\033" + "x" * 3000
+        self.nas.add("fed", "--event", "feed", "--", "true")
+        self.nas.run("run", "fed", "--data", data, "--wait")
+        self.tab.go("#/run/fed")
+        self.tab.wait(".data pre", r"^<b>\\u\{202e\}\\u\{1b\}x+…$")
+        self.tab.call("download", ".data button", path)
+        with open(path, "rb") as file:
+            self.assertEqual(file.read(), data.encode())
 
     def check_batches(self):
         tab = self.tab
