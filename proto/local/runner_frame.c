@@ -265,7 +265,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_PAYLOAD] = {cause, ok, data},
     [FRAME_FILE_CANCEL] = {due, data},
     [FRAME_WITHDRAW] = {record, ok},
-    [FRAME_WEBHOOK_SECRET] = {record, cause, reason, data},
+    [FRAME_WEBHOOK_SECRET] = {record, reason, data},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

@@ -75,8 +75,7 @@ enum frame_kind {
                        // `start.due_ms`
     FRAME_WITHDRAW,    // the definition `record` is no longer in this worker's view, or with `ok`, is again
     // The network process asks for the secret of the webhook in the definition `record`. The runner's reply
-    // has the
-    // same kind, `record` and `cause`, and the value in `data` unless there is a `reason`.
+    // has the same kind and `record`, and the value in `data` unless there is a `reason`.
     FRAME_WEBHOOK_SECRET,
     // A piece of the payload of the event or run request `cause`, for the next START only; with `ok`, the
     // first

@@ -79,6 +79,8 @@
         "it is expelled") \
     ROW(WEBHOOK_FILTERED, OTHER, "webhook requests that did not match the filter on {node}: {count:number}") \
     ROW(WEBHOOK_NO_SECRET, OTHER, "gateway {node} cannot verify signatures, and refuses all requests: {cause:reason}") \
+    ROW(WEBHOOK_SECRET_TOO_LONG, OTHER, "the secret exceeds {limit:number} bytes") \
+    ROW(WEBHOOK_SECRET_WITHHELD, OTHER, "the runner's records do not give this node the webhook's secret") \
     ROW(EVENTS_QUEUED, OTHER, \
         "rate limit reached: more than {limit:number} {event:job} events an hour; further events wait or " \
         "expire (--rate)") \
