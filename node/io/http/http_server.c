@@ -4,20 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/resource.h>
 
+#include "node/io/http/http_client.h"
 #include "node/io/http/http_status.h"
-#include "node/os/socket_address.h"
 
-enum { READ_SIZE = 16 * 1024, BACKLOG = 1024, SWEEP_MS = 1000, LINGER_MS = 2000 };
-
-// Maximum number of connections accepted at a time. Before version 1.45, libuv keeps accepting as long as
-// connections arrive, which starves existing clients.
-enum { ACCEPT_COUNT_MAX = 16 }; // per loop iteration
-
-// Socket send buffer sizes. By default the kernel buffers megabytes per stalled client, using memory that
-// peer links also need.
-enum { KERNEL_UNTRUSTED_SIZE = 32 * 1024, KERNEL_TRUSTED_SIZE = 192 * 1024 };
+enum { LINGER_MS = 2000 };
 
 // Security headers: the page may load only resources from this server, and other sites may not frame or read
 // it.
@@ -26,30 +17,6 @@ static const char COMMON_LINES[] =
     "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'\r\n"
     "X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n"
     "Cross-Origin-Resource-Policy: same-origin\r\nCache-Control: no-store\r\n";
-
-enum state { READING, ANSWERING, CLOSING };
-
-struct http_client {
-    struct http_client *next;
-    struct http *http;
-    struct http_watcher *watcher;
-    uv_tcp_t tcp;
-    uv_write_t write;
-    uv_shutdown_t shutdown;
-    llhttp_t parser;
-    enum state state;
-    bool is_trusted, is_being_parsed, has_begun, has_head, is_in_value, is_complete, keep_alive, is_chunked;
-    uint64_t deadline_ms; // timeout in the states READING and CLOSING
-    uint64_t progress_ms; // last time the client accepted output or had none pending
-    size_t queued_size;   // size of libuv's write queue at the last check for stalled clients
-    struct buffer input;  // unparsed input
-    struct buffer head;   // request target, then header names and values, each NUL-terminated
-    struct buffer body;
-    // This client's share of the server's totals `heads_size` and `bodies_size`
-    size_t head_usage, body_usage;
-    struct buffer writing; // output passed to uv_write
-    struct buffer output;  // output queued while a write is in progress
-};
 
 static uint64_t now_ms(const struct http_client *client)
 {
@@ -81,7 +48,7 @@ static void free_body(struct http_client *client)
 // Updates the accounting of the client's request buffers. Frees them if the connection is closing.
 static void update_usage(struct http_client *client)
 {
-    if (client->state == CLOSING || is_dropped(client)) {
+    if (client->state == HTTP_CLOSING || is_dropped(client)) {
         buffer_deinit(&client->input);
         buffer_deinit(&client->head);
         free_body(client);
@@ -126,13 +93,12 @@ void http_watch(struct http_client *client, struct http_watcher *watcher)
 void http_trust(struct http_client *client)
 {
     if (!client->is_trusted)
-        uv_send_buffer_size((uv_handle_t *)&client->tcp, &(int){KERNEL_TRUSTED_SIZE});
+        uv_send_buffer_size((uv_handle_t *)&client->tcp, &(int){HTTP_KERNEL_TRUSTED_SIZE});
     client->is_trusted = true;
 }
 
 // ---- writing ----
 
-static void run_deferred(uv_idle_t *idle);
 static void on_written(uv_write_t *request, int status);
 
 // Once all output is written, moves on to the next request or half-closes the connection. A full close could
@@ -141,11 +107,11 @@ static void advance(struct http_client *client)
 {
     if (is_dropped(client) || http_unsent_size(client))
         return;
-    client->deadline_ms = now_ms(client) + (client->state == CLOSING ? LINGER_MS : HTTP_KEEP_ALIVE_MS);
-    if (client->state == CLOSING && uv_shutdown(&client->shutdown, stream_of(client), NULL))
+    client->deadline_ms = now_ms(client) + (client->state == HTTP_CLOSING ? LINGER_MS : HTTP_KEEP_ALIVE_MS);
+    if (client->state == HTTP_CLOSING && uv_shutdown(&client->shutdown, stream_of(client), NULL))
         http_drop(client);
-    else if (client->state == READING && client->input.size)
-        uv_idle_start(&client->http->idle, run_deferred);
+    else if (client->state == HTTP_READING && client->input.size)
+        http_defer(client->http);
 }
 
 static bool evicts_before(const struct http_client *a, const struct http_client *b)
@@ -218,8 +184,8 @@ static void send_output(struct http_client *client, size_t size_before)
 static void add_head(struct http_client *client, const struct http_head *head)
 {
     struct buffer *out = &client->output;
-    assert(client->state != CLOSING);
-    client->state = ANSWERING;
+    assert(client->state != HTTP_CLOSING);
+    client->state = HTTP_ANSWERING;
     buffer_add_format(out, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\n", head->status,
                       http_status_phrase(head->status), head->type);
     buffer_add_text(out, COMMON_LINES);
@@ -230,7 +196,7 @@ static void add_head(struct http_client *client, const struct http_head *head)
 static void finish(struct http_client *client)
 {
     client->watcher = NULL;
-    client->state = client->keep_alive ? READING : CLOSING;
+    client->state = client->keep_alive ? HTTP_READING : HTTP_CLOSING;
     client->has_begun = client->is_complete = client->keep_alive = false;
     advance(client);
 }
@@ -416,7 +382,7 @@ static int on_head(llhttp_t *parser)
         return -1;
     else if (parser->flags & F_CONTENT_LENGTH)
         expect_body(client, parser->content_length);
-    if (client->state != READING)
+    if (client->state != HTTP_READING)
         return -1;
     send_continue(client);
     return 0;
@@ -427,7 +393,7 @@ static int on_body(llhttp_t *parser, const char *data, size_t size)
     struct http_client *client = parser->data;
     if (parser->flags & F_CHUNKED)
         expect_body(client, size);
-    if (client->state != READING)
+    if (client->state != HTTP_READING)
         return -1;
     buffer_add(&client->body, data, size);
     return 0;
@@ -448,7 +414,7 @@ static void serve(struct http_client *client)
 {
     char path[HTTP_HEAD_SIZE_MAX + 1];
     const struct http_request request = request_of(client, path);
-    client->state = ANSWERING;
+    client->state = HTTP_ANSWERING;
     client->http->serve(client->http, client, &request);
     buffer_deinit(&client->head);
     free_body(client);
@@ -476,7 +442,7 @@ static void parse(struct http_client *client)
 {
     struct buffer *input = &client->input;
     const char *start = (const char *)input->data;
-    if (client->state != READING || !input->size || http_unsent_size(client) || is_dropped(client))
+    if (client->state != HTTP_READING || !input->size || http_unsent_size(client) || is_dropped(client))
         return;
     if (!client->has_begun)
         begin_request(client);
@@ -487,7 +453,7 @@ static void parse(struct http_client *client)
         buffer_deinit(input);
     if (client->is_complete)
         serve(client);
-    else if (client->state == READING && error)
+    else if (client->state == HTTP_READING && error)
         http_refuse(client, 400,
                     "invalid HTTP/1.1 request: %s (lines must end in CRLF and URLs must be percent-encoded)",
                     llhttp_get_error_reason(&client->parser));
@@ -498,7 +464,7 @@ static size_t head_usage_of(const struct http_client *client)
     return client->head_usage;
 }
 
-static void handle_input(struct http_client *client)
+void http_handle_input(struct http_client *client)
 {
     client->is_being_parsed = true;
     parse(client);
@@ -508,135 +474,26 @@ static void handle_input(struct http_client *client)
         evict_client(client->http, head_usage_of);
 }
 
-static void accept_client(struct http *http);
-
-static void run_deferred(uv_idle_t *idle)
-{
-    struct http *http = idle->data;
-    uv_idle_stop(idle);
-    if (http->accept_count > ACCEPT_COUNT_MAX)
-        accept_client(http);
-    http->accept_count = 0;
-    // The `next` pointer of a client dropped in this loop stays valid until its close callback.
-    for (struct http_client *client = http->clients; client; client = client->next)
-        if (client->input.size)
-            handle_input(client);
-}
-
 static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
 {
     struct http_client *client = handle->data;
     (void)wanted;
-    *ret_memory = uv_buf_init(client->http->read_buffer, READ_SIZE);
+    *ret_memory = uv_buf_init(client->http->read_buffer, HTTP_READ_SIZE);
 }
 
 // Reads input, also during a response, to detect a disconnect. Drops a client that pipelines too much.
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
 {
     struct http_client *client = stream->data;
-    if (size < 0 || (client->state != CLOSING && client->input.size > HTTP_HEAD_SIZE_MAX)) {
+    if (size < 0 || (client->state != HTTP_CLOSING && client->input.size > HTTP_HEAD_SIZE_MAX)) {
         http_drop(client);
-    } else if (client->state != CLOSING) {
+    } else if (client->state != HTTP_CLOSING) {
         buffer_add(&client->input, memory->base, (size_t)size);
-        handle_input(client);
+        http_handle_input(client);
     }
 }
 
-// ---- connections ----
-
-static bool is_overdue(struct http_client *client)
+int http_start_reading(struct http_client *client)
 {
-    size_t queued_size = uv_stream_get_write_queue_size(stream_of(client));
-    if (queued_size != client->queued_size)
-        client->progress_ms = now_ms(client);
-    client->queued_size = queued_size;
-    if (http_unsent_size(client))
-        return now_ms(client) >= client->progress_ms + HTTP_STALL_MS;
-    return client->state != ANSWERING && now_ms(client) >= client->deadline_ms;
-}
-
-static void sweep(uv_timer_t *timer)
-{
-    struct http *http = timer->data;
-    for (struct http_client *client = http->clients; client; client = client->next)
-        if (is_overdue(client))
-            http_drop(client);
-    if (!http->clients)
-        uv_timer_stop(timer);
-}
-
-static void evict_oldest_untrusted(struct http *http)
-{
-    // Evict the oldest unauthenticated client. If all older clients are authenticated, that is the one just
-    // accepted.
-    struct http_client *oldest = http->clients;
-    for (struct http_client *client = oldest; client; client = client->next)
-        oldest = client->is_trusted ? oldest : client;
-    http_drop(oldest);
-}
-
-static void accept_client(struct http *http)
-{
-    uv_stream_t *listener = (uv_stream_t *)&http->listener;
-    struct http_client *client = base_alloc(1, sizeof *client);
-    *client = (struct http_client){
-        .next = http->clients, .http = http, .deadline_ms = uv_now(listener->loop) + HTTP_REQUEST_MS};
-    http->clients = client;
-    http->client_count++;
-    uv_tcp_init(listener->loop, &client->tcp);
-    client->tcp.data = client;
-    if (uv_accept(listener, stream_of(client)) || uv_read_start(stream_of(client), on_alloc, on_read))
-        http_drop(client);
-    else
-        uv_tcp_nodelay(&client->tcp, 1);
-    if (http->client_count > http->client_count_max)
-        evict_oldest_untrusted(http);
-    if (!uv_is_active((uv_handle_t *)&http->sweep))
-        uv_timer_start(&http->sweep, sweep, SWEEP_MS, SWEEP_MS);
-}
-
-// Accepts a connection, or defers it to the next loop iteration. libuv reports no further connection until
-// then.
-static void on_connection(uv_stream_t *listener, int status)
-{
-    struct http *http = listener->data;
-    if (status < 0)
-        return;
-    uv_idle_start(&http->idle, run_deferred);
-    if (++http->accept_count <= ACCEPT_COUNT_MAX)
-        accept_client(http);
-}
-
-int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
-{
-    struct sockaddr_storage system;
-    struct rlimit files = {0};
-    int size = sizeof system;
-    (void)getrlimit(RLIMIT_NOFILE, &files);
-    http->client_count_max = (size_t)MIN_OF(files.rlim_cur / 4, (rlim_t)HTTP_CLIENT_COUNT_MAX);
-    http->read_buffer = base_alloc(1, READ_SIZE);
-    uv_tcp_init(loop, &http->listener);
-    uv_timer_init(loop, &http->sweep);
-    uv_idle_init(loop, &http->idle);
-    http->listener.data = http->sweep.data = http->idle.data = http;
-    socket_from_address(address, &system);
-    int result = uv_tcp_bind(&http->listener, (struct sockaddr *)&system, 0);
-    if (!result) // accepted sockets inherit this buffer size
-        result = uv_send_buffer_size((uv_handle_t *)&http->listener, &(int){KERNEL_UNTRUSTED_SIZE});
-    if (!result)
-        result = uv_listen((uv_stream_t *)&http->listener, BACKLOG, on_connection);
-    if (!result)
-        result = uv_tcp_getsockname(&http->listener, (struct sockaddr *)&system, &size);
-    return result || socket_to_address((struct sockaddr *)&system, &http->address) ? result : UV_EINVAL;
-}
-
-void http_close(struct http *http)
-{
-    while (http->clients)
-        http_drop(http->clients);
-    uv_close((uv_handle_t *)&http->listener, NULL);
-    uv_close((uv_handle_t *)&http->sweep, NULL);
-    uv_close((uv_handle_t *)&http->idle, NULL);
-    free(http->read_buffer);
-    http->read_buffer = NULL;
+    return uv_read_start(stream_of(client), on_alloc, on_read);
 }

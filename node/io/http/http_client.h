@@ -1,0 +1,43 @@
+// http_client.h - a connection of the HTTP server. Private to http_server.c and http_listener.c.
+#ifndef NODE_IO_HTTP_HTTP_CLIENT_H
+#define NODE_IO_HTTP_HTTP_CLIENT_H
+
+#include <llhttp.h>
+
+#include "node/io/http/http_server.h"
+
+enum { HTTP_READ_SIZE = 16 * 1024 };
+
+// Socket send buffer sizes. By default the kernel buffers megabytes per stalled client, using memory that
+// peer links also need.
+enum { HTTP_KERNEL_UNTRUSTED_SIZE = 32 * 1024, HTTP_KERNEL_TRUSTED_SIZE = 192 * 1024 };
+
+enum http_state { HTTP_READING, HTTP_ANSWERING, HTTP_CLOSING };
+
+struct http_client {
+    struct http_client *next;
+    struct http *http;
+    struct http_watcher *watcher;
+    uv_tcp_t tcp;
+    uv_write_t write;
+    uv_shutdown_t shutdown;
+    llhttp_t parser;
+    enum http_state state;
+    bool is_trusted, is_being_parsed, has_begun, has_head, is_in_value, is_complete, keep_alive, is_chunked;
+    uint64_t deadline_ms; // timeout in the states HTTP_READING and HTTP_CLOSING
+    uint64_t progress_ms; // last time the client accepted output or had none pending
+    size_t queued_size;   // size of libuv's write queue at the last check for stalled clients
+    struct buffer input;  // unparsed input
+    struct buffer head;   // request target, then header names and values, each NUL-terminated
+    struct buffer body;
+    // This client's share of the server's totals `heads_size` and `bodies_size`
+    size_t head_usage, body_usage;
+    struct buffer writing; // output passed to uv_write
+    struct buffer output;  // output queued while a write is in progress
+};
+
+int http_start_reading(struct http_client *client); // returns 0 or a libuv error
+void http_handle_input(struct http_client *client);
+void http_defer(struct http *http); // continues with waiting connections and input in the next loop iteration
+
+#endif

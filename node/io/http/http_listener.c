@@ -1,0 +1,127 @@
+// http_listener.c - the part of the HTTP server that accepts connections and ends overdue ones.
+#include <stdlib.h>
+#include <sys/resource.h>
+
+#include "node/io/http/http_client.h"
+#include "node/os/socket_address.h"
+
+enum { BACKLOG = 1024, SWEEP_MS = 1000 };
+
+// Maximum number of connections accepted at a time. Before version 1.45, libuv keeps accepting as long as
+// connections arrive, which starves existing clients.
+enum { ACCEPT_COUNT_MAX = 16 }; // per loop iteration
+
+static bool is_overdue(struct http_client *client)
+{
+    size_t queued_size = uv_stream_get_write_queue_size((uv_stream_t *)&client->tcp);
+    if (queued_size != client->queued_size)
+        client->progress_ms = uv_now(client->tcp.loop);
+    client->queued_size = queued_size;
+    if (http_unsent_size(client))
+        return uv_now(client->tcp.loop) >= client->progress_ms + HTTP_STALL_MS;
+    return client->state != HTTP_ANSWERING && uv_now(client->tcp.loop) >= client->deadline_ms;
+}
+
+static void sweep(uv_timer_t *timer)
+{
+    struct http *http = timer->data;
+    for (struct http_client *client = http->clients; client; client = client->next)
+        if (is_overdue(client))
+            http_drop(client);
+    if (!http->clients)
+        uv_timer_stop(timer);
+}
+
+static void evict_oldest_untrusted(struct http *http)
+{
+    // Evict the oldest unauthenticated client. If all older clients are authenticated, that is the one just
+    // accepted.
+    struct http_client *oldest = http->clients;
+    for (struct http_client *client = oldest; client; client = client->next)
+        oldest = client->is_trusted ? oldest : client;
+    http_drop(oldest);
+}
+
+static void accept_client(struct http *http)
+{
+    uv_stream_t *listener = (uv_stream_t *)&http->listener;
+    struct http_client *client = base_alloc(1, sizeof *client);
+    *client = (struct http_client){
+        .next = http->clients, .http = http, .deadline_ms = uv_now(listener->loop) + HTTP_REQUEST_MS};
+    http->clients = client;
+    http->client_count++;
+    uv_tcp_init(listener->loop, &client->tcp);
+    client->tcp.data = client;
+    if (uv_accept(listener, (uv_stream_t *)&client->tcp) || http_start_reading(client))
+        http_drop(client);
+    else
+        uv_tcp_nodelay(&client->tcp, 1);
+    if (http->client_count > http->client_count_max)
+        evict_oldest_untrusted(http);
+    if (!uv_is_active((uv_handle_t *)&http->sweep))
+        uv_timer_start(&http->sweep, sweep, SWEEP_MS, SWEEP_MS);
+}
+
+static void run_deferred(uv_idle_t *idle)
+{
+    struct http *http = idle->data;
+    uv_idle_stop(idle);
+    if (http->accept_count > ACCEPT_COUNT_MAX)
+        accept_client(http);
+    http->accept_count = 0;
+    // The `next` pointer of a client dropped in this loop stays valid until its close callback.
+    for (struct http_client *client = http->clients; client; client = client->next)
+        if (client->input.size)
+            http_handle_input(client);
+}
+
+void http_defer(struct http *http)
+{
+    uv_idle_start(&http->idle, run_deferred);
+}
+
+// Accepts a connection, or defers it to the next loop iteration. libuv reports no further connection until
+// then.
+static void on_connection(uv_stream_t *listener, int status)
+{
+    struct http *http = listener->data;
+    if (status < 0)
+        return;
+    http_defer(http);
+    if (++http->accept_count <= ACCEPT_COUNT_MAX)
+        accept_client(http);
+}
+
+int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
+{
+    struct sockaddr_storage system;
+    struct rlimit files = {0};
+    int size = sizeof system;
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    http->client_count_max = (size_t)MIN_OF(files.rlim_cur / 4, (rlim_t)HTTP_CLIENT_COUNT_MAX);
+    http->read_buffer = base_alloc(1, HTTP_READ_SIZE);
+    uv_tcp_init(loop, &http->listener);
+    uv_timer_init(loop, &http->sweep);
+    uv_idle_init(loop, &http->idle);
+    http->listener.data = http->sweep.data = http->idle.data = http;
+    socket_from_address(address, &system);
+    int result = uv_tcp_bind(&http->listener, (struct sockaddr *)&system, 0);
+    if (!result) // accepted sockets inherit this buffer size
+        result = uv_send_buffer_size((uv_handle_t *)&http->listener, &(int){HTTP_KERNEL_UNTRUSTED_SIZE});
+    if (!result)
+        result = uv_listen((uv_stream_t *)&http->listener, BACKLOG, on_connection);
+    if (!result)
+        result = uv_tcp_getsockname(&http->listener, (struct sockaddr *)&system, &size);
+    return result || socket_to_address((struct sockaddr *)&system, &http->address) ? result : UV_EINVAL;
+}
+
+void http_close(struct http *http)
+{
+    while (http->clients)
+        http_drop(http->clients);
+    uv_close((uv_handle_t *)&http->listener, NULL);
+    uv_close((uv_handle_t *)&http->sweep, NULL);
+    uv_close((uv_handle_t *)&http->idle, NULL);
+    free(http->read_buffer);
+    http->read_buffer = NULL;
+}
