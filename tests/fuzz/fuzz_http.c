@@ -3,6 +3,7 @@
 // Input: a mode (enum mode), then two parts that a form feed separates. The operator endpoint must accept
 // nothing but what a valid key has signed, and a body must arrive as it was sent, however it is chunked.
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,12 +74,10 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     buffer_deinit(&call.request);
 }
 
-static void refuse_body(struct http *http, struct http_client *client, const struct http_request *request,
-                        bool is_too_large)
+static void refuse_body(struct http *http, struct http_client *client, const struct http_request *request)
 {
     (void)http;
     (void)request;
-    assert(is_too_large); // one client cannot use up the memory of all
     webhook_respond(client, WEBHOOK_DATA_TOO_LARGE);
 }
 
@@ -93,6 +92,11 @@ static void open_server(void)
     if (uv_loop_init(&loop) ||
         http_open(&server, &loop, &(struct address){.ip = {127, 0, 0, 1}, .ip_size = 4}))
         abort();
+    int listener; // send_parts() waits for the accept before it sends anything
+    if (uv_fileno((uv_handle_t *)&server.listener, &listener) ||
+        setsockopt(listener, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){0}, sizeof(int)))
+        abort();
+    server.bodies_size_max = 1;
 }
 
 // Sends the parts on a new connection, and runs the server until it has dropped that connection.

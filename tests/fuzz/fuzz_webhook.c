@@ -15,6 +15,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(strchr(job, '/'));
     if (webhook_select_fields("ref,commits.0.id,commits", NULL, bytes_of(data, size), &selected) ==
         WEBHOOK_ACCEPTED)
-        assert(name_is_text(buffer_view(&selected), LIMIT_EVENT_DATA_SIZE_MAX));
+        assert(name_is_text(buffer_view(&selected), LIMIT_PAYLOAD_SIZE_MAX));
     return 0;
 }

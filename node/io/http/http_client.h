@@ -24,6 +24,8 @@ struct http_client {
     llhttp_t parser;
     enum http_state state;
     bool is_trusted, is_being_parsed, has_begun, has_head, is_in_value, is_complete, keep_alive, is_chunked;
+    bool is_paused;       // its socket is not read
+    uint64_t idle_ms;     // time of the accept or of the last response
     uint64_t deadline_ms; // timeout in the states HTTP_READING and HTTP_CLOSING
     uint64_t progress_ms; // last time the client accepted output or had none pending
     size_t queued_size;   // size of libuv's write queue at the last check for stalled clients

@@ -1,4 +1,5 @@
 // http_listener.c - the part of the HTTP server that accepts connections and ends overdue ones.
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 
@@ -6,6 +7,10 @@
 #include "node/os/socket_address.h"
 
 enum { BACKLOG = 1024, SWEEP_MS = 1000 };
+
+// How long a client of a patient server may be idle before it has to give way, without and with
+// authentication
+enum { UNTRUSTED_IDLE_MS = 100, TRUSTED_IDLE_MS = 1000 };
 
 // Maximum number of connections accepted at a time. Before version 1.45, libuv keeps accepting as long as
 // connections arrive, which starves existing clients.
@@ -19,7 +24,27 @@ static bool is_overdue(struct http_client *client)
     client->queued_size = queued_size;
     if (http_unsent_size(client))
         return uv_now(client->tcp.loop) >= client->progress_ms + HTTP_STALL_MS;
-    return client->state != HTTP_ANSWERING && uv_now(client->tcp.loop) >= client->deadline_ms;
+    return client->state != HTTP_ANSWERING && !client->is_paused &&
+           uv_now(client->tcp.loop) >= client->deadline_ms;
+}
+
+// Returns true if closing the connection would interrupt no valid request.
+static bool is_idle(const struct http_client *client)
+{
+    int socket = -1;
+    if (uv_now(client->tcp.loop) <
+            client->idle_ms + (client->is_trusted ? TRUSTED_IDLE_MS : UNTRUSTED_IDLE_MS) ||
+        (client->is_trusted && client->has_begun))
+        return false;
+    (void)uv_fileno((const uv_handle_t *)&client->tcp, &socket);
+    return client->state == HTTP_CLOSING || recv(socket, &(char){0}, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
+}
+
+static void drop_idle_clients(struct http *http)
+{
+    for (struct http_client *client = http->clients; client; client = client->next)
+        if (is_idle(client))
+            http_drop(client);
 }
 
 static void sweep(uv_timer_t *timer)
@@ -28,6 +53,8 @@ static void sweep(uv_timer_t *timer)
     for (struct http_client *client = http->clients; client; client = client->next)
         if (is_overdue(client))
             http_drop(client);
+    if (http->has_connection)
+        drop_idle_clients(http);
     if (!http->clients)
         uv_timer_stop(timer);
 }
@@ -46,8 +73,11 @@ static void accept_client(struct http *http)
 {
     uv_stream_t *listener = (uv_stream_t *)&http->listener;
     struct http_client *client = base_alloc(1, sizeof *client);
-    *client = (struct http_client){
-        .next = http->clients, .http = http, .deadline_ms = uv_now(listener->loop) + HTTP_REQUEST_MS};
+    *client = (struct http_client){.next = http->clients,
+                                   .http = http,
+                                   .deadline_ms = uv_now(listener->loop) + HTTP_REQUEST_MS,
+                                   .idle_ms = uv_now(listener->loop)};
+    http->has_connection = false;
     http->clients = client;
     http->client_count++;
     uv_tcp_init(listener->loop, &client->tcp);
@@ -56,22 +86,42 @@ static void accept_client(struct http *http)
         http_drop(client);
     else
         uv_tcp_nodelay(&client->tcp, 1);
-    if (http->client_count > http->client_count_max)
+    if (http->client_count > http->client_count_max && !http->refuse_body)
         evict_oldest_untrusted(http);
     if (!uv_is_active((uv_handle_t *)&http->sweep))
         uv_timer_start(&http->sweep, sweep, SWEEP_MS, SWEEP_MS);
+}
+
+static void accept_if_room(struct http *http)
+{
+    if (!http->refuse_body || http->client_count < http->client_count_max)
+        accept_client(http);
+    else if (uv_timer_get_due_in(&http->sweep) > UNTRUSTED_IDLE_MS)
+        uv_timer_start(&http->sweep, sweep, UNTRUSTED_IDLE_MS, SWEEP_MS);
+}
+
+// Returns the oldest client that waits for memory, or NULL.
+static struct http_client *find_oldest_paused(const struct http *http)
+{
+    struct http_client *oldest = NULL;
+    for (struct http_client *client = http->clients; client; client = client->next)
+        if (client->is_paused && client->state == HTTP_READING && client->body_usage)
+            oldest = client;
+    return oldest;
 }
 
 static void run_deferred(uv_idle_t *idle)
 {
     struct http *http = idle->data;
     uv_idle_stop(idle);
-    if (http->accept_count > ACCEPT_COUNT_MAX)
-        accept_client(http);
+    if (!http->favoured)
+        http->favoured = find_oldest_paused(http);
+    if (http->has_connection)
+        accept_if_room(http);
     http->accept_count = 0;
     // The `next` pointer of a client dropped in this loop stays valid until its close callback.
     for (struct http_client *client = http->clients; client; client = client->next)
-        if (client->input.size)
+        if (client->input.size || client->is_paused)
             http_handle_input(client);
 }
 
@@ -88,8 +138,9 @@ static void on_connection(uv_stream_t *listener, int status)
     if (status < 0)
         return;
     http_defer(http);
+    http->has_connection = true;
     if (++http->accept_count <= ACCEPT_COUNT_MAX)
-        accept_client(http);
+        accept_if_room(http);
 }
 
 int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
@@ -99,6 +150,8 @@ int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
     int size = sizeof system;
     (void)getrlimit(RLIMIT_NOFILE, &files);
     http->client_count_max = (size_t)MIN_OF(files.rlim_cur / 4, (rlim_t)HTTP_CLIENT_COUNT_MAX);
+    http->body_size_max = HTTP_BODY_SIZE_MAX;
+    http->bodies_size_max = HTTP_BODIES_SIZE_MAX;
     http->read_buffer = base_alloc(1, HTTP_READ_SIZE);
     uv_tcp_init(loop, &http->listener);
     uv_timer_init(loop, &http->sweep);
@@ -108,6 +161,10 @@ int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
     int result = uv_tcp_bind(&http->listener, (struct sockaddr *)&system, 0);
     if (!result) // accepted sockets inherit this buffer size
         result = uv_send_buffer_size((uv_handle_t *)&http->listener, &(int){HTTP_KERNEL_UNTRUSTED_SIZE});
+    // Lets the kernel keep a connection until it has data, so that its client does not look idle.
+    int socket;
+    if (http->refuse_body && uv_fileno((uv_handle_t *)&http->listener, &socket) == 0)
+        (void)setsockopt(socket, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){HTTP_REQUEST_MS / 1000}, sizeof(int));
     if (!result)
         result = uv_listen((uv_stream_t *)&http->listener, BACKLOG, on_connection);
     if (!result)

@@ -8,7 +8,7 @@
 #include "node/io/http/http_client.h"
 #include "node/io/http/http_status.h"
 
-enum { LINGER_MS = 2000 };
+enum { LINGER_MS = 2000, BODY_BYTES_PER_MS_MIN = 8 };
 
 // Security headers: the page may load only resources from this server, and other sites may not frame or read
 // it.
@@ -38,11 +38,16 @@ size_t http_unsent_size(const struct http_client *client)
     return client->writing.size + client->output.size;
 }
 
-static void free_body(struct http_client *client)
+// Gives the body's share of the memory to other clients.
+static void release_body(struct http_client *client)
 {
-    client->http->bodies_size -= client->body_usage;
+    struct http *http = client->http;
+    http->bodies_size -= client->body_usage;
     client->body_usage = 0;
-    buffer_deinit(&client->body);
+    if (http->favoured == client)
+        http->favoured = NULL;
+    if (http->refuse_body)
+        http_defer(http);
 }
 
 // Updates the accounting of the client's request buffers. Frees them if the connection is closing.
@@ -51,7 +56,8 @@ static void update_usage(struct http_client *client)
     if (client->state == HTTP_CLOSING || is_dropped(client)) {
         buffer_deinit(&client->input);
         buffer_deinit(&client->head);
-        free_body(client);
+        buffer_deinit(&client->body);
+        release_body(client);
     }
     client->http->heads_size -= client->head_usage;
     client->head_usage = client->input.capacity + client->head.capacity;
@@ -185,6 +191,8 @@ static void add_head(struct http_client *client, const struct http_head *head)
 {
     struct buffer *out = &client->output;
     assert(client->state != HTTP_CLOSING);
+    if (client->http->refuse_body && client->http->has_connection)
+        client->keep_alive = false; // makes room for the clients that wait
     client->state = HTTP_ANSWERING;
     buffer_add_format(out, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\n", head->status,
                       http_status_phrase(head->status), head->type);
@@ -196,6 +204,9 @@ static void add_head(struct http_client *client, const struct http_head *head)
 static void finish(struct http_client *client)
 {
     client->watcher = NULL;
+    client->idle_ms = now_ms(client);
+    if (!is_dropped(client))
+        release_body(client);
     client->state = client->keep_alive ? HTTP_READING : HTTP_CLOSING;
     client->has_begun = client->is_complete = client->keep_alive = false;
     advance(client);
@@ -333,24 +344,30 @@ static struct http_request request_of(const struct http_client *client, char *pa
                                  .body = buffer_view(&client->body)};
 }
 
-// Reserves memory for `size` more bytes of the body, or refuses the request.
-static void expect_body(struct http_client *client, uint64_t size)
+// Returns true if the body may grow by `size` bytes. Otherwise it refuses the request.
+static bool allows_body(struct http_client *client, uint64_t size)
 {
     struct http *http = client->http;
-    const bool is_too_large = size > (client->is_trusted ? HTTP_BODY_SIZE_MAX - client->body_usage : 0);
-    if (!is_too_large && http->bodies_size + size <= HTTP_BODIES_SIZE_MAX) {
-        client->body_usage += (size_t)size;
-        http->bodies_size += (size_t)size;
-    } else if (http->refuse_body) {
+    const bool is_too_large = size > (client->is_trusted ? http->body_size_max - client->body_usage : 0);
+    if (!is_too_large && (http->refuse_body || http->bodies_size + size <= http->bodies_size_max))
+        return true;
+    if (http->refuse_body) {
         char path[HTTP_HEAD_SIZE_MAX + 1];
         const struct http_request request = request_of(client, path);
-        http->refuse_body(http, client, &request, is_too_large);
+        http->refuse_body(http, client, &request);
     } else if (is_too_large) {
-        http_refuse(client, 413, "the request body is limited to %d bytes; send fewer records at once",
-                    HTTP_BODY_SIZE_MAX);
+        http_refuse(client, 413, "the request body is limited to %zu bytes; send fewer records at once",
+                    http->body_size_max);
     } else {
         http_refuse(client, 429, "this node is receiving too many uploads; try again in a moment");
     }
+    return false;
+}
+
+static void charge_body(struct http_client *client, size_t size)
+{
+    client->body_usage += size;
+    client->http->bodies_size += size;
 }
 
 // Asks for the body if the client waits for that (RFC 9110, section 10.1.1).
@@ -380,8 +397,9 @@ static int on_head(llhttp_t *parser)
                     "a request body requires Content-Length; Transfer-Encoding is not supported");
     else if (!client->http->admit(client->http, client, &request))
         return -1;
-    else if (parser->flags & F_CONTENT_LENGTH)
-        expect_body(client, parser->content_length);
+    else if (parser->flags & F_CONTENT_LENGTH && allows_body(client, parser->content_length) &&
+             !client->http->refuse_body)
+        charge_body(client, (size_t)parser->content_length);
     if (client->state != HTTP_READING)
         return -1;
     send_continue(client);
@@ -391,10 +409,13 @@ static int on_head(llhttp_t *parser)
 static int on_body(llhttp_t *parser, const char *data, size_t size)
 {
     struct http_client *client = parser->data;
-    if (parser->flags & F_CHUNKED)
-        expect_body(client, size);
-    if (client->state != HTTP_READING)
-        return -1;
+    if (client->http->refuse_body) {
+        if (!allows_body(client, size))
+            return -1;
+        charge_body(client, size);
+        client->deadline_ms =
+            MIN_OF(client->deadline_ms + size / BODY_BYTES_PER_MS_MIN, now_ms(client) + HTTP_REQUEST_MS);
+    }
     buffer_add(&client->body, data, size);
     return 0;
 }
@@ -417,7 +438,9 @@ static void serve(struct http_client *client)
     client->state = HTTP_ANSWERING;
     client->http->serve(client->http, client, &request);
     buffer_deinit(&client->head);
-    free_body(client);
+    buffer_deinit(&client->body);
+    if (!client->http->refuse_body)
+        release_body(client);
 }
 
 // Initializes the parser for a new request. Resuming it instead would fail with HPE_PAUSED_UPGRADE after a
@@ -464,12 +487,31 @@ static size_t head_usage_of(const struct http_client *client)
     return client->head_usage;
 }
 
+// Pauses or resumes a client of a patient server. One that awaits its response is not read either, so that it
+// keeps its place and its memory even if it disconnects.
+static void apply_backpressure(struct http_client *client)
+{
+    struct http *http = client->http;
+    const bool must_wait = client->state == HTTP_ANSWERING ||
+                           (client->body_usage >= HTTP_READ_SIZE &&
+                            http->bodies_size >= http->bodies_size_max && http->favoured != client);
+    if (must_wait == client->is_paused)
+        return;
+    client->is_paused = must_wait;
+    client->deadline_ms = MAX_OF(client->deadline_ms, now_ms(client) + HTTP_REQUEST_MS);
+    if (must_wait ? uv_read_stop(stream_of(client)) : http_start_reading(client))
+        http_drop(client);
+    http_defer(http);
+}
+
 void http_handle_input(struct http_client *client)
 {
     client->is_being_parsed = true;
     parse(client);
     client->is_being_parsed = false;
     update_usage(client);
+    if (client->http->refuse_body && !is_dropped(client))
+        apply_backpressure(client);
     while (client->http->heads_size > HTTP_HEADS_SIZE_MAX)
         evict_client(client->http, head_usage_of);
 }

@@ -10,6 +10,11 @@
 // - At the connection limit, the oldest unauthenticated client is evicted.
 // - At a buffer limit, unauthenticated clients are evicted first, then the client stalled longest.
 //
+// A *patient* server is for senders that never repeat a request. It applies backpressure at its limits:
+// - New connections wait in the kernel's queue, until a client has finished or has been idle for a while.
+// - Bodies count from their arrival until the response. When they fill the memory, only the small ones and
+//   the oldest one are read on. The time limit pauses meanwhile, and any body may take 1 s for each 8 kB.
+//
 // llhttp does the parsing. Sources: RFC 9110 and 9112.
 #ifndef NODE_IO_HTTP_HTTP_SERVER_H
 #define NODE_IO_HTTP_HTTP_SERVER_H
@@ -59,18 +64,19 @@ struct http {
     // Checks the request headers. Returns false after sending an error response; the connection then closes.
     bool (*admit)(struct http *http, struct http_client *client, const struct http_request *request);
     void (*serve)(struct http *http, struct http_client *client, const struct http_request *request);
-    // Optional. Responds to a request whose body is too large, or for which there is no memory now. Only a
-    // server with this callback accepts chunked bodies.
-    void (*refuse_body)(struct http *http, struct http_client *client, const struct http_request *request,
-                        bool is_too_large);
+    // Makes the server patient, and lets it accept chunks. Responds to a request whose body is too large.
+    void (*refuse_body)(struct http *http, struct http_client *client, const struct http_request *request);
     uv_tcp_t listener;
     uv_timer_t sweep;
     uv_idle_t idle;              // resumes deferred accepts and pipelined requests
     struct http_client *clients; // owned; newest first
     size_t client_count, client_count_max, unsent_size, heads_size, bodies_size;
-    size_t accept_count;    // connections that arrived in this loop iteration
-    struct address address; // the bound address
-    char *read_buffer;      // owned; read buffer shared by all clients
+    size_t body_size_max, bodies_size_max; // like client_count_max, these may be changed after http_open
+    struct http_client *favoured;          // may finish its body although the memory is full; or NULL
+    bool has_connection;                   // libuv holds a connection that we have not accepted
+    size_t accept_count;                   // connections that arrived in this loop iteration
+    struct address address;                // the bound address
+    char *read_buffer;                     // owned; read buffer shared by all clients
 };
 
 // Starts listening. The caller sets `admit` and `serve` first. Returns 0 or a libuv error; call http_close in

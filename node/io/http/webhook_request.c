@@ -64,7 +64,7 @@ enum webhook_outcome webhook_select_fields(const char *fields, const struct http
         json_t *value =
             header ? document_text_or_null(http_find_header(client, header)) : follow_path(document, field);
         json_object_set_new(selected, field, value);
-        if (json_dumpb(selected, NULL, 0, JSON_COMPACT) > LIMIT_EVENT_DATA_SIZE_MAX)
+        if (json_dumpb(selected, NULL, 0, JSON_COMPACT) > LIMIT_PAYLOAD_SIZE_MAX)
             return WEBHOOK_DATA_TOO_LARGE;
     }
     AUTO_FREE char *text = json_dumps(selected, JSON_COMPACT);
@@ -88,8 +88,7 @@ enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint, const
         return WEBHOOK_ACCEPTED;
     if (endpoint->fields[0])
         return webhook_select_fields(endpoint->fields, client, body, &report->data);
-    if (body.size > LIMIT_EVENT_DATA_SIZE_MAX)
-        return WEBHOOK_DATA_TOO_LARGE;
+
     buffer_add(&report->data, body.data, body.size);
     return WEBHOOK_ACCEPTED;
 }

@@ -13,9 +13,10 @@
 enum {
     NICE = 10,
     LISTENER_COUNT_MAX = WEBHOOK_PORT_COUNT_MAX,
-    CLIENT_COUNT_MAX = 256, // connections, divided among the open ports
-    CALL_COUNT_MAX = 256,
-    RETRY_MS = 2000, // interval between attempts to open a port
+    CLIENT_COUNT_MAX = 256,                // connections, divided among the open ports
+    BODIES_SIZE_MAX = 8 * 1024 * 1024,     // divided likewise
+    CALL_COUNT_MAX = 2 * CLIENT_COUNT_MAX, // a call outlives its connection if the port is closed
+    RETRY_MS = 2000,                       // interval between attempts to open a port
 };
 
 #define FIRST_CLIENT (UINT64_C(1) << 62) // above the control server's ids, and below those within the core
@@ -136,12 +137,11 @@ static bool admit(struct http *http, struct http_client *client, const struct ht
     return true;
 }
 
-static void refuse_body(struct http *http, struct http_client *client, const struct http_request *request,
-                        bool is_too_large)
+static void refuse_body(struct http *http, struct http_client *client, const struct http_request *request)
 {
     const struct webhook_endpoint *endpoint = authenticate(http, client, request);
     if (endpoint)
-        refuse(http, client, endpoint, is_too_large ? WEBHOOK_BODY_TOO_LARGE : WEBHOOK_BUSY);
+        refuse(http, client, endpoint, WEBHOOK_BODY_TOO_LARGE);
 }
 
 // Returns the client id of a new call, or 0 if too many are waiting.
@@ -234,9 +234,13 @@ static void share_connections(struct webhook_thread *thread)
     (void)getrlimit(RLIMIT_NOFILE, &files);
     for (size_t i = 0; i < LISTENER_COUNT_MAX; i++)
         open_count += thread->listeners[i].state == LISTENER_OPEN;
-    for (size_t i = 0; open_count && i < LISTENER_COUNT_MAX; i++)
-        thread->listeners[i].http.client_count_max =
-            (size_t)MIN_OF(files.rlim_cur / 8, (rlim_t)CLIENT_COUNT_MAX) / open_count;
+    for (size_t i = 0; open_count && i < LISTENER_COUNT_MAX; i++) {
+        struct http *http = &thread->listeners[i].http;
+        http->client_count_max =
+            (size_t)MIN_OF(files.rlim_cur / 8, (rlim_t)CLIENT_COUNT_MAX - 1) / open_count + 1;
+        http->bodies_size_max = BODIES_SIZE_MAX / open_count;
+        http->body_size_max = LIMIT_PAYLOAD_SIZE_MAX;
+    }
 }
 
 // Makes the open ports match the endpoints. As a timer, it runs after the loop has released the listeners

@@ -3,6 +3,7 @@ import concurrent.futures
 import json
 import pathlib
 import socket
+import threading
 import urllib.parse
 
 import fleet
@@ -122,6 +123,23 @@ class Webhooks(fleet_case.FleetCase):
         expected = {400: 1, 404: 3, 405: 1, 409: 1, 413: 4, 429: 1}
         fleet.wait_until(lambda: refused(self.node) == expected, 30, "all refusals are counted")
         self.assertIn("4 x HTTP 413", self.node.run("hook", "list").stdout)
+
+    def test_a_crowd_of_large_and_slow_requests_waits_instead_of_being_refused(self):
+        [url] = self.hook("add", "--no-body")
+        self.node.run("drain")
+        parts, body = urllib.parse.urlsplit(url), memoryview(bytes(2 ** 20))
+        sizes = [len(body)] * 24 + [100] * 300  # more memory and more connections than the listener has
+        halfway = threading.Barrier(len(sizes))
+
+        def send(size):
+            with socket.create_connection((parts.hostname, parts.port)) as raw:
+                raw.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: {size}\r\n\r\n".encode())
+                halfway.wait()
+                raw.sendall(body[:size])
+                return raw.recv(12)
+
+        with concurrent.futures.ThreadPoolExecutor(len(sizes)) as pool:
+            self.assertEqual(set(pool.map(send, sizes)), {b"HTTP/1.1 202"})
 
     def test_fields_of_a_large_payload(self):
         [url] = self.hook("add", *(f"--field={path}" for path in ("ref", "commits.1.id", "no.such", "header:X-GitHub-Event")))

@@ -33,10 +33,10 @@ const struct webhook_response webhook_responses[] = {
         {409, "paused",
          "the job is paused and has nodes of version 1.0; send this again after `katydid resume`"},
     [WEBHOOK_BODY_TOO_LARGE] = {413, "body_too_large",
-                                "the body exceeds 256 KiB; send a link to the data instead"},
+                                "the body exceeds 1 MiB; send a link to the data instead"},
     [WEBHOOK_DATA_TOO_LARGE] =
         {413, "data_too_large",
-         "the data exceeds 4 KiB; select parts with `katydid hook set JOB --field PATH`, or use --no-body"},
+         "the selected fields exceed 1 MiB; select fewer with `katydid hook set JOB --field PATH`"},
     [WEBHOOK_NOT_JSON] = {400, "not_json", "the webhook selects fields, so the body must be valid JSON"},
     [WEBHOOK_AMBIGUOUS_ID] = {400, "ambiguous_id",
                               "the header with the delivery id is repeated; send it once"},
@@ -361,6 +361,7 @@ enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
     if (!webhook || !webhook->endpoint.port || !trigger ||
         !hash_equal(&definition->webhook.token, &report->token))
         return WEBHOOK_WRONG_TOKEN;
+
     const struct hash delivery = delivery_of(job, &report->id);
 
     for (size_t i = 0; i < self->events.count; i++) {

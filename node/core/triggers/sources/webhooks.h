@@ -61,7 +61,7 @@ struct webhook_report {
     // WEBHOOK_DELIVERY: a request with the right token
     uint64_t client;
     struct hash token, id; // hashes of the token and of the delivery id; `id` is zero if there is none
-    struct buffer data;    // at most LIMIT_EVENT_DATA_SIZE_MAX
+    struct buffer data;    // at most LIMIT_PAYLOAD_SIZE_MAX
     // WEBHOOK_REFUSALS: requests that the listener has answered itself
     enum webhook_outcome outcome;
     uint64_t count;
