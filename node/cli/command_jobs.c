@@ -165,11 +165,20 @@ static const struct command_option HOOK[] = {
      .help = "listen where the agent does, or only on 127.0.0.1 for a reverse proxy",
      .default_text = "network"},
     {"field", "PATH",
-     .help = "pass only this part of a JSON body of up to 256 KiB, like repository.name, or a header, like "
-             "header:X-GitHub-Event",
+     .help = "pass only this part of a JSON body or form, like repository.name or commits.*.id, or a header, "
+             "like header:X-GitHub-Event",
      .is_repeatable = true},
     {"no-body", NULL, .help = "pass no data to the job"},
-    {"whole-body", NULL, .help = "pass the body as it is, up to 4 KiB; this is the default"},
+    {"whole-body", NULL, .help = "pass the body as it is, up to 1 MiB; this is the default"},
+    {"secret", "NAME",
+     .help = "require a signature of GitHub, Gitea or Standard Webhooks, made with this secret"},
+    {"filter", "PATH=GLOB",
+     .help = "start a run only if this field or header matches, like ref=refs/heads/main; != negates",
+     .is_repeatable = true},
+    {"id", "PATH", .help = "the field or header by which a repeated delivery is recognized",
+     .default_text = "that of well-known senders", .is_repeatable = true},
+    {"allow-get", NULL, .help = "also accept GET, with the query as the body"},
+    {"unset", "OPTION", .help = "remove secret, filter, id or allow-get", .is_repeatable = true},
 };
 
 static const struct command COMMANDS[] = {

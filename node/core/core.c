@@ -254,6 +254,17 @@ static void hand_over_if_slow(struct core *core)
     fleet_dirty(&core->fleet);
 }
 
+static void on_heartbeat(struct core *core, const struct frame *frame)
+{
+    // A heartbeat means that the runner has reported all running processes, because it sends those first
+    core->self.is_runner_ready = true;
+    if (frame->is_stopping && !core->self.is_stopping)
+        prepare_stop(core);
+    core->self.is_stopping = frame->is_stopping;
+    become_ready(core);
+    hand_over_if_slow(core);
+}
+
 static void runner_frame(struct core *core, const struct frame *frame)
 {
     switch (frame->kind) {
@@ -263,13 +274,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
         run_events_resume(&core->schedule);
         return;
     case FRAME_HEARTBEAT:
-        // A heartbeat means that the runner has reported all running processes, because it sends those first
-        core->self.is_runner_ready = true;
-        if (frame->is_stopping && !core->self.is_stopping)
-            prepare_stop(core);
-        core->self.is_stopping = frame->is_stopping;
-        become_ready(core);
-        hand_over_if_slow(core);
+        on_heartbeat(core, frame);
         return;
     case FRAME_ZONE:
         jobs_on_zone(&core->ingest, frame);
@@ -293,6 +298,9 @@ static void runner_frame(struct core *core, const struct frame *frame)
         return;
     case FRAME_PREFLIGHT:
         peer_query_preflight_done(&core->ingest, frame);
+        return;
+    case FRAME_WEBHOOK_SECRET:
+        webhooks_on_secret(&core->sources, frame);
         return;
     case FRAME_BALLOT:
         vote_wait_on_ballot(&core->schedule, frame);
@@ -321,7 +329,6 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_RESUME:
     case FRAME_VOTES:
     case FRAME_PAYLOAD:
-    case FRAME_WEBHOOK_SECRET:
     case FRAME_KIND_COUNT:
         return; // these frames are sent to the runner, never by it
     }

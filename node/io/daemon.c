@@ -349,6 +349,8 @@ static void beat(uv_timer_t *timer)
 static void update_webhooks(struct daemon *daemon, uint64_t now_ms)
 {
     const struct webhooks *webhooks = core_webhooks(daemon->core);
+    if (!webhooks->is_ready)
+        return;
     if (webhooks->count && !daemon->webhook_thread && now_ms >= daemon->webhook_retry_ms) {
         daemon->webhook_retry_ms = now_ms + WEBHOOK_RETRY_MS;
         daemon->webhook_thread =

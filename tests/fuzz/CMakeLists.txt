@@ -28,6 +28,8 @@ foreach(source ${fuzz_targets})
     endif()
 endforeach()
 
+target_link_libraries(fuzz_webhook PRIVATE llhttp)
+
 add_library(fuzz_scratch OBJECT scratch.c)
 target_compile_definitions(fuzz_scratch PRIVATE _GNU_SOURCE)
 target_link_libraries(fuzz_scratch PUBLIC unit_support)

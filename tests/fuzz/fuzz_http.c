@@ -65,7 +65,8 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     sent.is_served = true;
     if (!is_for_operator(request)) {
         assert(sent.mode != CHUNKED || bytes_equal(request->body, sent.body));
-        webhook_respond(client, webhook_read(&ENDPOINT, client, request->body, &report));
+        const struct webhook_request input = {.client = client, .body = request->body};
+        webhook_respond(client, webhook_read(&ENDPOINT, &input, &report));
     } else if (operator_read(&keys, client, request, &call)) {
         assert(bytes_equal(buffer_view(&call.request), sent.body));
         http_respond(client, &(struct http_head){200, "text/plain", NULL}, bytes_of_text(""));

@@ -1,20 +1,72 @@
-// fuzz_webhook.c - reads the input as the path and as the body of a webhook request.
+// fuzz_webhook.c - reads the input as the path of a webhook request, as its body under each content type, and
+// as its headers. Checks the JSON scanner against jansson, and that no input has a valid signature.
+#include <jansson.h>
 #include <string.h>
 
+#include "node/io/http/http_client.h"
+#include "node/io/http/webhook_body.h"
 #include "node/io/http/webhook_request.h"
+#include "node/io/json/json_slice.h"
 #include "tests/fuzz/fuzz.h"
+
+static const struct webhook_endpoint ENDPOINTS[] = {
+    {.fields = "ref,commits.0.id,commits,*.*.id,header:svix-id", .id = "ref,*", .filters = "*.*!=a*b|?"},
+    {.drops_body = true},
+    {.needs_signature = true, .secret = {16, "\n=\nwhsec_a2V5cw\n"}},
+};
+
+static void compare_with_jansson(struct bytes text)
+{
+    CLEANUP(buffer_deinit) struct buffer copy = {0};
+    json_error_t error;
+    json_auto_t *expected = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, &error);
+    const struct bytes value = slice_parse(text);
+    if (!value.size) { // jansson nests deeper, and overlooks some zero bytes
+        assert(!expected || text.size > 1024 || memchr(text.data, 0, text.size));
+        return;
+    }
+    assert(expected || json_error_code(&error) == json_error_numeric_overflow ||
+           memmem(text.data, text.size, "\\u", 2));
+    const json_t *ref = json_object_get(expected, "ref");
+    slice_select(value, ref ? "ref" : "", &copy);
+    json_auto_t *got = json_loadb((const char *)copy.data, copy.size, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+    assert(!expected || json_equal(got, ref ? ref : expected));
+}
+
+static void read_request(struct bytes body, const char *type, const char *text)
+{
+    const char *const head[] = {"/",  "Content-Type",   type, "svix-id",           text, "svix-timestamp",
+                                text, "svix-signature", text, "X-Gitea-Signature", text, "Stripe-Signature",
+                                "t"};
+    struct http_client client = {0};
+    for (size_t i = 0; i < COUNT_OF(head); i++)
+        buffer_add(&client.head, head[i], strlen(head[i]) + 1);
+    for (size_t i = 0; i < COUNT_OF(ENDPOINTS); i++) {
+        struct webhook_report report = {0};
+        if (webhook_read(&ENDPOINTS[i], &(struct webhook_request){.client = &client, .body = body},
+                         &report) == WEBHOOK_ACCEPTED) {
+            assert(!ENDPOINTS[i].needs_signature &&
+                   name_is_text(buffer_view(&report.data), LIMIT_PAYLOAD_SIZE_MAX));
+            assert(!report.data.size || body.size > 1000 || slice_parse(buffer_view(&report.data)).size);
+        }
+        buffer_deinit(&report.data);
+    }
+    buffer_deinit(&client.head);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    CLEANUP(buffer_deinit) struct buffer path = {0}, selected = {0};
+    CLEANUP(buffer_deinit) struct buffer copy = {0};
     char job[NAME_JOB_SIZE];
     struct hash token;
-    buffer_add(&path, data, size);
-    buffer_add_u8(&path, 0);
-    if (webhook_parse_path((const char *)path.data, job, &token))
+    buffer_add(&copy, data, size);
+    buffer_add_u8(&copy, 0);
+    const char *text = (const char *)copy.data;
+    if (webhook_parse_path(text, job, &token))
         assert(strchr(job, '/'));
-    if (webhook_select_fields("ref,commits.0.id,commits", NULL, bytes_of(data, size), &selected) ==
-        WEBHOOK_ACCEPTED)
-        assert(name_is_text(buffer_view(&selected), LIMIT_PAYLOAD_SIZE_MAX));
+    compare_with_jansson(bytes_of(data, size));
+    read_request(bytes_of(data, size), WEBHOOK_FORM_TYPE, "");
+    read_request(bytes_of(data, size), "multipart/form-data; boundary=b", "");
+    read_request(bytes_of(data, size), text, text);
     return 0;
 }

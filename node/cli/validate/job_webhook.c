@@ -7,7 +7,9 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/cli/validate/resource_demand.h"
 #include "node/ledger/definition_validator.h"
+#include "proto/record/features.h"
 
 int job_webhook_add_trigger(struct job_schema_job *job, struct arena *arena)
 {
@@ -48,8 +50,28 @@ int job_webhook_keep(struct job_schema_job *job, const struct job_view *present,
     }
     webhook.gateways = arena_text(arena, bytes_of_text(webhook.gateways));
     webhook.fields = webhook.fields ? arena_text(arena, bytes_of_text(webhook.fields)) : NULL;
+    webhook.id = webhook.id ? arena_text(arena, bytes_of_text(webhook.id)) : NULL;
+    webhook.filters = webhook.filters ? arena_text(arena, bytes_of_text(webhook.filters)) : NULL;
     job->definition.webhook = webhook;
     return job_webhook_add_trigger(job, arena);
+}
+
+// Fails if a gateway is known to be too old for the job's settings.
+static int check_versions(struct session *session, const struct definition *definition)
+{
+    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
+    const struct definition_webhook *webhook = &definition->webhook;
+    if (definition_needs_deliveries(definition) || (webhook->fields && strchr(webhook->fields, '*')))
+        RETURN_IF_ERROR(demand_nodes_load(&session->client, &nodes));
+    for (size_t i = 0; i < nodes.count; i++) {
+        const struct control_member *node = &nodes.members[i];
+        if (name_is_listed(node->name, webhook->gateways) && !node->has_unknown_features &&
+            !features_has(&node->features, FEATURES_DELIVERIES))
+            return print_failure("gateway %s has version 1.0, which lacks these settings of %s; upgrade it, "
+                                 "or choose another with --gateway of `katydid hook`",
+                                 node->name, definition->name);
+    }
+    return COMMAND_DONE;
 }
 
 int job_webhook_check(struct session *session, const struct definition *definition)
@@ -77,5 +99,5 @@ int job_webhook_check(struct session *session, const struct definition *definiti
     if (!count)
         print_notice("no gateway of %s is in the fleet any more; choose one with `katydid hook set`",
                      definition->name);
-    return COMMAND_DONE;
+    return check_versions(session, definition);
 }

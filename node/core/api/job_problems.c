@@ -43,6 +43,7 @@ static bool has_next_step(const char *problem)
                                              REASON_NO_VOTERS,
                                              REASON_WEBHOOK_NO_LISTENER,
                                              REASON_WEBHOOK_GATEWAY_DENIED,
+                                             REASON_WEBHOOK_NO_SECRET,
                                              REASON_WEBHOOK_GATEWAY_MISSING,
                                              REASON_WEBHOOK_REFUSED,
                                              REASON_DELIVERIES_IN_DOUBT,

@@ -171,9 +171,7 @@ struct parser {
     bool is_given[ROUTE_PARAMETER_COUNT_MAX];
 };
 
-// Percent-decodes `*text` up to a character in `stops` and advances `*text`. The result is in the arena and
-// NUL-terminated. A % without two hex digits is kept literally.
-static struct bytes unescape(const char **text, const char *stops, struct arena *arena)
+struct bytes route_unescape(const char **text, const char *stops, struct arena *arena)
 {
     const char *at = *text, *end = at + strcspn(at, stops);
     uint8_t *start = arena_alloc(arena, (size_t)(end - at) + 1, 1), *out = start;
@@ -190,7 +188,8 @@ static struct bytes unescape(const char **text, const char *stops, struct arena 
 const char *route_find_value(const char *query, const char *name, struct arena *arena)
 {
     for (query += strspn(query, "&"); *query; query += strspn(query, "&")) {
-        const struct bytes given = unescape(&query, "=&", arena), value = unescape(&query, "&", arena);
+        const struct bytes given = route_unescape(&query, "=&", arena),
+                           value = route_unescape(&query, "&", arena);
         if (bytes_equal(given, bytes_of_text(name)))
             return name_is_text(value, value.size) ? (const char *)value.data : NULL;
     }
@@ -260,8 +259,8 @@ static bool parse_parameter(struct parser *parser, struct bytes name, struct byt
 static bool parse_query(struct parser *parser, const char *query)
 {
     for (query += strspn(query, "&"); *query; query += strspn(query, "&")) {
-        const struct bytes name = unescape(&query, "=&", &parser->arena);
-        if (!parse_parameter(parser, name, unescape(&query, "&", &parser->arena)))
+        const struct bytes name = route_unescape(&query, "=&", &parser->arena);
+        if (!parse_parameter(parser, name, route_unescape(&query, "&", &parser->arena)))
             return false;
     }
     for (size_t i = 0; i < ROUTE_PARAMETER_COUNT_MAX; i++) {

@@ -55,6 +55,9 @@ const char *route_method(const struct route *route);
 // Returns the decoded value of query parameter `name`, or NULL if it is absent or not valid text. `arena`
 // must have no size limit.
 const char *route_find_value(const char *query, const char *name, struct arena *arena);
+// Percent-decodes `*text` up to a character in `stops` and advances `*text`. The result is in the arena and
+// NUL-terminated. A % without two hex digits is kept literally.
+struct bytes route_unescape(const char **text, const char *stops, struct arena *arena);
 
 // Parses an HTTP request into `ret_call`. On error, sends the response and returns false; nothing then needs
 // freeing.

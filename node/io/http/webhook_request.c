@@ -3,14 +3,23 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/io/http/route_table.h"
+#include "node/io/http/webhook_body.h"
+#include "node/io/http/webhook_signature.h"
 #include "node/io/json/json_document.h"
+#include "node/io/json/json_slice.h"
 #include "proto/base/text.h"
 #include "proto/record/definition.h"
 
-// The first of these headers that a request has is its delivery id. webhook-id is from Standard Webhooks.
-static const char *const ID_HEADERS[] = {"Idempotency-Key", "webhook-id", "X-GitHub-Delivery",
-                                         "X-Gitea-Delivery", "X-Gitlab-Event-UUID"};
+// Where well-known senders put the delivery id. The first row that a request has counts.
+static const struct {
+    const char *parts, *filter;
+} KNOWN_IDS[] = {
+    {"header:Idempotency-Key", ""},        {"header:webhook-id", ""},
+    {"header:X-GitHub-Delivery", ""},      {"header:X-Gitea-Delivery", ""},
+    {"header:X-Gitlab-Event-UUID", ""},    {"header:svix-id", ""},
+    {"header:ce-source,header:ce-id", ""}, {"source,id", "header:Content-Type=application/cloudevents+json*"},
+    {"id", "header:Stripe-Signature=?*"},
+};
 
 bool webhook_parse_path(const char *path, char ret_job[NAME_JOB_SIZE], struct hash *ret_token)
 {
@@ -26,70 +35,153 @@ bool webhook_parse_path(const char *path, char ret_job[NAME_JOB_SIZE], struct ha
     return true;
 }
 
-// Parses JSON, or a form with JSON in `payload`, which GitHub sends by default. Returns NULL for any other
-// body.
-static json_t *parse_body(struct bytes body)
+struct reading { // a request whose body is parsed when a part of it is first needed
+    const struct webhook_request *request;
+    struct buffer storage;
+    struct bytes document;
+    bool is_parsed;
+};
+
+static void reading_deinit(struct reading *reading)
 {
-    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
-    if (!body.size || memchr(body.data, 0, body.size))
-        return NULL;
-    const char *text = arena_text(&arena, body);
-    if (text_starts_with(text, "payload="))
-        text = route_find_value(text, "payload", &arena);
-    return text ? json_loads(text, JSON_ALLOW_NUL, NULL) : NULL;
+    buffer_deinit(&reading->storage);
 }
 
-// Returns a new reference to the value at a path like "commits.0.id", or to null.
-static json_t *follow_path(json_t *value, const char *path)
+static void add_string(const char *text, struct buffer *out)
 {
-    AUTO_FREE char *copy = base_copy_text(path);
-    for (char *rest = copy; value && rest;) {
-        const char *key = strsep(&rest, ".");
-        const bool is_index = json_is_array(value) && key[0] && !key[strspn(key, "0123456789")];
-        value = is_index ? json_array_get(value, strtoul(key, NULL, 10)) : json_object_get(value, key);
+    json_auto_t *value = document_text_or_null(text);
+    AUTO_FREE char *encoded = json_dumps(value, JSON_ENCODE_ANY);
+    buffer_add_text(out, encoded ? encoded : "null");
+}
+
+// Appends a header or a field as JSON. Returns false for a field if the body is neither JSON nor a form.
+static bool add_part(struct reading *reading, const char *part, struct buffer *out)
+{
+    const struct webhook_request *request = reading->request;
+    const char *header = text_after(part, WEBHOOK_HEADER_PREFIX);
+    if (header) {
+        add_string(http_find_header(request->client, header), out);
+        return true;
     }
-    return value ? json_incref(value) : json_null();
+    if (!reading->is_parsed) {
+        const char *type =
+            request->is_get ? WEBHOOK_FORM_TYPE : http_find_header(request->client, "Content-Type");
+        reading->document = webhook_body_parse(request->body, type ? type : "", &reading->storage);
+        reading->is_parsed = true;
+    }
+    if (reading->document.size)
+        slice_select(reading->document, part, out);
+    return reading->document.size > 0;
 }
 
-enum webhook_outcome webhook_select_fields(const char *fields, const struct http_client *client,
-                                           struct bytes body, struct buffer *out)
+// Returns true if the JSON value, or an item of it if it is an array, matches one of the patterns in "A|B".
+static bool matches(struct bytes value, const char *patterns)
 {
-    AUTO_FREE char *copy = base_copy_text(fields);
-    json_auto_t *document = parse_body(body);
-    json_auto_t *selected = json_object();
-    for (char *rest = copy; rest;) {
-        const char *field = strsep(&rest, ","), *header = text_after(field, WEBHOOK_HEADER_PREFIX);
-        if (!header && !document)
+    bool is_match = false;
+    if (value.data[0] == '[') {
+        for (struct slice_item item = {0}; !is_match && slice_next(value, &item);)
+            is_match = matches(item.value, patterns);
+        return is_match;
+    }
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    AUTO_FREE char *copy = base_copy_text(patterns);
+    slice_add_text(value, &text);
+    buffer_add_u8(&text, 0);
+    for (char *rest = copy; rest && !is_match;)
+        is_match = name_glob(strsep(&rest, "|"), (const char *)text.data);
+    return is_match;
+}
+
+static enum webhook_outcome apply_filters(struct reading *reading, const char *filters)
+{
+    AUTO_FREE char *copy = base_copy_text(filters);
+    for (char *rest = copy; rest && *rest;) {
+        CLEANUP(buffer_deinit) struct buffer value = {0};
+        char *patterns = strsep(&rest, "\n"), *negation = strsep(&patterns, "=");
+        if (!add_part(reading, strsep(&negation, "!"), &value))
             return WEBHOOK_NOT_JSON;
-        json_t *value =
-            header ? document_text_or_null(http_find_header(client, header)) : follow_path(document, field);
-        json_object_set_new(selected, field, value);
-        if (json_dumpb(selected, NULL, 0, JSON_COMPACT) > LIMIT_PAYLOAD_SIZE_MAX)
-            return WEBHOOK_DATA_TOO_LARGE;
+        if (!patterns || matches(buffer_view(&value), patterns) == (negation != NULL))
+            return WEBHOOK_FILTERED;
     }
-    AUTO_FREE char *text = json_dumps(selected, JSON_COMPACT);
-    if (!text)
-        return WEBHOOK_UNAVAILABLE;
-    buffer_add_text(out, text);
     return WEBHOOK_ACCEPTED;
 }
 
-enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint, const struct http_client *client,
-                                  struct bytes body, struct webhook_report *report)
+// Fills `id` with the comma-separated `parts`, unless it is filled or a part is missing. Returns false if one
+// is a repeated header.
+static bool read_id(struct reading *reading, const char *parts, struct buffer *id)
 {
-    for (size_t i = 0; i < COUNT_OF(ID_HEADERS) && hash_is_zero(&report->id); i++) {
-        const char *id = http_find_header(client, ID_HEADERS[i]);
-        if (!id)
-            return WEBHOOK_AMBIGUOUS_ID;
-        if (id[0])
-            report->id = hash_tagged("katydid-delivery-id-1", bytes_of_text(id));
+    AUTO_FREE char *copy = parts[0] && !id->size ? base_copy_text(parts) : NULL;
+    for (char *rest = copy; rest;) {
+        CLEANUP(buffer_deinit) struct buffer value = {0};
+        const char *part = strsep(&rest, ","), *name = text_after(part, WEBHOOK_HEADER_PREFIX);
+        const char *header = name ? http_find_header(reading->request->client, name) : "";
+        const size_t size = id->size;
+        if (!header)
+            return false;
+        buffer_add_text(id, header);
+        if (!name && add_part(reading, part, &value))
+            slice_add_text(buffer_view(&value), id);
+        if (id->size == size) {
+            buffer_clear(id);
+            break;
+        }
+        if (rest)
+            buffer_add_u8(id, 0);
     }
-    if (endpoint->drops_body)
-        return WEBHOOK_ACCEPTED;
-    if (endpoint->fields[0])
-        return webhook_select_fields(endpoint->fields, client, body, &report->data);
+    return true;
+}
 
-    buffer_add(&report->data, body.data, body.size);
+static enum webhook_outcome identify(struct reading *reading, const char *parts, const char *signed_id,
+                                     struct hash *ret_id)
+{
+    CLEANUP(buffer_deinit) struct buffer id = {0};
+    if (!read_id(reading, parts, &id))
+        return WEBHOOK_AMBIGUOUS_ID;
+    if (!id.size)
+        buffer_add_text(&id, signed_id);
+    for (size_t i = 0; i < COUNT_OF(KNOWN_IDS) && !id.size; i++)
+        if (apply_filters(reading, KNOWN_IDS[i].filter) == WEBHOOK_ACCEPTED &&
+            !read_id(reading, KNOWN_IDS[i].parts, &id))
+            return WEBHOOK_AMBIGUOUS_ID;
+    *ret_id = id.size ? hash_tagged("katydid-delivery-id-1", buffer_view(&id)) : (struct hash){0};
+    return WEBHOOK_ACCEPTED;
+}
+
+static enum webhook_outcome select_fields(struct reading *reading, const char *fields, struct buffer *out)
+{
+    AUTO_FREE char *copy = base_copy_text(fields);
+    buffer_add_text(out, "{");
+    for (char *rest = copy; rest;) {
+        const char *field = strsep(&rest, ",");
+        add_string(field, out);
+        buffer_add_text(out, ":");
+        if (!add_part(reading, field, out))
+            return WEBHOOK_NOT_JSON;
+        buffer_add_text(out, rest ? "," : "}");
+        if (out->size > LIMIT_PAYLOAD_SIZE_MAX)
+            return WEBHOOK_DATA_TOO_LARGE;
+    }
+    return WEBHOOK_ACCEPTED;
+}
+
+enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
+                                  const struct webhook_request *request, struct webhook_report *report)
+{
+    CLEANUP(reading_deinit) struct reading reading = {.request = request};
+    const char *signed_id = "";
+    enum webhook_outcome outcome = WEBHOOK_ACCEPTED;
+    if (endpoint->needs_signature)
+        outcome = webhook_signature_verify(request, bytes_of(endpoint->secret.data, endpoint->secret.size),
+                                           &signed_id);
+    if (outcome == WEBHOOK_ACCEPTED)
+        outcome = apply_filters(&reading, endpoint->filters);
+    if (outcome == WEBHOOK_ACCEPTED)
+        outcome = identify(&reading, endpoint->id, signed_id, &report->id);
+    if (outcome != WEBHOOK_ACCEPTED || endpoint->drops_body)
+        return outcome;
+    if (endpoint->fields[0])
+        return select_fields(&reading, endpoint->fields, &report->data);
+    buffer_add(&report->data, request->body.data, request->body.size);
     return WEBHOOK_ACCEPTED;
 }
 

@@ -11,13 +11,18 @@
 // Splits the path of a URL into "namespace/name" and the hash of the token. Returns false if it has another
 // form.
 bool webhook_parse_path(const char *path, char ret_job[NAME_JOB_SIZE], struct hash *ret_token) WARN_UNUSED;
-// Appends a JSON object with the comma-separated `fields` to `out`. `client` is used only for headers.
-enum webhook_outcome webhook_select_fields(const char *fields, const struct http_client *client,
-                                           struct bytes body, struct buffer *out);
-// Fills in `id` and `data` of the report. Returns WEBHOOK_ACCEPTED or the reason to refuse. The caller frees
-// the data in both cases.
-enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint, const struct http_client *client,
-                                  struct bytes body, struct webhook_report *report);
+
+struct webhook_request {
+    const struct http_client *client; // for the headers
+    struct bytes body;
+    bool is_get; // `body` is the query
+    int64_t wall_ms;
+};
+
+// Checks the signature and the filters, and fills in `id` and `data` of the report. Returns WEBHOOK_ACCEPTED
+// or the reason to start nothing. The caller frees the data in both cases.
+enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
+                                  const struct webhook_request *request, struct webhook_report *report);
 void webhook_respond(struct http_client *client, enum webhook_outcome outcome);
 
 #endif

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "node/io/http/webhook_request.h"
+#include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 
 enum {
@@ -122,7 +123,8 @@ static const struct webhook_endpoint *authenticate(struct http *http, struct htt
         webhook_respond(client, WEBHOOK_WRONG_TOKEN);
     else if (!hash_equal(&token, &all->items[at].token))
         refuse(http, client, &all->items[at], WEBHOOK_WRONG_TOKEN);
-    else if (strcmp(request->method, "POST") != 0)
+    else if (strcmp(request->method, "POST") != 0 &&
+             !(all->items[at].allows_get && strcmp(request->method, "GET") == 0))
         refuse(http, client, &all->items[at], WEBHOOK_WRONG_METHOD);
     else
         return &all->items[at];
@@ -166,7 +168,10 @@ static void serve(struct http *http, struct http_client *client, const struct ht
         return;
     struct webhook_report report = {.kind = WEBHOOK_DELIVERY, .token = endpoint->token};
     memcpy(report.job, endpoint->job, sizeof report.job);
-    const enum webhook_outcome outcome = webhook_read(endpoint, client, request->body, &report);
+    const bool is_get = strcmp(request->method, "GET") == 0;
+    const struct webhook_request input = {client, is_get ? bytes_of_text(request->query) : request->body,
+                                          is_get, clock_wall_ms()};
+    const enum webhook_outcome outcome = webhook_read(endpoint, &input, &report);
     report.client = outcome == WEBHOOK_ACCEPTED ? begin_call(thread, client) : 0;
     if (!report.client) {
         buffer_deinit(&report.data);

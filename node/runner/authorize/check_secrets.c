@@ -6,7 +6,7 @@
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/secrets/secret_lookup.h"
 
-static int open_secret(struct check *check, const struct definition_secret *secret)
+int check_open_secret(struct check *check, const struct definition_secret *secret)
 {
     CLEANUP(secret_value_wipe) struct secret_value value = {0};
     struct secret_lookup lookup = {.namespace_name = check->definition.namespace_name,
@@ -56,7 +56,7 @@ int check_secrets(struct check *check)
 {
     int outcome = 0;
     for (size_t i = 0; outcome == 0 && i < check->definition.secret_count; i++)
-        outcome = open_secret(check, &check->definition.secrets[i]);
+        outcome = check_open_secret(check, &check->definition.secrets[i]);
     if (check->definition.env_file)
         describe_env_file(check);
     return outcome;

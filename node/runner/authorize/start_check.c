@@ -444,6 +444,26 @@ static int apply_rules(struct check *check, size_t first, size_t end)
     return outcome;
 }
 
+int check_webhook_secret(struct check *check, const struct check_context *context,
+                         const struct frame_start *start)
+{
+    const struct definition *definition = &check->definition;
+    init_check(check, context, start);
+    int outcome = rule_definition(check);
+    if (outcome == 0)
+        outcome = verify_signer(check, check->entry, definition);
+    if (outcome != 0)
+        return outcome;
+    const struct scope *scope = permission_find_scope(&context->verified->authority, &check->entry->signer);
+    if (check->current_entry || !definition->webhook.secret[0] || !check->self ||
+        !directory_node_delivers(check->self, check->occurrence.job, definition,
+                                 definition_webhook_trigger(definition)) ||
+        !labels_cover(&check->self->labels, &scope->labels))
+        return check_deny(check, REASON_WEBHOOK_SECRET_WITHHELD);
+    return check_open_secret(check,
+                             &(struct definition_secret){"", definition->webhook.secret, .is_file = true});
+}
+
 int check_eligibility(struct check *check, const struct check_context *context,
                       const struct frame_start *start)
 {

@@ -127,6 +127,10 @@ int check_eligibility(struct check *check, const struct check_context *context,
 // check_start does.
 int check_running(struct check *check, const struct check_context *context,
                   const struct frame_start *start) WARN_UNUSED;
+// Decrypts the secret of the job's webhook into `check->secrets`, if the definition is current and
+// authorized, and makes this node a gateway. Returns as check_start does.
+int check_webhook_secret(struct check *check, const struct check_context *context,
+                         const struct frame_start *start) WARN_UNUSED;
 // Returns true if the signer may run the job on this node, and only the job's choice of nodes excludes it.
 bool check_is_placed_elsewhere(const struct check *check, int outcome);
 void check_deinit(struct check *check);
@@ -184,6 +188,7 @@ int check_repeated_files(struct check *check);
 int check_inputs(struct check *check);
 // Fills in `secrets` and `env_file`, or denies the start (runner rule 7). May also return CHECK_NEED.
 int check_secrets(struct check *check);
+int check_open_secret(struct check *check, const struct definition_secret *secret); // adds it to `secrets`
 // Returns the data of the event that triggers the run, or the data that a manual run passes in its place.
 struct bytes check_event_data(const struct check *check);
 bool check_has_event_data(const struct check *check); // also true for an event whose data is empty

@@ -192,6 +192,23 @@ static void on_file_cancel(struct runner *runner, const struct frame *frame)
     streams_cancel(&runner->streams, frame->data, until_ms);
 }
 
+static void on_webhook_secret(struct runner *runner, const struct frame *frame)
+{
+    CLEANUP(check_deinit) struct check check = {0};
+    const struct frame_start start = {.definition = frame->record};
+    struct frame reply = {.kind = FRAME_WEBHOOK_SECRET, .record = frame->record};
+    flush_records(runner);
+    struct check_context context = runner_context(runner);
+    context.allows_pause = true;
+    const int outcome = check_webhook_secret(&check, &context, &start);
+    if (outcome == 0)
+        reply.data = bytes_of(check.secrets.items[0].value, check.secrets.items[0].size);
+    else
+        reason_copy(reply.reason, sizeof reply.reason,
+                    outcome == CHECK_DENIED ? check.reason.packed : REASON_CONST(WEBHOOK_SECRET_WITHHELD));
+    child_send(&runner->child, &reply);
+}
+
 static void on_zone_request(struct runner *runner, const struct frame *frame)
 {
     struct zone_file *file = zone_files_get(&runner->zones, frame->zone);
@@ -235,6 +252,7 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_HEARTBEAT] = on_heartbeat,
     [FRAME_SAVED] = on_output_saved,
     [FRAME_PREFLIGHT] = on_preflight,
+    [FRAME_WEBHOOK_SECRET] = on_webhook_secret,
     [FRAME_FILE_SETTLED] = on_file_settled,
     [FRAME_FILE_CANCEL] = on_file_cancel,
 };

@@ -124,6 +124,8 @@ int link_send(struct link *link, const struct frame *frame, const int *descripto
     assert(count <= LINK_DESCRIPTOR_COUNT_MAX);
     frame_encode(frame, &out);
     int outcome = link->first ? LINK_FULL : send_now(link->fd, buffer_view(&out), descriptors, count);
+    if (outcome != LINK_FULL && frame->kind == FRAME_WEBHOOK_SECRET)
+        explicit_bzero(out.data, out.size);
     return outcome == LINK_FULL ? enqueue(link, &out, descriptors, count) : outcome;
 }
 

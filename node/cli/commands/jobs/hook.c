@@ -24,13 +24,13 @@ enum { PORT_DEFAULT = 5281, CONFIRM_MS = 20000, POLL_MS = 100 };
 enum action { ADD, SET, ROTATE, REMOVE, LIST };
 static const char *const ACTIONS[] = {"add", "set", "rotate", "rm", "list"};
 
-// Returns the items of a comma-separated list, which may be NULL, as a JSON array.
-static json_t *split_list(const char *list)
+// Returns the items of a list, which may be NULL, as a JSON array.
+static json_t *split_list(const char *list, const char *separator)
 {
     json_t *items = json_array();
     AUTO_FREE char *copy = list ? base_copy_text(list) : NULL;
     for (char *rest = copy; rest;)
-        json_array_append_new(items, document_text(strsep(&rest, ",")));
+        json_array_append_new(items, document_text(strsep(&rest, separator)));
     return items;
 }
 
@@ -39,6 +39,7 @@ static json_t *split_list(const char *list)
 struct activity {
     json_t *states;  // by gateway: the packed reason for the latest state of its port
     json_t *refused; // by HTTP status: the number of requests
+    uint64_t filtered_count;
 };
 
 static void activity_deinit(struct activity *activity)
@@ -51,8 +52,10 @@ static void add_entry(struct activity *activity, const struct control_log_entry 
 {
     const enum reason_code code = reason_code(entry->what);
     if (code == REASON_WEBHOOK_LISTENING || code == REASON_WEBHOOK_NO_LISTENER ||
-        code == REASON_WEBHOOK_GATEWAY_DENIED)
+        code == REASON_WEBHOOK_GATEWAY_DENIED || code == REASON_WEBHOOK_NO_SECRET)
         json_object_set_new(activity->states, entry->node, document_text(entry->what));
+    if (code == REASON_WEBHOOK_FILTERED)
+        activity->filtered_count += (uint64_t)reason_number(entry->what, "count");
     if (code != REASON_WEBHOOK_REFUSED)
         return;
     const struct print_text status = print_format("%d", (int)reason_number(entry->what, "status"));
@@ -64,7 +67,7 @@ static void add_entry(struct activity *activity, const struct control_log_entry 
 // Reads the job's event log after `stamp`. `client->end` then names the nodes that did not answer.
 static struct activity fetch_activity(struct client *client, const char *job, uint64_t stamp)
 {
-    struct activity activity = {json_object(), json_object()};
+    struct activity activity = {json_object(), json_object(), 0};
     struct control_request request = {.kind = CONTROL_EVENT_LOG, .job = job};
     struct control_reply reply;
     for (int64_t next_ms = stamp_wall_ms(stamp); next_ms > request.since_ms; next_ms = client->end.next_ms) {
@@ -103,15 +106,18 @@ static int confirm_gateway(struct session *session, const struct definition *def
 static int collect_webhook(void *list, const struct job_view *view)
 {
     const struct definition_webhook *webhook = &view->signed_.definition.webhook;
-    if (webhook->gateways)
-        json_array_append_new(list,
-                              json_pack("{s:s, s:o, s:i, s:s, s:s, s:o}", "job", name_short_job(view->job),
-                                        "gateways", split_list(webhook->gateways), "port", (int)webhook->port,
-                                        "listen", webhook->is_loopback ? "loopback" : "network", "data",
-                                        webhook->drops_body ? "none"
-                                        : webhook->fields   ? "fields"
-                                                            : "body",
-                                        "fields", split_list(webhook->fields)));
+    const char *data = webhook->drops_body ? "none" : webhook->fields ? "fields" : "body";
+    if (!webhook->gateways)
+        return COMMAND_DONE;
+    json_t *item = json_pack("{s:s, s:o, s:i, s:s, s:s}", "job", name_short_job(view->job), "gateways",
+                             split_list(webhook->gateways, ","), "port", (int)webhook->port, "listen",
+                             webhook->is_loopback ? "loopback" : "network", "data", data);
+    json_object_set_new(item, "fields", split_list(webhook->fields, ","));
+    json_object_set_new(item, "secret", document_text_or_null(webhook->secret));
+    json_object_set_new(item, "filters", split_list(webhook->filters, "\n"));
+    json_object_set_new(item, "id", split_list(webhook->id, ","));
+    json_object_set_new(item, "allow_get", json_boolean(webhook->allows_get));
+    json_array_append_new(list, item);
     return COMMAND_DONE;
 }
 
@@ -141,6 +147,11 @@ static void add_row(struct grid *grid, const json_t *item, json_t *refused)
     grid_add_format(grid, "%s:%lld", text_of(item, "listen"),
                     json_integer_value(json_object_get(item, "port")));
     add_list_cell(grid, json_object_get(item, "fields"), text_of(item, "data"));
+    grid_add(grid, text_of(item, "secret") ? text_of(item, "secret") : "none");
+    add_list_cell(grid, json_object_get(item, "filters"), "none");
+    const json_int_t filtered_count = json_integer_value(json_object_get(item, "filtered"));
+    if (filtered_count)
+        json_array_append_new(counts, json_sprintf("%lld filtered", filtered_count));
     add_list_cell(grid, counts, "none");
 }
 
@@ -159,7 +170,8 @@ static int check_complete(struct client *client, const json_t *item)
 
 static int list(const struct command_line *line)
 {
-    static const char *const HEADINGS[] = {"JOB", "GATEWAYS", "LISTEN", "~DATA", "REFUSED IN 24H"};
+    static const char *const HEADINGS[] = {"JOB",    "GATEWAYS", "LISTEN",        "~DATA",
+                                           "SECRET", "~FILTER",  "REFUSED IN 24H"};
     CLEANUP(session_close) struct session session = {0};
     CLEANUP(grid_deinit) struct grid grid = {0};
     json_auto_t *items = json_array();
@@ -175,6 +187,7 @@ static int list(const struct command_line *line)
         struct activity activity =
             fetch_activity(&session.client, job, stamp_of_wall_ms(clock_wall_ms() - DAY_MS));
         json_object_set(item, "refused", activity.refused);
+        json_object_set_new(item, "filtered", document_number(activity.filtered_count));
         add_row(&grid, item, activity.refused);
         if (check_complete(&session.client, item) != COMMAND_DONE)
             status = COMMAND_PARTIAL;
@@ -192,8 +205,9 @@ static int list(const struct command_line *line)
 
 static int append_item(struct arena *arena, const char *option, const char *item, const char **list)
 {
-    if (!*list || !name_is_listed(item, *list))
-        *list = arena_text_format(arena, "%s%s%s", *list ? *list : "", *list ? "," : "", item);
+    const char *separator = strcmp(option, "filter") == 0 ? "\n" : ",";
+    if (!*list || *separator != ',' || !name_is_listed(item, *list))
+        *list = arena_text_format(arena, "%s%s%s", *list ? *list : "", *list ? separator : "", item);
     return name_is_text(bytes_of_text(*list), LIMIT_TEXT_SIZE_MAX)
                ? COMMAND_DONE
                : print_usage("--%s: the values must be UTF-8 text of at most %d bytes together", option,
@@ -217,10 +231,59 @@ static int read_gateways(const struct command_line *line, struct session *sessio
     return webhook->gateways ? COMMAND_DONE : print_usage("choose a node with --gateway");
 }
 
+// Replaces `list` with the values of --field, --id or --filter, if there are any.
+static int read_paths(const struct command_line *line, const char *option, struct arena *arena,
+                      const char **list)
+{
+    const bool is_filter = strcmp(option, "filter") == 0;
+    const char *typed;
+    if (command_line_has(line, option))
+        *list = NULL;
+    for (size_t i = 0; (typed = command_line_find_nth(line, option, i)); i++) {
+        const size_t size = strcspn(typed, is_filter ? "!=" : "");
+        const char *path = arena_text(arena, bytes_of(typed, size));
+        if (is_filter && (typed[size + (typed[size] == '!')] != '=' || strchr(typed, '\n')))
+            return print_usage("--filter `%.60s`: expected PATH=GLOB or PATH!=GLOB, like ref=refs/heads/main",
+                               typed);
+        if (!size || path[0] == '.' || strpbrk(path, ",[") || strstr(path, ".."))
+            return print_usage(
+                "--%s `%.60s`: expected one path like ref, commits.0.id or commits.*.id, or header:NAME",
+                option, path);
+        RETURN_IF_ERROR(append_item(arena, option, typed, list));
+    }
+    return COMMAND_DONE;
+}
+
+static int read_sender(const struct command_line *line, struct arena *arena,
+                       struct definition_webhook *webhook)
+{
+    const char *secret = command_line_find(line, "secret"), *option;
+    for (size_t i = 0; (option = command_line_find_nth(line, "unset", i)); i++) {
+        if (strcmp(option, "secret") == 0)
+            webhook->secret[0] = '\0';
+        else if (strcmp(option, "filter") == 0)
+            webhook->filters = NULL;
+        else if (strcmp(option, "id") == 0)
+            webhook->id = NULL;
+        else if (strcmp(option, "allow-get") == 0)
+            webhook->allows_get = false;
+        else
+            return print_usage("--unset %.60s: expected secret, filter, id or allow-get", option);
+    }
+    if (secret && !name_is_valid(bytes_of_text(secret)))
+        return print_usage(
+            "--secret: expected the name of a secret in the job's namespace; see `katydid secret list`");
+    if (secret)
+        snprintf(webhook->secret, sizeof webhook->secret, "%s", secret);
+    webhook->allows_get |= command_line_has(line, "allow-get");
+    RETURN_IF_ERROR(read_paths(line, "id", arena, &webhook->id));
+    return read_paths(line, "filter", arena, &webhook->filters);
+}
+
 static int read_options(const struct command_line *line, struct arena *arena,
                         struct definition_webhook *webhook)
 {
-    const char *listen = command_line_find(line, "listen"), *field;
+    const char *listen = command_line_find(line, "listen");
     const int data_count = command_line_has(line, "field") + command_line_has(line, "no-body") +
                            command_line_has(line, "whole-body");
     RETURN_IF_ERROR(option_count(line, "port", UINT16_MAX, &webhook->port));
@@ -237,13 +300,8 @@ static int read_options(const struct command_line *line, struct arena *arena,
         webhook->fields = NULL;
         webhook->drops_body = command_line_has(line, "no-body");
     }
-    for (size_t i = 0; (field = command_line_find_nth(line, "field", i)); i++) {
-        if (!field[0] || field[0] == '.' || strpbrk(field, ",[") || strstr(field, ".."))
-            return print_usage("--field `%.60s`: expected one path like ref or commits.0.id, or header:NAME",
-                               field);
-        RETURN_IF_ERROR(append_item(arena, "field", field, &webhook->fields));
-    }
-    return COMMAND_DONE;
+    RETURN_IF_ERROR(read_paths(line, "field", arena, &webhook->fields));
+    return read_sender(line, arena, webhook);
 }
 
 // ---- add, set, rotate and rm ----
@@ -273,7 +331,7 @@ static int report(const struct command_line *line, struct session *session,
                   const struct definition *definition, const char *token)
 {
     const char *name = name_short_job(session->view.job);
-    json_auto_t *gateways = split_list(definition->webhook.gateways);
+    json_auto_t *gateways = split_list(definition->webhook.gateways, ",");
     json_auto_t *urls = json_array();
     const bool is_json = command_line_has(line, "json");
     const uint64_t deadline_ms = clock_now_ms() + CONFIRM_MS;

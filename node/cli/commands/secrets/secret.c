@@ -18,8 +18,9 @@ static int add_user(void *context, const struct job_view *view)
 {
     const struct definition *job = &view->signed_.definition;
     json_auto_t *job_name = document_text(name_short_job(view->job));
-    for (size_t i = 0; i < job->secret_count; i++) {
-        const struct secret_name name = secrets_name(job->namespace_name, job->secrets[i].name);
+    for (size_t i = 0; i < job->secret_count + (job->webhook.secret[0] != 0); i++) {
+        const struct secret_name name = secrets_name(
+            job->namespace_name, i < job->secret_count ? job->secrets[i].name : job->webhook.secret);
         if (!json_object_get(context, name.text))
             json_object_set_new(context, name.text, json_array());
         json_t *jobs = json_object_get(context, name.text);

@@ -1,13 +1,16 @@
 #include "node/core/triggers/sources/webhooks.h"
 
 #include "crdt/directory_node.h"
+#include "crdt/table_job_merge.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
+#include "proto/local/runner_frame.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -28,7 +31,15 @@ const struct webhook_response webhook_responses[] = {
     [WEBHOOK_WRONG_TOKEN] =
         {404, "wrong_token",
          "wrong token, or no such webhook; use the URL from `katydid hook add` or `hook rotate`"},
-    [WEBHOOK_WRONG_METHOD] = {405, "wrong_method", "a webhook accepts only POST"},
+    [WEBHOOK_WRONG_METHOD] = {405, "wrong_method", "a webhook accepts only POST, and GET with --allow-get"},
+    [WEBHOOK_FILTERED] = {200, "filtered",
+                          "the request does not match the webhook's filter, and starts nothing"},
+    [WEBHOOK_WRONG_SIGNATURE] = {403, "wrong_signature",
+                                 "the signature is missing or wrong; give the sender the webhook's secret"},
+    [WEBHOOK_STALE_SIGNATURE] = {403, "stale_signature",
+                                 "the signed time is over 5 minutes from the gateway's; check both clocks"},
+    [WEBHOOK_NO_SECRET] = {503, "no_secret",
+                           "the gateway lacks the secret to verify signatures; see `katydid status`"},
     [WEBHOOK_PAUSED] =
         {409, "paused",
          "the job is paused and has nodes of version 1.0; send this again after `katydid resume`"},
@@ -37,7 +48,8 @@ const struct webhook_response webhook_responses[] = {
     [WEBHOOK_DATA_TOO_LARGE] =
         {413, "data_too_large",
          "the selected fields exceed 1 MiB; select fewer with `katydid hook set JOB --field PATH`"},
-    [WEBHOOK_NOT_JSON] = {400, "not_json", "the webhook selects fields, so the body must be valid JSON"},
+    [WEBHOOK_NOT_JSON] = {400, "not_json",
+                          "the webhook reads fields, so the body must be valid JSON or a form"},
     [WEBHOOK_AMBIGUOUS_ID] = {400, "ambiguous_id",
                               "the header with the delivery id is repeated; send it once"},
     [WEBHOOK_JOB_DENIED] = {409, "job_denied", "the job may not run; `katydid show` gives the reason"},
@@ -84,6 +96,8 @@ static const char *own_name(const struct trigger_sources *sources)
 
 static struct reason explain_refusals(const struct trigger_sources *sources, size_t outcome, uint64_t count)
 {
+    if (outcome == WEBHOOK_FILTERED)
+        return reason_make(REASON_WEBHOOK_FILTERED, own_name(sources), count);
     return reason_make(REASON_WEBHOOK_REFUSED, own_name(sources), count, webhook_responses[outcome].status,
                        webhook_responses[outcome].text);
 }
@@ -157,10 +171,12 @@ void webhooks_on_listener(struct trigger_sources *sources, const struct webhook_
         !hash_equal(&webhook->endpoint.definition, &report->definition))
         return;
     const uint32_t port = webhook->endpoint.port;
-    set_state(sources, webhook,
-              report->error[0] ? reason_make(REASON_WEBHOOK_NO_LISTENER, own_name(sources), port,
-                                             report->error, report->job)
-                               : reason_make(REASON_WEBHOOK_LISTENING, port, webhook->version));
+    struct reason state = reason_make(REASON_WEBHOOK_LISTENING, port, webhook->version);
+    if (report->error[0])
+        state = reason_make(REASON_WEBHOOK_NO_LISTENER, own_name(sources), port, report->error, report->job);
+    else if (webhook->secret_problem.packed[0])
+        state = reason_make(REASON_WEBHOOK_NO_SECRET, own_name(sources), webhook->secret_problem.packed);
+    set_state(sources, webhook, state);
 }
 
 int64_t webhooks_find_problem(const struct trigger_sources *sources, const char *job,
@@ -209,6 +225,51 @@ bool webhooks_find_missing_gateway(const struct trigger_sources *sources, const 
     return false;
 }
 
+// --- secrets ---
+
+static uint64_t secret_generation(const struct self *self)
+{
+    return self->table.secret_generation + self->authority.entry_count;
+}
+
+// Asks the runner for the webhook's secret, unless the value is known and cannot have changed. Returns true
+// if a reply will come.
+static bool request_secret(struct self *self, struct webhook *webhook, const struct definition *definition)
+{
+    const struct webhook_endpoint *endpoint = &webhook->endpoint;
+    if (!endpoint->needs_signature ||
+        (endpoint->secret.size && webhook->secret_generation == secret_generation(self)))
+        return false;
+    webhook->secret_generation = secret_generation(self);
+    const struct table_job_page *page = table_job_page(
+        table_find_secret(&self->table, definition->namespace_name, definition->webhook.secret), &self->id);
+    if (page)
+        runner_feed_bytes(self, table_record_bytes(page->record));
+    runner_feed_record(self, &endpoint->definition);
+    outbox_frame(&self->outbox,
+                 &(struct frame){.kind = FRAME_WEBHOOK_SECRET, .record = endpoint->definition});
+    return true;
+}
+
+void webhooks_on_secret(struct trigger_sources *sources, const struct frame *frame)
+{
+    struct webhooks *webhooks = &sources->webhooks;
+    webhooks->awaited_count -= webhooks->awaited_count > 0;
+    for (size_t i = 0; i < webhooks->count; i++) {
+        struct webhook *webhook = &webhooks->items[i];
+        struct webhook_secret *secret = &webhook->endpoint.secret;
+        if (!hash_equal(&webhook->endpoint.definition, &frame->record))
+            continue;
+        *secret =
+            (struct webhook_secret){.size = frame->data.size <= sizeof secret->data ? frame->data.size : 0};
+        reason_copy(webhook->secret_problem.packed, sizeof webhook->secret_problem.packed, frame->reason);
+        if (secret->size)
+            memcpy(secret->data, frame->data.data, secret->size);
+        else if (frame->data.size)
+            webhook->secret_problem = reason_make(REASON_WEBHOOK_SECRET_TOO_LONG, sizeof secret->data);
+    }
+}
+
 // --- the list of endpoints ---
 
 void webhooks_on_job(struct webhooks *webhooks, const struct job *job)
@@ -244,9 +305,15 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
                                           .token = settings->token,
                                           .port = is_allowed && is_authorized ? (uint16_t)settings->port : 0,
                                           .is_loopback = settings->is_loopback,
-                                          .drops_body = settings->drops_body};
+                                          .drops_body = settings->drops_body,
+                                          .allows_get = settings->allows_get,
+                                          .needs_signature = settings->secret[0] != 0,
+                                          .secret = endpoint->secret};
     snprintf(endpoint->job, sizeof endpoint->job, "%s", job->name);
     snprintf(endpoint->fields, sizeof endpoint->fields, "%s", settings->fields ? settings->fields : "");
+    snprintf(endpoint->id, sizeof endpoint->id, "%s", settings->id ? settings->id : "");
+    snprintf(endpoint->filters, sizeof endpoint->filters, "%s", settings->filters ? settings->filters : "");
+    list->awaited_count += endpoint->port && request_secret(sources->self, webhook, definition);
     if (!is_authorized)
         webhook->state = (struct reason){0}; // `status` reports the job itself as denied
     else if (!is_allowed)
@@ -304,8 +371,10 @@ static void assign_ports(struct trigger_sources *sources, struct webhooks *list,
 static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
 {
     struct webhooks *old = &sources->webhooks;
-    struct webhooks list = {
-        .generation = old->generation + 1, .trust_generation = trust_generation, .log_timer = old->log_timer};
+    struct webhooks list = {.generation = old->generation + 1,
+                            .trust_generation = trust_generation,
+                            .log_timer = old->log_timer,
+                            .awaited_count = old->awaited_count};
     JOBS_FOR_EACH (i, sources->jobs) {
         const struct job *job = sources->jobs->items[i];
         if (!job->row || !job->spec.has_webhook)
@@ -329,10 +398,11 @@ void webhooks_refresh(struct trigger_sources *sources)
 {
     struct webhooks *webhooks = &sources->webhooks;
     const struct self *self = sources->self;
-    const uint64_t trust_generation = self->directory.generation + self->authority.entry_count;
+    const uint64_t trust_generation = self->directory.generation + secret_generation(self);
     if (self->is_loaded &&
         (webhooks->is_stale || (webhooks->is_used && webhooks->trust_generation != trust_generation)))
         rebuild(sources, trust_generation);
+    webhooks->is_ready = self->is_ready && !webhooks->awaited_count;
 }
 
 // --- deliveries ---

@@ -15,6 +15,7 @@
 #include "proto/reason/reason.h"
 #include "proto/record/change_records.h"
 
+struct frame;
 struct job;
 struct trigger_sources;
 
@@ -24,9 +25,13 @@ enum webhook_outcome {
     WEBHOOK_WRONG_TOKEN,
     WEBHOOK_WRONG_METHOD,
     WEBHOOK_PAUSED,
+    WEBHOOK_FILTERED,
     // The following outcomes make the job unhealthy.
     WEBHOOK_BODY_TOO_LARGE,
     WEBHOOK_DATA_TOO_LARGE,
+    WEBHOOK_WRONG_SIGNATURE,
+    WEBHOOK_STALE_SIGNATURE,
+    WEBHOOK_NO_SECRET,
     WEBHOOK_NOT_JSON,
     WEBHOOK_AMBIGUOUS_ID,
     WEBHOOK_JOB_DENIED,
@@ -47,12 +52,20 @@ struct webhook_response {
 };
 extern const struct webhook_response webhook_responses[WEBHOOK_OUTCOME_COUNT];
 
+enum { WEBHOOK_SECRET_SIZE_MAX = 512 };
+
+struct webhook_secret {
+    size_t size; // 0 if the runner has not given it
+    uint8_t data[WEBHOOK_SECRET_SIZE_MAX];
+};
+
 struct webhook_endpoint { // a copy of struct definition_webhook without pointers
     char job[NAME_JOB_SIZE];
     struct hash definition, token;
     uint16_t port; // 0 if this node is named as a gateway but may not be one
-    bool is_loopback, drops_body;
-    char fields[LIMIT_TEXT_SIZE_MAX + 1];
+    bool is_loopback, drops_body, allows_get, needs_signature;
+    char fields[LIMIT_TEXT_SIZE_MAX + 1], id[LIMIT_TEXT_SIZE_MAX + 1], filters[LIMIT_TEXT_SIZE_MAX + 1];
+    struct webhook_secret secret;
 };
 
 struct webhook_report {
@@ -76,6 +89,9 @@ struct webhook {
     uint64_t version;                 // of the job
     struct reason state; // REASON_WEBHOOK_LISTENING or the obstacle; empty until the listener reports
     int64_t state_ms;    // wall time of the last change of `state`
+    uint64_t
+        secret_generation; // of the secrets and the authority log when the runner was asked for the secret
+    struct reason secret_problem; // why the runner has not given it; or empty
     struct webhook_refusals {
         uint64_t unlogged_count, log_ms,
             interval_ms;           // log_ms is the earliest monotonic time for the next entry
@@ -88,8 +104,10 @@ struct webhooks {
     struct webhook *items; // owned; sorted by job
     size_t count, capacity;
     uint64_t generation;       // incremented when the endpoints may have changed
-    uint64_t trust_generation; // of the directory and the authority log when `items` was built
+    uint64_t trust_generation; // of the directory, secrets and authority log when `items` was built
     struct timeout log_timer;  // runs while refusals wait to be logged
+    size_t awaited_count;      // requests for secrets that the runner has yet to answer
+    bool is_ready; // the listener may use the endpoints: they have their secrets, and the node has started
     bool is_stale;
     bool is_used; // some job has a webhook, on any node
 };
@@ -107,6 +125,7 @@ enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
 void webhooks_count(struct trigger_sources *sources, const char *job, enum webhook_outcome outcome,
                     uint64_t count);
 void webhooks_on_listener(struct trigger_sources *sources, const struct webhook_report *report);
+void webhooks_on_secret(struct trigger_sources *sources, const struct frame *frame);
 // Returns the wall time since which the job's webhook has had the problem `ret_problem` on this node, or 0 if
 // it has none.
 int64_t webhooks_find_problem(const struct trigger_sources *sources, const char *job,

@@ -320,6 +320,30 @@ static void webhook_event_must_come_from_a_gateway_of_its_job(void **state)
     support_attack_started(runner, &start);
 }
 
+static enum reason_code ask_for_secret(struct support_runner *runner, struct hash definition)
+{
+    support_runner_send(runner, &(struct frame){.kind = FRAME_WEBHOOK_SECRET, .record = definition});
+    return reason_code(support_runner_wait(runner, 1U << FRAME_WEBHOOK_SECRET)->reason);
+}
+
+static void only_the_current_gateway_looks_up_a_webhook_secret(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition job = support_runner_definition(runner, "job", "true");
+    job.triggers = &LISTENS;
+    job.webhook = (struct definition_webhook){.gateways = "node-100", .port = 5281, .secret = "key"};
+    const struct hash first = support_runner_define(runner, &runner->alice, &job);
+    assert_int_equal(ask_for_secret(runner, first), REASON_SECRET_UNKNOWN);
+    assert_int_equal(ask_for_secret(runner, (struct hash){{1}}), REASON_WEBHOOK_SECRET_WITHHELD);
+    job.version++;
+    job.replaced = &(struct definition_replaced){first, support_runner_due()};
+    job.replaced_count = 1;
+    job.webhook.gateways = "other";
+    const struct hash second = support_runner_define(runner, &runner->alice, &job);
+    assert_int_equal(ask_for_secret(runner, first), REASON_WEBHOOK_SECRET_WITHHELD);
+    assert_int_equal(ask_for_secret(runner, second), REASON_WEBHOOK_SECRET_WITHHELD);
+}
+
 static void event_starts_are_rate_limited_per_hour(void **state)
 {
     struct support_runner *runner = *state;
@@ -487,6 +511,7 @@ int main(int argc, char **argv)
         TEST(event_from_unauthorized_signer_is_denied),
         TEST(node_event_must_match_the_trigger_source),
         TEST(webhook_event_must_come_from_a_gateway_of_its_job),
+        TEST(only_the_current_gateway_looks_up_a_webhook_secret),
         TEST(event_starts_are_rate_limited_per_hour),
         TEST(the_shards_of_an_event_count_as_one_start),
         TEST(unmatched_or_forged_membership_event_is_denied),

@@ -1,0 +1,101 @@
+#include "node/io/http/webhook_signature.h"
+
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { MAC_SIZE = crypto_auth_hmacsha256_BYTES };
+
+static const struct scheme {
+    const char *header, *prefix;
+    const char *id_header, *time_header; // NULL if only the body is signed
+} SCHEMES[] = {
+    {"webhook-signature", "v1,", "webhook-id", "webhook-timestamp"},
+    {"svix-signature", "v1,", "svix-id", "svix-timestamp"},
+    {"X-Hub-Signature-256", "sha256=", NULL, NULL},
+    {"X-Gitea-Signature", "", NULL, NULL},
+};
+
+// Returns "" if the header is missing or repeated.
+static const char *header_of(const struct webhook_request *request, const char *name)
+{
+    const char *value = name ? http_find_header(request->client, name) : NULL;
+    return value ? value : "";
+}
+
+// Decodes base64 with an optional "whsec_" and optional padding into `out`. Returns nothing if it is invalid.
+static struct bytes decode_key(struct bytes text, uint8_t out[WEBHOOK_SECRET_SIZE_MAX])
+{
+    static const char PREFIX[] = "whsec_";
+    const size_t at =
+        text.size >= strlen(PREFIX) && memcmp(text.data, PREFIX, strlen(PREFIX)) == 0 ? strlen(PREFIX) : 0;
+    size_t size = 0;
+    const int error =
+        sodium_base642bin(out, WEBHOOK_SECRET_SIZE_MAX, (const char *)text.data + at, text.size - at, "=",
+                          &size, NULL, sodium_base64_VARIANT_ORIGINAL_NO_PADDING);
+    return bytes_of(out, error ? 0 : size);
+}
+
+// Returns true if one of the space-separated `signatures` is `prefix` and `expected`.
+static bool is_listed(const char *signatures, const char *prefix, const char *expected)
+{
+    for (const char *at = signatures; *at; at += strspn(at, " ")) {
+        const size_t size = strcspn(at, " "), skipped = strlen(prefix);
+        if (size == skipped + strlen(expected) && memcmp(at, prefix, skipped) == 0 &&
+            sodium_memcmp(at + skipped, expected, size - skipped) == 0)
+            return true;
+        at += size;
+    }
+    return false;
+}
+
+static bool is_signed(const struct webhook_request *request, const struct scheme *scheme, struct bytes key)
+{
+    CLEANUP(buffer_deinit) struct buffer head = {0};
+    const char *signatures = header_of(request, scheme->header);
+    uint8_t decoded[WEBHOOK_SECRET_SIZE_MAX], mac[MAC_SIZE];
+    char expected[2 * MAC_SIZE + 1];
+    crypto_auth_hmacsha256_state state;
+    if (scheme->id_header) {
+        key = decode_key(key, decoded);
+        buffer_add_format(&head, "%s.%s.", header_of(request, scheme->id_header),
+                          header_of(request, scheme->time_header));
+    }
+    if (!key.size || !signatures[0])
+        return false;
+    crypto_auth_hmacsha256_init(&state, key.data, key.size);
+    crypto_auth_hmacsha256_update(&state, head.data, head.size);
+    crypto_auth_hmacsha256_update(&state, request->body.data, request->body.size);
+    crypto_auth_hmacsha256_final(&state, mac);
+    if (scheme->id_header)
+        sodium_bin2base64(expected, sizeof expected, mac, sizeof mac, sodium_base64_VARIANT_ORIGINAL);
+    else
+        sodium_bin2hex(expected, sizeof expected, mac, sizeof mac);
+    return is_listed(signatures, scheme->prefix, expected);
+}
+
+static bool is_recent(const char *time, int64_t now_s)
+{
+    char *end;
+    const long long time_s = strtoll(time, &end, 10);
+    return !*end && time_s >= now_s - WEBHOOK_TOLERANCE_S && time_s <= now_s + WEBHOOK_TOLERANCE_S;
+}
+
+enum webhook_outcome webhook_signature_verify(const struct webhook_request *request, struct bytes secret,
+                                              const char **ret_id)
+{
+    for (size_t start = 0, end = 0; start < secret.size; start = ++end) {
+        while (end < secret.size && secret.data[end] != '\n' && secret.data[end] != '\r')
+            end++;
+        for (const struct scheme *scheme = SCHEMES; scheme < SCHEMES + COUNT_OF(SCHEMES); scheme++) {
+            if (!is_signed(request, scheme, bytes_of(secret.data + start, end - start)))
+                continue;
+            if (scheme->time_header &&
+                !is_recent(header_of(request, scheme->time_header), request->wall_ms / 1000))
+                return WEBHOOK_STALE_SIGNATURE;
+            *ret_id = header_of(request, scheme->id_header);
+            return WEBHOOK_ACCEPTED;
+        }
+    }
+    return secret.size ? WEBHOOK_WRONG_SIGNATURE : WEBHOOK_NO_SECRET;
+}

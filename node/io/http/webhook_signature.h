@@ -1,0 +1,18 @@
+// webhook_signature.h - verifies the HMAC-SHA256 with which a sender has signed a request.
+//
+// GitHub and Gitea sign the body, with the secret as the key. Standard Webhooks 1.0 and Svix sign the id, the
+// time and the body, with the secret decoded from base64. The keys differ, so no signature serves both
+// schemes.
+#ifndef NODE_IO_HTTP_WEBHOOK_SIGNATURE_H
+#define NODE_IO_HTTP_WEBHOOK_SIGNATURE_H
+
+#include "node/io/http/webhook_request.h"
+
+enum { WEBHOOK_TOLERANCE_S = 300 }; // how far a signed time may be from ours
+
+// Returns WEBHOOK_ACCEPTED if a signature fits one of the lines of `secret`, or else the reason to refuse.
+// `ret_id` gets the delivery id that the signature covers, or "".
+enum webhook_outcome webhook_signature_verify(const struct webhook_request *request, struct bytes secret,
+                                              const char **ret_id);
+
+#endif

@@ -1,0 +1,130 @@
+# test_webhook_senders.py - webhooks with what real senders send: signatures, ids, filters, forms and GET.
+import base64
+import hmac
+import json
+import pathlib
+import time
+
+import fleet
+import fleet_case
+from webhook import post, refused
+
+ACCEPTED, DUPLICATE, FILTERED = (202, "accepted"), (200, "duplicate"), (200, "filtered")
+WRONG, STALE, NO_SECRET = (403, "wrong_signature"), (403, "stale_signature"), (503, "no_secret")
+WHSEC = "whsec_" + base64.b64encode(bytes(range(32))).decode()
+
+
+def github(secret, body, header="X-Hub-Signature-256: sha256="):
+    return body, header + hmac.digest(secret.encode(), body.encode(), "sha256").hex()
+
+
+def standard(body, brand="webhook", age_s=0, key=bytes(range(32))):
+    time_s = int(time.time()) - age_s
+    mac = base64.b64encode(hmac.digest(key, f"id-{body}.{time_s}.{body}".encode(), "sha256")).decode()
+    return body, f"{brand}-id: id-{body}", f"{brand}-timestamp: {time_s}", f"{brand}-signature: v1,AAAA v1,{mac} v2,x"
+
+
+class Senders(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.first_node()
+        self.witness = pathlib.Path(self.fleet.path("witness"))
+        self.witness.touch()
+        self.node.add("job", "--node", "one", "--shell", f"printenv KATYDID_EVENT_DATA >> {self.witness}")
+
+    def hook(self, action, *options, status=0):
+        return self.node.run("hook", action, "job", *options, status=status).stdout.strip()
+
+    def expect_runs(self, *data):
+        fleet.wait_until(lambda: len(self.witness.read_text().splitlines()) >= len(data), 60, "the runs end")
+        self.assertCountEqual(self.witness.read_text().splitlines(), data)
+
+    def test_signatures_on_a_gateway_that_does_not_run_the_job(self):
+        def set_secret(value, node="two"):
+            self.node.run("secret", "set", "key", "--node", node, stdin=value)
+
+        def await_problem(text):
+            fleet.wait_until(lambda: text in str(self.node.status()["problems"]), 60, f"status says: {text}")
+
+        two = self.fleet.join("two", self.node)
+        url = self.hook("add", "--gateway", "two", "--secret", "key", "--allow-get", status=5)
+        self.assertEqual(post(url, *github("", "x")), NO_SECRET)
+        await_problem("there is no secret key")
+        set_secret("old", "one")
+        await_problem("not sealed to two")
+        set_secret("x" * 513)
+        await_problem("exceeds 512 bytes")
+        set_secret(f"old\r\n\n{WHSEC}\n")
+        fleet.wait_until(lambda: post(url, *github("old", "github")) == ACCEPTED, 30, "the gateway has the secret")
+        self.assertEqual(self.node.ask("secret", "list")["items"][0]["jobs"], ["job"])
+        for request in (github("old", "gitea", "X-Gitea-Signature: "), standard("standard"), standard("svix", "svix")):
+            self.assertEqual(post(url, *request), ACCEPTED)
+            self.assertEqual(post(url, "altered", *request[1:]), WRONG)
+        self.assertEqual(post(url, *standard("svix", "svix"), "Idempotency-Key: unsigned"), DUPLICATE)
+        for request in (["x"], github("other", "x"), github("", "x"), standard("x", key=b"")):
+            self.assertEqual(post(url, *request), WRONG)
+        self.assertEqual(post(url + "?unsigned", *github("old", "x"), options=["-XGET"]), WRONG)
+        self.assertEqual([post(url, *standard("x", age_s=age_s)) for age_s in (301, -1000)], [STALE] * 2)
+        await_problem("HTTP 403")
+        fleet.wait_until(lambda: refused(self.node).get(403) == 10, 60, "the refusals are counted")
+        set_secret("new\nwhsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
+        fleet.wait_until(lambda: post(url, *github("new", "rotated")) == ACCEPTED, 30, "the gateway has the new value")
+        # The published test vector of Standard Webhooks is valid but for its age.
+        self.assertEqual(post(url, '{"test": 2432232314}', "webhook-id: msg_p5jXN8AQM9LWM0D4loKWxJek", "webhook-timestamp: 1614265330",
+                              "webhook-signature: v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE="), STALE)
+        self.node.run("set", "job", "--note", "an edit keeps the secret")
+        self.assertEqual(post(url, *github("old", "x")), WRONG)
+        self.expect_runs("github", "gitea", "standard", "svix", "rotated")
+        self.node.run("secret", "rm", "key", "--yes")
+        fleet.wait_until(lambda: post(url) == NO_SECRET, 30, "the gateway forgets the value")
+        self.assertNotIn(WHSEC, two.log_text())
+
+    def test_ids(self):
+        url = self.hook("add")
+        requests = [("svix", "svix-id: 1"), ("a", "ce-id: 1", "ce-source: /a"), ("b", "ce-id: 1", "ce-source: /b"),
+                    ('{"id":"evt"}', "Stripe-Signature: t=1")]
+        for request in requests:
+            self.assertEqual([post(url, *request) for _ in range(2)], [ACCEPTED, DUPLICATE])
+        self.assertEqual(post(url, r'{"id":"1","source":"\/a"}', "Content-Type: application/cloudevents+json; charset=utf-8"), DUPLICATE)
+        self.assertEqual(post(url, '{"id":"evt"}'), ACCEPTED)
+        self.hook("set", "--id", "order.number", "--id", "header:Shop")
+        answers = [post(url, json.dumps({"order": {"number": 2 ** 70 + n}}), f"Shop: {shop}", "webhook-id: same")
+                   for n, shop in ((0, "a"), (1, "a"), (0, "b"), (0, "a"))]
+        self.assertEqual(answers, [ACCEPTED] * 3 + [DUPLICATE])
+
+    def test_filters(self):
+        def push(ref, path="src/a.c", event="push"):
+            return post(url, json.dumps({"ref": ref, "commits": [{"added": []}, {"added": ["x", path]}]}), f"Event: {event}")
+
+        for options in (["--filter", "ref"], ["--filter", "=x"], ["--filter", "a!b=c"], ["--unset", "port"], ["--secret", "a b"]):
+            self.hook("add", *options, status=2)
+        url = self.hook("add", "--field=ref", "--filter=ref=main|v*", "--filter=header:Event!=ping", "--filter=commits.*.added=src/*")
+        self.node.run("apply", "-", stdin=self.node.run("export").stdout + "    rate: none\n")
+        self.node.run("apply", "-", "--dry-run", "--exit-code", stdin=self.node.run("export").stdout)
+        self.assertEqual([push("main2"), push(None), push("main", event="ping"), push("main", "docs/a")], [FILTERED] * 4)
+        self.assertEqual([push("main"), push("v1")], [ACCEPTED] * 2)
+        fleet.wait_until(lambda: "4 filtered" in self.node.run("hook", "list").stdout, 30, "they are counted")
+        self.assertNotIn("webhook", str(self.node.status()["problems"]))
+        self.hook("set", "--unset", "filter")
+        self.assertEqual(push("other"), ACCEPTED)
+        self.expect_runs(*(f'{{"ref":"{ref}"}}' for ref in ("main", "v1", "other")))
+
+    def test_fields_of_json_forms_and_queries(self):
+        url = self.hook("add", "--allow-get")
+        self.assertEqual(post(url, "a=%41", options=["-G"]), ACCEPTED)
+        self.hook("set", "--field", "a", "--field", "b.*.c")
+        value = r'[19.99,1.10,1e400,123456789012345678901234567890,"\u00e9 \/"]'
+        part = '--x\r\nContent-Disposition: form-data; filename="f"; name="{}"\r\n\r\n{}\r\n'.format
+        multipart = 'Content-Type: multipart/form-data; boundary="x"'
+        for request in (['{"a": %s, "b": [{"c": 1}, {}]}' % value.replace(",", ",\n ")], ["x=%00&a=%22+%C3%A9"],
+                        [part("thumb", "\0") + part("a", "part") + "--x--", multipart], [part("payload", '{"a":1}') + "--x--", multipart]):
+            self.assertEqual(post(url, *request), ACCEPTED)
+        for query in ("a=007", ""):
+            self.assertEqual(post(f"{url}?{query}", options=["-XGET"]), ACCEPTED)
+        for request in ([part("a", "cut"), multipart], ["a=1", "Content-Type: text/plain"], ["[" * 100_000]):
+            self.assertEqual(post(url, *request), (400, "not_json"))
+        self.expect_runs("a=%41", '{"a":%s,"b.*.c":[1,null]}' % value,
+                         *('{"a":%s,"b.*.c":null}' % a for a in (r'"\" é"', '"part"', 1, '"007"', "null")))
+
+
+if __name__ == "__main__":
+    fleet_case.main()
