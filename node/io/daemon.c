@@ -44,6 +44,7 @@ enum {
     CPU_SAMPLE_MS = 5,  // minimum interval between CPU time samples, which cost a system call
     DRAIN_POLL_MS = 20, // poll interval while waiting for the last replies at shutdown
     WEBHOOK_RETRY_MS = 60 * 1000,
+    WEBHOOK_DRAIN_MS = CHILD_STOP_MS - 2000, // the rest is for closing the store
     LISTEN_RETRY_MS = 2000,
     DRAIN_POLL_COUNT = 50,
     CLOCK_CHECK_MS = 16 * 1000, // time between checks of the kernel's clock synchronisation status
@@ -64,6 +65,8 @@ struct daemon {
     struct http_thread *http_thread;       // HTTP thread, or NULL while HTTP is not served
     struct webhook_thread *webhook_thread; // NULL until this node is a gateway
     uint64_t webhook_retry_ms;             // earliest time for another attempt to start that thread
+    uint64_t terminated_ms;                // time of the first SIGTERM, or 0
+    bool has_checked_ports;                // for those of former webhooks
     struct udp udp;
     struct tcp tcp;
     struct timer timer;
@@ -197,13 +200,30 @@ static void runner_lost(struct runner_peer *runner, const char *why)
     stop(daemon, CHILD_STATUS_ENDED);
 }
 
+// Keeps the core running until the webhook requests in progress have their responses.
+static void stop_after_webhooks(uv_timer_t *timer)
+{
+    struct daemon *daemon = timer->data;
+    if (!webhook_thread_drain(daemon->webhook_thread)) {
+        if (clock_now_ms() < daemon->terminated_ms + WEBHOOK_DRAIN_MS) {
+            uv_timer_start(timer, stop_after_webhooks, DRAIN_POLL_MS, 0);
+            return;
+        }
+        process_log(EFFECT_WARNING, "closing webhook requests that did not end within %d ms",
+                    WEBHOOK_DRAIN_MS);
+    }
+    handle_event(&daemon->feed, &(struct event){.kind = EVENT_STOPPING});
+    stop(daemon, CHILD_STATUS_ENDED);
+}
+
 static void on_terminate(uv_signal_t *signal, int number)
 {
     struct daemon *daemon = signal->data;
-    struct event stopping = {.kind = EVENT_STOPPING};
     (void)number;
-    handle_event(&daemon->feed, &stopping);
-    stop(daemon, CHILD_STATUS_ENDED);
+    if (daemon->is_stopping || daemon->terminated_ms)
+        return;
+    daemon->terminated_ms = clock_now_ms();
+    stop_after_webhooks(&daemon->drain_timer);
 }
 
 // Starts the HTTP server, or appends to `problems` why it cannot. Jobs run either way.
@@ -351,6 +371,9 @@ static void update_webhooks(struct daemon *daemon, uint64_t now_ms)
     const struct webhooks *webhooks = core_webhooks(daemon->core);
     if (!webhooks->is_ready)
         return;
+    if (!webhooks->count && !daemon->has_checked_ports)
+        webhook_release_ports();
+    daemon->has_checked_ports = true;
     if (webhooks->count && !daemon->webhook_thread && now_ms >= daemon->webhook_retry_ms) {
         daemon->webhook_retry_ms = now_ms + WEBHOOK_RETRY_MS;
         daemon->webhook_thread =

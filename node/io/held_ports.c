@@ -9,7 +9,7 @@
 
 union rights {
     struct cmsghdr header;
-    char space[CMSG_SPACE(sizeof(int) * LIMIT_ADDRESS_COUNT_MAX)];
+    char space[CMSG_SPACE(sizeof(int) * HELD_PORTS_COUNT_MAX)];
 };
 
 struct held_ports held_ports_receive(int from)
@@ -43,7 +43,6 @@ int held_ports_take(struct held_ports *ports, const struct address *address)
             return socket;
         }
     }
-    held_ports_close(ports);
     return -1;
 }
 

@@ -3,22 +3,23 @@
 // Peers take a closed port for a dead agent (gossip/closed_port.h). The network process therefore leaves
 // copies of its listeners in an unread message on a socket pair. The runner holds that pair and never reads
 // it, so the ports close when the runner dies. Connections that arrive between two network processes wait for
-// the second.
+// the second. The ports of webhooks are held in the same way, in the other direction of the pair.
 #ifndef NODE_IO_HELD_PORTS_H
 #define NODE_IO_HELD_PORTS_H
 
 #include "proto/base/address.h"
 #include "proto/base/limits.h"
 
+enum { HELD_PORTS_COUNT_MAX = 2 * LIMIT_ADDRESS_COUNT_MAX };
+
 struct held_ports { // empty when zeroed
-    int sockets[LIMIT_ADDRESS_COUNT_MAX];
+    int sockets[HELD_PORTS_COUNT_MAX];
     size_t count;
 };
 
 // Takes the sockets that the previous process has left at the end `from` of the pair. The caller owns them.
 struct held_ports held_ports_receive(int from);
-// Removes and returns the socket that is bound to `address`. If there is none, the configuration has changed:
-// closes the others, which could be in the way, and returns -1.
+// Removes and returns the socket that is bound to `address`, or returns -1.
 int held_ports_take(struct held_ports *ports, const struct address *address);
 void held_ports_close(struct held_ports *ports);
 // Leaves copies of the sockets for the next process. Returns 0 or a negative errno.

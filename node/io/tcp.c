@@ -233,6 +233,8 @@ int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret
     socket_from_address(address, &system);
     const unsigned flags = address->ip_size == 16 ? UV_TCP_IPV6ONLY : 0;
     int descriptor = held_ports_take(&tcp->inherited, address);
+    if (descriptor < 0) // the configuration has changed, and the others could be in the way
+        held_ports_close(&tcp->inherited);
     result = descriptor >= 0 ? uv_tcp_open(&listener->handle, descriptor)
                              : uv_tcp_bind(&listener->handle, (const struct sockaddr *)&system, flags);
     if (result == UV_EADDRNOTAVAIL && uv_fileno((uv_handle_t *)&listener->handle, &descriptor) == 0 &&

@@ -145,6 +145,11 @@ static void on_connection(uv_stream_t *listener, int status)
 
 int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
 {
+    return http_adopt(http, loop, address, -1);
+}
+
+int http_adopt(struct http *http, uv_loop_t *loop, const struct address *address, int socket)
+{
     struct sockaddr_storage system;
     struct rlimit files = {0};
     int size = sizeof system;
@@ -158,11 +163,11 @@ int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
     uv_idle_init(loop, &http->idle);
     http->listener.data = http->sweep.data = http->idle.data = http;
     socket_from_address(address, &system);
-    int result = uv_tcp_bind(&http->listener, (struct sockaddr *)&system, 0);
+    int result = socket >= 0 ? uv_tcp_open(&http->listener, socket)
+                             : uv_tcp_bind(&http->listener, (struct sockaddr *)&system, 0);
     if (!result) // accepted sockets inherit this buffer size
         result = uv_send_buffer_size((uv_handle_t *)&http->listener, &(int){HTTP_KERNEL_UNTRUSTED_SIZE});
     // Lets the kernel keep a connection until it has data, so that its client does not look idle.
-    int socket;
     if (http->refuse_body && uv_fileno((uv_handle_t *)&http->listener, &socket) == 0)
         (void)setsockopt(socket, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){HTTP_REQUEST_MS / 1000}, sizeof(int));
     if (!result)
@@ -172,11 +177,23 @@ int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
     return result || socket_to_address((struct sockaddr *)&system, &http->address) ? result : UV_EINVAL;
 }
 
+bool http_drain(struct http *http)
+{
+    if (http->has_connection)
+        accept_client(http);
+    if (!http->is_draining)
+        uv_close((uv_handle_t *)&http->listener, NULL);
+    http->is_draining = true;
+    drop_idle_clients(http);
+    return !http->clients;
+}
+
 void http_close(struct http *http)
 {
     while (http->clients)
         http_drop(http->clients);
-    uv_close((uv_handle_t *)&http->listener, NULL);
+    if (!http->is_draining)
+        uv_close((uv_handle_t *)&http->listener, NULL);
     uv_close((uv_handle_t *)&http->sweep, NULL);
     uv_close((uv_handle_t *)&http->idle, NULL);
     free(http->read_buffer);

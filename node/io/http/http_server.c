@@ -191,7 +191,7 @@ static void add_head(struct http_client *client, const struct http_head *head)
 {
     struct buffer *out = &client->output;
     assert(client->state != HTTP_CLOSING);
-    if (client->http->refuse_body && client->http->has_connection)
+    if (client->http->is_draining || (client->http->refuse_body && client->http->has_connection))
         client->keep_alive = false; // makes room for the clients that wait
     client->state = HTTP_ANSWERING;
     buffer_add_format(out, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\n", head->status,

@@ -73,15 +73,21 @@ struct http {
     size_t client_count, client_count_max, unsent_size, heads_size, bodies_size;
     size_t body_size_max, bodies_size_max; // like client_count_max, these may be changed after http_open
     struct http_client *favoured;          // may finish its body although the memory is full; or NULL
-    bool has_connection;                   // libuv holds a connection that we have not accepted
-    size_t accept_count;                   // connections that arrived in this loop iteration
-    struct address address;                // the bound address
-    char *read_buffer;                     // owned; read buffer shared by all clients
+    bool is_draining;
+    bool has_connection;    // libuv holds a connection that we have not accepted
+    size_t accept_count;    // connections that arrived in this loop iteration
+    struct address address; // the bound address
+    char *read_buffer;      // owned; read buffer shared by all clients
 };
 
 // Starts listening. The caller sets `admit` and `serve` first. Returns 0 or a libuv error; call http_close in
 // both cases.
 int http_open(struct http *http, uv_loop_t *loop, const struct address *address) WARN_UNUSED;
+// Like http_open, but takes over `socket`, which is bound already, unless it is -1.
+int http_adopt(struct http *http, uv_loop_t *loop, const struct address *address, int socket) WARN_UNUSED;
+// Stops accepting, and closes each connection after its next response or once it is idle. Call it repeatedly,
+// until it returns true because none is left.
+bool http_drain(struct http *http);
 // Closes the server and its connections. Their memory is freed once the event loop has closed the handles.
 void http_close(struct http *http);
 

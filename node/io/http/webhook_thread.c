@@ -7,8 +7,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "node/io/held_ports.h"
 #include "node/io/http/webhook_request.h"
 #include "node/os/clock.h"
+#include "node/os/process_log.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
 #include "proto/base/sorted_array.h"
 
 enum {
@@ -18,7 +21,12 @@ enum {
     BODIES_SIZE_MAX = 8 * 1024 * 1024,     // divided likewise
     CALL_COUNT_MAX = 2 * CLIENT_COUNT_MAX, // a call outlives its connection if the port is closed
     RETRY_MS = 2000,                       // interval between attempts to open a port
+    DRAIN_POLL_MS = 5,
+    // The peers' ports use the pair in the other direction.
+    HELD_READ_FD = CHILD_PORTS_WRITE_FD,
+    HELD_WRITE_FD = CHILD_PORTS_READ_FD,
 };
+static_assert((int)LISTENER_COUNT_MAX <= (int)HELD_PORTS_COUNT_MAX, "all ports must be held");
 
 #define FIRST_CLIENT (UINT64_C(1) << 62) // above the control server's ids, and below those within the core
 
@@ -63,7 +71,7 @@ struct webhook_thread {
     struct webhook_report *reports; // owned
     size_t report_count, report_capacity;
     struct call calls[CALL_COUNT_MAX];
-    bool is_stopping;
+    enum thread_state { THREAD_SERVING, THREAD_DRAINING, THREAD_DRAINED, THREAD_STOPPING } state;
 };
 
 // Queues a report for the core, and takes over its data. Equal refusals are merged, which bounds the queue.
@@ -205,8 +213,10 @@ static void close_listener(struct listener *listener)
     listener->state = LISTENER_CLOSING;
 }
 
-// Opens the endpoint's port unless it is open. Returns "" or the error.
-static const char *ensure_listener(struct webhook_thread *thread, const struct webhook_endpoint *endpoint)
+// Opens the endpoint's port unless it is open. With `held`, it only takes a socket from there. Returns "" or
+// the error.
+static const char *ensure_listener(struct webhook_thread *thread, const struct webhook_endpoint *endpoint,
+                                   struct held_ports *held)
 {
     struct listener *spare = NULL;
     for (struct listener *each = thread->listeners; each < thread->listeners + LISTENER_COUNT_MAX; each++) {
@@ -219,12 +229,15 @@ static const char *ensure_listener(struct webhook_thread *thread, const struct w
         return "webhooks use too many ports";
     struct address address = endpoint->is_loopback ? (struct address){{127, 0, 0, 1}, 4, 0} : thread->host;
     address.port = endpoint->port;
+    const int socket = held ? held_ports_take(held, &address) : -1;
+    if (held && socket < 0)
+        return "";
     *spare = (struct listener){.http = {.admit = admit, .serve = serve, .refuse_body = refuse_body},
                                .thread = thread,
                                .state = LISTENER_OPEN,
                                .port = endpoint->port,
                                .is_loopback = endpoint->is_loopback};
-    spare->error = http_open(&spare->http, &thread->loop, &address);
+    spare->error = http_adopt(&spare->http, &thread->loop, &address, socket);
     if (!spare->error)
         return "";
     close_listener(spare);
@@ -248,6 +261,27 @@ static void share_connections(struct webhook_thread *thread)
     }
 }
 
+static void hold_ports(struct webhook_thread *thread)
+{
+    struct held_ports ports = {0};
+    for (struct listener *each = thread->listeners; each < thread->listeners + LISTENER_COUNT_MAX; each++)
+        if (each->state == LISTENER_OPEN &&
+            uv_fileno((uv_handle_t *)&each->http.listener, &ports.sockets[ports.count]) == 0)
+            ports.count++;
+    const int error = ports.count ? held_ports_send(&ports, HELD_WRITE_FD) : 0;
+    if (error)
+        process_log(
+            EFFECT_WARNING,
+            "cannot leave the ports of webhooks with the runner, so a restart may refuse requests: %s",
+            uv_strerror(error));
+}
+
+void webhook_release_ports(void)
+{
+    struct held_ports held = held_ports_receive(HELD_READ_FD);
+    held_ports_close(&held);
+}
+
 // Makes the open ports match the endpoints. As a timer, it runs after the loop has released the listeners
 // that the last call closed.
 static void update_listeners(uv_timer_t *timer)
@@ -263,18 +297,36 @@ static void update_listeners(uv_timer_t *timer)
         if (!is_needed)
             close_listener(each);
     }
+    struct held_ports held = held_ports_receive(HELD_READ_FD);
+    for (size_t i = 0; i < all->count; i++)
+        (void)ensure_listener(thread, &all->items[i], &held);
+    held_ports_close(&held); // before any bind, because they could be in the way
     for (size_t i = 0; i < all->count; i++) {
         struct webhook_report report = {.kind = WEBHOOK_LISTENER, .definition = all->items[i].definition};
         memcpy(report.job, all->items[i].job, sizeof report.job);
-        snprintf(report.error, sizeof report.error, "%s", ensure_listener(thread, &all->items[i]));
+        snprintf(report.error, sizeof report.error, "%s", ensure_listener(thread, &all->items[i], NULL));
         send_report(thread, &report);
         if (report.error[0])
             uv_timer_start(timer, update_listeners, RETRY_MS, 0);
     }
     share_connections(thread);
+    hold_ports(thread);
 }
 
 // ---- the listener thread ----
+
+static void drain(uv_timer_t *timer)
+{
+    struct webhook_thread *thread = timer->data;
+    bool is_drained = true;
+    for (size_t i = 0; i < LISTENER_COUNT_MAX; i++)
+        if (thread->listeners[i].state == LISTENER_OPEN)
+            is_drained &= http_drain(&thread->listeners[i].http);
+    pthread_mutex_lock(&thread->mutex);
+    if (is_drained && thread->state == THREAD_DRAINING)
+        thread->state = THREAD_DRAINED;
+    pthread_mutex_unlock(&thread->mutex);
+}
 
 static void on_wake(uv_async_t *wake)
 {
@@ -282,7 +334,8 @@ static void on_wake(uv_async_t *wake)
     struct call answered[CALL_COUNT_MAX];
     size_t count = 0;
     pthread_mutex_lock(&thread->mutex);
-    const bool is_stopping = thread->is_stopping;
+    const enum thread_state state = thread->state;
+    const bool is_stopping = state == THREAD_STOPPING;
     const struct endpoints update = thread->update;
     thread->update = (struct endpoints){0};
     for (struct call *call = thread->calls; call < thread->calls + CALL_COUNT_MAX; call++)
@@ -299,6 +352,8 @@ static void on_wake(uv_async_t *wake)
         thread->endpoints = update;
         uv_timer_start(&thread->timer, update_listeners, 0, 0);
     }
+    if (state != THREAD_SERVING)
+        uv_timer_start(&thread->timer, drain, 0, DRAIN_POLL_MS);
     if (!is_stopping)
         return;
     for (size_t i = 0; i < LISTENER_COUNT_MAX; i++)
@@ -403,6 +458,19 @@ bool webhook_thread_reply(struct webhook_thread *thread, uint64_t client, struct
     return true;
 }
 
+bool webhook_thread_drain(struct webhook_thread *thread)
+{
+    if (!thread)
+        return true;
+    pthread_mutex_lock(&thread->mutex);
+    const bool is_drained = thread->state == THREAD_DRAINED;
+    if (!is_drained)
+        thread->state = THREAD_DRAINING;
+    pthread_mutex_unlock(&thread->mutex);
+    uv_async_send(&thread->wake);
+    return is_drained;
+}
+
 static void thread_free(uv_handle_t *handle)
 {
     struct webhook_thread *thread = handle->data;
@@ -419,7 +487,7 @@ void webhook_thread_close(struct webhook_thread *thread)
     if (!thread)
         return;
     pthread_mutex_lock(&thread->mutex);
-    thread->is_stopping = true;
+    thread->state = THREAD_STOPPING;
     uv_async_send(&thread->wake); // before the thread can see the flag and close the handle
     pthread_mutex_unlock(&thread->mutex);
     if (thread->is_started)

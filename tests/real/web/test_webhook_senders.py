@@ -1,9 +1,14 @@
 # test_webhook_senders.py - webhooks with what real senders send: signatures, ids, filters, forms and GET.
 import base64
+import concurrent.futures
 import hmac
 import json
+import os
 import pathlib
+import signal
+import socket
 import time
+import urllib.parse
 
 import fleet
 import fleet_case
@@ -77,6 +82,30 @@ class Senders(fleet_case.FleetCase):
         self.node.run("secret", "rm", "key", "--yes")
         fleet.wait_until(lambda: post(url) == NO_SECRET, 30, "the gateway forgets the value")
         self.assertNotIn(WHSEC, two.log_text())
+
+    def test_no_request_is_refused_during_a_restart(self):
+        def send():
+            sent.append(str(len(sent)))
+            self.assertEqual(post(url, *github("secret", sent[-1])), ACCEPTED)
+
+        self.node.run("secret", "set", "key", stdin="secret")
+        url, sent = self.hook("add", "--secret", "key"), ["begun"]
+        parts = urllib.parse.urlsplit(url)
+        with socket.create_connection((parts.hostname, parts.port)) as raw:
+            raw.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 5\r\nExpect: 100-continue\r\n{github('secret', 'begun')[1]}\r\n\r\n".encode())
+            self.assertIn(b" 100 ", raw.recv(100))
+            os.kill(self.node.network_process(), signal.SIGTERM)
+            raw.sendall(b"begun")
+            self.assertIn(b" 202 ", raw.recv(100))
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            restart = pool.submit(self.node.run, "restart")
+            while not restart.done():
+                send()
+            restart.result()
+        send()
+        self.node.kill_network_process()
+        send()
+        self.expect_runs(*sent)
 
     def test_ids(self):
         url = self.hook("add")
