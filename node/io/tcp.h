@@ -11,7 +11,7 @@
 
 #include "crdt/avl_tree.h"
 #include "node/io/event_feed.h"
-#include "node/io/held_ports.h"
+#include "node/os/held_ports.h"
 
 enum {
     // Maximum number of listeners. Closed ones count too, because their array entries are not reused.

@@ -7,9 +7,9 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "node/io/held_ports.h"
 #include "node/io/http/webhook_request.h"
 #include "node/os/clock.h"
+#include "node/os/held_ports.h"
 #include "node/os/process_log.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "proto/base/sorted_array.h"

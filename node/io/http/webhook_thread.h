@@ -17,7 +17,7 @@ struct webhook_thread;
 // Starts the thread. It listens on the IP address of `host`, or on all addresses if that is zeroed. Returns
 // NULL if the system lacks the resources.
 struct webhook_thread *webhook_thread_open(uv_loop_t *loop, struct feed *feed, const struct address *host);
-// Closes the ports that the previous network process has left (io/held_ports.h). Call it if no thread is
+// Closes the ports that the previous network process has left (os/held_ports.h). Call it if no thread is
 // needed.
 void webhook_release_ports(void);
 // The following functions do nothing if `thread` is NULL.

@@ -28,7 +28,7 @@ enum {
     // A memory file: the Unix time in ms (u64) at which the runner repaired its files, or 0, and then the
     // records of verified_export_identity()
     CHILD_RECOVERY_FD = 6,
-    CHILD_PORTS_READ_FD = 7, // the two ends of a socket pair that outlives the child (io/held_ports.h)
+    CHILD_PORTS_READ_FD = 7, // the two ends of a socket pair that outlives the child (os/held_ports.h)
     CHILD_PORTS_WRITE_FD = 8,
 
     CHILD_RETRY_MS_MIN = 100,

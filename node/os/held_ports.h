@@ -4,8 +4,8 @@
 // copies of its listeners in an unread message on a socket pair. The runner holds that pair and never reads
 // it, so the ports close when the runner dies. Connections that arrive between two network processes wait for
 // the second. The ports of webhooks are held in the same way, in the other direction of the pair.
-#ifndef NODE_IO_HELD_PORTS_H
-#define NODE_IO_HELD_PORTS_H
+#ifndef NODE_OS_HELD_PORTS_H
+#define NODE_OS_HELD_PORTS_H
 
 #include "proto/base/address.h"
 #include "proto/base/limits.h"

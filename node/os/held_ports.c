@@ -1,4 +1,4 @@
-#include "node/io/held_ports.h"
+#include "node/os/held_ports.h"
 
 #include <errno.h>
 #include <string.h>
