@@ -61,6 +61,18 @@ static uint64_t patience_ms(const struct inbox *inbox)
     return inbox->id.source != INBOX_WEBHOOK || backlog_is_responsible(job) ? 0 : ORPHAN_MS;
 }
 
+static void finish_held(struct inbox *inbox)
+{
+    for (size_t i = inbox->held.count; i-- > 0;) {
+        const struct range rest = inbox->held.items[i];
+        inbox_finish(inbox,
+                     (struct range){rest.series,
+                                    MIN_OF(range_set_find_gap(&inbox->done, rest).from, rest.until - 1),
+                                    rest.until});
+    }
+}
+
+// The deliveries are deleted only now, because the store lets writes overtake queries.
 static void record_orphans(const struct inbox_read *read)
 {
     struct inbox *inbox = read->inbox;
@@ -71,6 +83,9 @@ static void record_orphans(const struct inbox_read *read)
     const struct reason reason =
         reason_make(REASON_DELIVERIES_ORPHANED, name_short_job(inbox->id.job), count);
     inbox_wake(inbox, 0);
+    if (patience_ms(inbox) == UINT64_MAX)
+        return;
+    finish_held(inbox);
     if (count)
         event_log_announce(schedule->self, EFFECT_WARNING, job, NULL, reason.packed);
     if (!count || !job)
@@ -95,27 +110,21 @@ static bool abandon_orphans(struct inbox *inbox)
     }
     if (!inbox->runs.orphaned_ms)
         inbox->runs.orphaned_ms = now_ms;
-    if (now_ms < inbox->runs.orphaned_ms + wait_ms || inbox->runs.count) {
+    if (now_ms < inbox->runs.orphaned_ms + wait_ms || inbox->runs.count || inbox->read_count) {
         inbox_wake_lazy(inbox, MAX_OF(inbox->runs.orphaned_ms + wait_ms, now_ms + 1000));
         return false;
     }
     if (range_set_covers_all(&inbox->done, &inbox->held))
         return true;
+    if (!inbox->runs.was_wanted && inbox->id.source == INBOX_BROADCAST) { // this node only passes them on
+        finish_held(inbox);
+        return true;
+    }
     const struct backlog_row first = inbox_lane(inbox);
     backlog_row_encode(inbox->id.job, &first, &lane);
-    if (inbox->runs.was_wanted ||
-        inbox->id.source != INBOX_BROADCAST) // otherwise this node only passes them on
-        inbox_read(
-            (struct inbox_read){.inbox = inbox, .on_done = record_orphans, .range = inbox->held.items[0]},
-            (struct effect_query){.kind = EFFECT_QUERY_BACKLOG, .ids = buffer_view(&lane)});
-    for (size_t i = inbox->held.count; i-- > 0;) {
-        const struct range rest = inbox->held.items[i];
-        inbox_finish(inbox,
-                     (struct range){rest.series,
-                                    MIN_OF(range_set_find_gap(&inbox->done, rest).from, rest.until - 1),
-                                    rest.until});
-    }
-    return true;
+    inbox_read((struct inbox_read){.inbox = inbox, .on_done = record_orphans, .range = inbox->held.items[0]},
+               (struct effect_query){.kind = EFFECT_QUERY_BACKLOG, .ids = buffer_view(&lane)});
+    return false;
 }
 
 // --- space ---
