@@ -161,7 +161,7 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct result_
     if (!outcome)
         outcome = emit_meta(&set,
                             "SELECT ?1, encoded FROM delivery d WHERE NOT is_done AND EXISTS (SELECT 1 FROM "
-                            "item WHERE cause = d.cause GROUP BY run HAVING MAX(status) = 0)",
+                            "item WHERE cause = d.cause AND run IS NOT NULL)",
                             DELIVERY_CLAIMED_META);
     if (!outcome)
         outcome = emit_ends(&set, ENDS, "");
