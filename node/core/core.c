@@ -42,6 +42,7 @@
 #include "node/core/triggers/dependency_trigger.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/stream_trigger.h"
 #include "node/core/triggers/triggers.h"
 #include "node/core/workers/keys_record.h"
 #include "proto/base/time_units.h"
@@ -296,6 +297,13 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_WATCH:
         triggers_on_watch(&core->schedule, frame);
         return;
+    case FRAME_STREAM:
+        stream_trigger_on_report(&core->schedule, frame);
+        return;
+    case FRAME_LINE:
+    case FRAME_LINE_PART:
+        stream_trigger_on_line(&core->schedule, frame);
+        return;
     case FRAME_PREFLIGHT:
         peer_query_preflight_done(&core->ingest, frame);
         return;
@@ -316,21 +324,8 @@ static void runner_frame(struct core *core, const struct frame *frame)
         return;
     case FRAME_DRAINED: // handled by the I/O layer, which reads the pipes
         return;
-    case FRAME_RECORD:
-    case FRAME_PROOF:
-    case FRAME_START:
-    case FRAME_SIGNAL:
-    case FRAME_ENDED_ACK:
-    case FRAME_SAVED:
-    case FRAME_FILE_SETTLED:
-    case FRAME_FILE_CANCEL:
-    case FRAME_WITHDRAW:
-    case FRAME_ZONE_REQUEST:
-    case FRAME_RESUME:
-    case FRAME_VOTES:
-    case FRAME_PAYLOAD:
-    case FRAME_KIND_COUNT:
-        return; // these frames are sent to the runner, never by it
+    default:
+        return; // the other frames are sent to the runner, never by it
     }
 }
 

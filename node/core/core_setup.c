@@ -122,6 +122,7 @@ void core_free(struct core *core)
     quarantine_deinit(&core->self.quarantine);
     member_events_deinit(&core->sources.member_events);
     webhooks_deinit(&core->sources.webhooks);
+    buffer_deinit(&core->sources.line_payload);
     event_set_deinit(&core->self.events);
     table_deinit(&core->self.table);
     directory_deinit(&core->self.directory);

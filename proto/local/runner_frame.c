@@ -167,6 +167,17 @@ static void boottime(struct wire *wire, struct frame *frame)
     WIRE_NUMBER(wire, frame->boottime_ns, 8);
 }
 
+static void line(struct wire *wire, struct frame *frame)
+{
+    wire_bool(wire, &frame->is_stopping);
+    wire_bool(wire, &frame->is_oldest);
+}
+
+static void stamp(struct wire *wire, struct frame *frame)
+{
+    WIRE_NUMBER(wire, frame->stamp, 8);
+}
+
 static void item(struct wire *wire, struct frame *frame)
 {
     WIRE_NUMBER(wire, frame->upstream_index, 1);
@@ -266,6 +277,11 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_FILE_CANCEL] = {due, data},
     [FRAME_WITHDRAW] = {record, ok},
     [FRAME_WEBHOOK_SECRET] = {record, reason, data},
+    [FRAME_STREAM] = {start, reason, data},
+    [FRAME_LINE] = {line, data},
+    [FRAME_LINE_PART] = {data},
+    [FRAME_LINE_ACK] = {stamp, ok, reason},
+    [FRAME_BOOT_TIME] = {due},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

@@ -17,7 +17,6 @@
 // restarted network process finds the remaining output. After the runner was suspended, its HEARTBEAT has
 // accepts_starts = false, and runner rule 0 denies every START until a RESUME that was sent after the
 // suspension.
-// A stream trigger uses the frames of a file trigger, with each line as a batch.
 #ifndef PROTO_LOCAL_RUNNER_FRAME_H
 #define PROTO_LOCAL_RUNNER_FRAME_H
 
@@ -42,9 +41,8 @@ enum frame_kind {
     FRAME_ENDED, // repeated until ENDED_ACK
     // A batch of changed files, repeated until FILE_SETTLED; `start` names the definition, trigger and token
     FRAME_FILE_CHANGED,
-    // An edit has left changed files without a trigger, as `reason` says. Repeated until FILE_SETTLED;
-    // `start`
-    // names the new definition and a token.
+    // Changed files or lines of a stream were dropped, as `reason` says. Repeated until FILE_SETTLED; `start`
+    // names the current definition and a token.
     FRAME_FILE_DROPPED,
     FRAME_WATCH, // status of the file watcher for the trigger in `start`; `reason` is "" if it works
     // Sent to a restarted network process for each run in progress; carries the run's output pipes
@@ -71,8 +69,7 @@ enum frame_kind {
     // `run` with FRAME_RULE_PENDING.
     FRAME_BALLOT,
     FRAME_VOTES,       // the network process's answer, which it sends before it repeats the START
-    FRAME_FILE_CANCEL, // cancels the files and lines of the job named in `data` that were seen by
-                       // `start.due_ms`
+    FRAME_FILE_CANCEL, // cancels the files of the job named in `data` that were seen by `start.due_ms`
     FRAME_WITHDRAW,    // the definition `record` is no longer in this worker's view, or with `ok`, is again
     // The network process asks for the secret of the webhook in the definition `record`. The runner's reply
     // has the same kind and `record`, and the value in `data` unless there is a `reason`.
@@ -80,6 +77,13 @@ enum frame_kind {
     // A piece of the payload of the event or run request `cause`, for the next START only; with `ok`, the
     // first
     FRAME_PAYLOAD,
+    // The runner's report on the stream trigger in `start`: its problem in `reason`, and a struct
+    // stream_activity in `data`
+    FRAME_STREAM,
+    FRAME_LINE,      // a line of a stream; `data` is the body of its event
+    FRAME_LINE_PART, // `data` is the next piece of the payload of the FRAME_LINE that follows
+    FRAME_LINE_ACK,  // the line with `stamp` is durable, or without `ok`, was refused for `reason`
+    FRAME_BOOT_TIME, // `start.due_ms` is the time of this boot by the network process's corrected clock
     FRAME_KIND_COUNT,
 };
 
@@ -197,7 +201,8 @@ struct frame {
     // RECORD_ACK: the record was accepted. FILE_SETTLED: the files need no further run.
     bool ok;
     enum frame_batch batch; // in a FILE_CHANGED frame; in FILE_SETTLED, whether to keep it
-    bool is_stopping;       // in the runner's HEARTBEAT: the agent is being stopped
+    bool is_stopping;       // in the runner's HEARTBEAT and in LINE: the agent is being stopped
+    bool is_oldest;         // in a LINE frame: all earlier lines have been acknowledged
     bool accepts_starts;    // in the runner's HEARTBEAT: false while it refuses all starts
     bool is_idle;           // in the network process's HEARTBEAT: the next one may be late
     // In a DENIED frame: number of the runner rule that denied the start; 0 if the START is stale or the
@@ -223,6 +228,7 @@ struct frame {
         char build[FRAME_NAME_SIZE]; // HELLO: version of the runner
         char file_change[FRAME_NAME_SIZE]; // in a FILE_CHANGED frame: the change as text, for the event log
     };
+    uint64_t stamp;       // in a LINE_ACK frame
     uint8_t boot[16];     // in a HELLO frame: the kernel's boot id
     uint64_t boottime_ns; // in a RESUME frame: clock_boottime_ns() when sent
     // In a HELLO frame: the best sandbox level that the network process can reach; partial if it has the

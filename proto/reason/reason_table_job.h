@@ -179,7 +179,6 @@
     ROW(MAY_WAIT_FOR_RETURN, OTHER, "the node's return, unless it ran there earlier") \
     ROW(WAITS_FOR_COMMAND, OTHER, "an earlier command") \
     ROW(BOOT_EXPIRED, OTHER, "the job could not run within an hour of the boot") \
-    ROW(STREAM_LINES_CANCELLED, OTHER, "waiting lines were cancelled: {count:number}") \
     ROW(BUSY_QUEUED, BUSY, "busy: the previous run was still queued") \
     ROW(BUSY_RUNNING, BUSY, "busy: the previous run had not finished") \
     ROW(REPLACED, OTHER, "replaced by a later run while queued") \

@@ -274,7 +274,11 @@
         "command shorten them") \
     ROW(STREAM_LINES_LOST, OTHER, \
         "lines were lost when the stream or its agent was stopped: about {count:number}") \
-    ROW(STREAM_LINE_UNKNOWN, OTHER, "the line for this run was lost when the stream or its agent was stopped") \
+    ROW(STREAM_LINE_UNKNOWN, OTHER, "the line for this run is not one that this node's runner has read") \
+    ROW(STREAM_NOT_STORED, OTHER, "the stream command is blocked, because the disk is full or has failed") \
+    ROW(STREAM_LINE_INHERITED, OTHER, "version 1.0 had claimed this run; after `katydid restart` its line gets a new one") \
+    ROW(STREAM_LINE_REVOKED, OTHER, \
+        "the line was printed by a stream command of {operator}, whose key may not define this job any more") \
     /* How a command ended */ \
     ROW(EXIT, OTHER, "exit {exit_code:number}[: {cause:reason}]") \
     ROW(SIGNAL, SIGNAL, "signal {signal:number} ({name})") \

@@ -87,7 +87,8 @@ static void dispatch(struct world *world, enum frame_kind kind)
 {
     struct runner *runner = &world->runner;
     const size_t run_count = runner->processes.count, parked_count = runner->parked.count;
-    const bool is_valid = kind >= FRAME_RECORD && kind != FRAME_BALLOT;
+    const bool is_valid =
+        kind >= FRAME_RECORD && kind != FRAME_BALLOT && (kind < FRAME_STREAM || kind > FRAME_LINE_PART);
     world->is_suspended &= kind != FRAME_RESUME;
     world->is_accepted = false;
     runner_listen(runner);
@@ -240,8 +241,7 @@ static void open_runner(struct runner *runner, int directory, struct background_
     runner->preflight.children = &runner->children;
     zone_files_init(&runner->zones);
     watchers_init(&runner->watchers, &runner->verified, &runner->child);
-    runner->streams =
-        (struct streams){.child = &runner->child, .dir = &runner->dir, .ready = runner->watchers.ready};
+    runner->streams = (struct streams){.child = &runner->child, .ready = runner->watchers.ready};
     if (children_open(&runner->children) || !verified_open(&runner->verified, directory, &reason) ||
         journal_open(&runner->journal, directory, clock_wall_ms(), runner_add_leftover, runner) ||
         watchers_open(&runner->watchers, directory))

@@ -33,9 +33,8 @@ static void free_world(struct world *world)
         struct streams_item *item = world->streams.items[i];
         item->command.child = NULL;
         stream_command_deinit(&item->command);
-        for (size_t k = 0; k < item->open_count; k++)
-            buffer_deinit(&item->open[k].text);
-        free(item->open);
+        line_window_deinit(&item->window);
+        buffer_deinit(&item->inherited);
         free(item);
     }
     children_deinit(&world->children);

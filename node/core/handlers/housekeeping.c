@@ -91,7 +91,7 @@ static bool has_active_trigger(const struct job *job)
 {
     for (const struct trigger_state *state = job->triggers; state < job->triggers + job->trigger_count;
          state++)
-        if (state->join || state->warning)
+        if (state->join || state->warning || (state->stream && state->stream->problem[0]))
             return true;
     return job->events.awaits_boot || job->spec.has_alert_trigger;
 }

@@ -80,6 +80,7 @@ void jobs_reset_triggers(struct job *job, size_t count)
         jobs_clear_trigger(&job->triggers[i]);
         free(job->triggers[i].warning);
         free(job->triggers[i].drops);
+        free(job->triggers[i].stream);
     }
     free(job->triggers);
     OWN(job, triggers) = count ? base_alloc(count, sizeof *job->triggers) : NULL;
@@ -245,10 +246,29 @@ bool jobs_set_warning(struct trigger_state *state, const char *text)
     return true;
 }
 
+const struct trigger_stream *jobs_find_stream(const struct job *job)
+{
+    for (size_t i = 0; i < job->trigger_count; i++)
+        if (job->triggers[i].stream)
+            return job->triggers[i].stream;
+    return NULL;
+}
+
+struct job *jobs_find_by_definition(const struct jobs *jobs, const struct hash *id)
+{
+    for (size_t i = 0; i < jobs->count; i++)
+        if (jobs->items[i]->row && hash_equal(&jobs->items[i]->spec.definition_id, id))
+            return jobs->items[i];
+    return NULL;
+}
+
 const char *jobs_warning(const struct job *job)
 {
     if (job->suspension && reason_code(job->suspension->reason) == REASON_SELF_PAUSED)
         return job->suspension->reason;
+    const struct trigger_stream *stream = jobs_find_stream(job);
+    if (stream && stream->problem[0] && !job->spec.is_paused)
+        return stream->problem;
     for (size_t i = 0; !job->spec.is_paused && i < job->trigger_count; i++)
         if (job->triggers[i].warning)
             return job->triggers[i].warning;

@@ -29,6 +29,8 @@
 #include "proto/base/member_access.h"
 #include "proto/base/name_validation.h"
 #include "proto/base/timer_heap.h"
+#include "proto/local/runner_frame.h"
+#include "proto/local/stream_activity.h"
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
 
@@ -61,6 +63,12 @@ struct trigger_state {
     WRITTEN_BY(dropped_causes, struct trigger_drops *, drops);
     WRITTEN_BY(interval_fill_in, uint64_t, fill_in_ms); // monotonic time of the next fill-in run, or 0
     WRITTEN_BY(jobs, char *, warning); // owned; non-fatal problem with the trigger's event source, or NULL
+    WRITTEN_BY(stream_trigger, struct trigger_stream *, stream); // owned; NULL until the runner reports
+};
+
+struct trigger_stream { // the runner's last report on a stream command
+    struct stream_activity activity;
+    char problem[FRAME_REASON_SIZE];
 };
 
 // An attempt that has been claimed but not started yet.
@@ -453,6 +461,10 @@ bool jobs_set_warning(struct trigger_state *state, const char *text);
 // Returns the warning from the job's circuit breaker or a trigger, or NULL if there is none or the job is
 // paused
 const char *jobs_warning(const struct job *job);
+// Returns the report on the job's stream command on this node, or NULL.
+const struct trigger_stream *jobs_find_stream(const struct job *job);
+// Returns the job whose current definition has this record id, or NULL.
+struct job *jobs_find_by_definition(const struct jobs *jobs, const struct hash *id);
 // Returns why this node cannot use the job's time zone, or NULL if it can. The text is the same for all jobs
 // in that zone.
 const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job);

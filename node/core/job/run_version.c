@@ -157,6 +157,7 @@ static struct definition_due find_due(const struct subject *of, const struct def
     const struct event_set_item *event = event_set_find(&self->events, &key->cause);
     switch (trigger->kind) {
     case DEFINITION_EVENT:
+    case DEFINITION_STREAM:
         return event ? (struct definition_due){stamp_wall_ms(event->stamp), !event->is_from_node} : never;
     case DEFINITION_BOOT:
         return (struct definition_due){boot_due_ms(self->wall_ms, self->boottime_ns, trigger->delay_ms),

@@ -448,10 +448,11 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
                        reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed);
         return true;
     }
-    // Only the runner that saw a file change can start its run.
+    // Only the runner that saw a file change or a line can start its run.
     if (run_kind_of_key(&due->key) == RUN_EVENT &&
-        cause_kind(schedule->sources, job, &due->key) == FRAME_FILE && due->attempt_count &&
-        node_id_equal(&due->attempts[0].executor, &schedule->self->id))
+        (cause_kind(schedule->sources, job, &due->key) == FRAME_FILE ||
+         run_version_trigger_kind(schedule->jobs, job, &due->key) == DEFINITION_STREAM) &&
+        due->attempt_count && node_id_equal(&due->attempts[0].executor, &schedule->self->id))
         return false;
     // Likewise, the remaining tasks of a rollout can run only on the offline nodes that it waits for.
     if (rollout_awaits_nodes(due))

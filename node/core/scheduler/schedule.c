@@ -284,6 +284,15 @@ static bool has_cause_expired(const struct schedule *schedule, const struct job 
            !cause_describe(schedule->sources, job, key, &(struct frame_start){0});
 }
 
+// Returns true if version 1.0, whose lines had no time, has claimed the run. A hot upgrade stores its line
+// anew.
+static bool is_inherited_line(const struct schedule *schedule, const struct job *job,
+                              const struct attempts_row *due, const struct jobs_pending *pending)
+{
+    return due && !due->root.time_ms && pending->attempt == 1 && has_cause_expired(schedule, job, pending) &&
+           run_version_trigger_kind(schedule->jobs, job, &due->key) == DEFINITION_STREAM;
+}
+
 // Checks whether a pending attempt may still start. If not, records its outcome and returns true.
 static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                               bool may_be_poison)
@@ -299,6 +308,8 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         schedule_skip(schedule, job, pending, reason_make(REASON_RETRY_REMOVED, pending->attempt).packed);
     else if (!run_version_find(schedule->jobs, job, key, pending->attempt, NULL))
         close_edited(schedule, job, pending);
+    else if (is_inherited_line(schedule, job, due, pending))
+        schedule_skip(schedule, job, pending, REASON_CONST(STREAM_LINE_INHERITED));
     else if (has_cause_expired(schedule, job, pending))
         schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
     else if (job->suspension && job->suspension->status == LEDGER_SKIPPED && !jobs_is_held(job, pending))

@@ -250,7 +250,7 @@ void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs
 
 // Returns a claim time, at or after `at_ms`, that is later than this node's other claims for the job's manual
 // and event-triggered runs. A claim has no sequence number, so this time also gives the order of causes
-// without a stamp, such as files and lines, to later owners. Users name a run by it in `katydid why`. Claims
+// without a stamp, such as files, to later owners. Users name a run by it in `katydid why`. Claims
 // more than 1 s in the future date from before a clock jump and are ignored.
 static int64_t unique_claim_ms(const struct schedule *schedule, const struct job *job, int64_t at_ms)
 {

@@ -1,7 +1,7 @@
-// file_trigger.c - starts jobs on the file changes and stream lines that the runner reports.
+// file_trigger.c - starts jobs on the file changes that the runner reports.
 //
 // The runner keeps each batch of changes on disk and repeats it until it is settled (watchers_supervisor.h),
-// so this side needs no state besides the ledger. A line of a stream is offered in the same way (streams.h).
+// so this side needs no state besides the ledger.
 #include "node/core/triggers/triggers.h"
 
 #include "node/calendar/due_times.h"
@@ -15,6 +15,7 @@
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/stream_trigger.h"
 #include "node/ledger/retry_backoff.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/ids.h"
@@ -24,10 +25,13 @@
 
 void triggers_watch_files(struct schedule *schedule, struct job *job)
 {
-    if (schedule->self->is_ready && job->row && job->spec.has_event_trigger &&
-        (due_count_kind(jobs_definition(schedule->jobs, job), DEFINITION_FILE) ||
-         definition_find_stream(jobs_definition(schedule->jobs, job))) &&
-        jobs_runs_on(schedule->jobs, job, &schedule->self->id))
+    if (!schedule->self->is_ready || !job->row || !job->spec.has_event_trigger ||
+        !jobs_runs_on(schedule->jobs, job, &schedule->self->id))
+        return;
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    if (definition_find_stream(definition))
+        stream_trigger_send_time(schedule->self);
+    if (definition_find_stream(definition) || due_count_kind(definition, DEFINITION_FILE))
         runner_feed_record(schedule->self, &job->spec.definition_id);
 }
 
@@ -69,11 +73,6 @@ static bool is_handled(const struct definition *definition, const struct attempt
                         (due && attempts_last_attempt(due) >= retry_attempts_max(definition)));
 }
 
-static bool is_of_stream(const struct schedule *schedule, const struct job *job, const struct frame *frame)
-{
-    return cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_STREAM;
-}
-
 static void list_batch(struct schedule *schedule, struct job *job, const struct frame *frame)
 {
     backlog_add(&schedule->backlogs, job,
@@ -83,8 +82,7 @@ static void list_batch(struct schedule *schedule, struct job *job, const struct 
                                      .stamp = stamp_next(&schedule->self->stamps, schedule->self->wall_ms),
                                      .expires_ms = LIMIT_WALL_MS_MAX,
                                      .expired = ""});
-    if (!is_of_stream(schedule, job, frame))
-        event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
+    event_log_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
 }
 
 static void cancel_batch(struct schedule *schedule, struct job *job, const struct frame *frame)
@@ -118,22 +116,12 @@ static void handle_batch(struct schedule *schedule, struct job *job, const struc
         list_batch(schedule, job, frame);
 }
 
-// Returns the job whose current definition the frame names, or NULL.
-static struct job *find_job(const struct jobs *jobs, const struct frame *frame)
-{
-    for (size_t i = 0; i < jobs->count; i++)
-        if (jobs->items[i]->row && hash_equal(&jobs->items[i]->spec.definition_id, &frame->start.definition))
-            return jobs->items[i];
-    return NULL;
-}
-
 void triggers_on_file(struct schedule *schedule, const struct frame *frame)
 {
-    struct job *job = find_job(schedule->jobs, frame);
+    struct job *job = jobs_find_by_definition(schedule->jobs, &frame->start.definition);
     if (!job || !schedule->self->is_ready || !job->spec.has_event_trigger ||
         !schedule_can_claim(schedule, job) ||
-        (cause_trigger_kind(schedule->sources, job, frame->start.trigger) != DEFINITION_FILE &&
-         !is_of_stream(schedule, job, frame)))
+        cause_trigger_kind(schedule->sources, job, frame->start.trigger) != DEFINITION_FILE)
         return;
     if (frame->batch == FRAME_BATCH_CANCELLED)
         cancel_batch(schedule, job, frame);
@@ -144,18 +132,16 @@ void triggers_on_file(struct schedule *schedule, const struct frame *frame)
 void triggers_on_dropped_files(struct schedule *schedule, const struct frame *frame)
 {
     const struct hash *token = &frame->start.cause_record;
-    struct job *job = find_job(schedule->jobs, frame);
+    struct job *job = jobs_find_by_definition(schedule->jobs, &frame->start.definition);
     if (!job || !schedule->self->is_ready)
         return;
     // The trigger belonged to a replaced schedule, unless it is a stream or only the job's nodes have changed
     struct attempts_key key = cause_key(schedule->sources, job, 0, token);
-    if (is_of_stream(schedule, job, frame))
+    if (cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_STREAM)
         key.trigger = frame->start.trigger;
     else
         key.schedule_version -= key.schedule_version > 1;
-    const bool is_cancelled = reason_code(frame->reason) == REASON_STREAM_LINES_CANCELLED;
-    const struct ledger_skip skip = {
-        .count = 1, .status = is_cancelled ? LEDGER_CANCELLED : LEDGER_MISSED, .reason = frame->reason};
+    const struct ledger_skip skip = {.count = 1, .status = LEDGER_MISSED, .reason = frame->reason};
     if (!find_run(job, token))
         schedule_write_skip(schedule, job, &key, 0, &skip);
     else if (schedule->self->storage != EVENT_STORAGE_FAILED)
@@ -164,12 +150,12 @@ void triggers_on_dropped_files(struct schedule *schedule, const struct frame *fr
 
 void triggers_on_watch(struct schedule *schedule, const struct frame *frame)
 {
-    struct job *job = find_job(schedule->jobs, frame);
+    struct job *job = jobs_find_by_definition(schedule->jobs, &frame->start.definition);
     const uint16_t trigger = frame->start.trigger;
     if (!job || trigger >= job->trigger_count || !jobs_set_warning(&job->triggers[trigger], frame->reason))
         return;
-    const char *entry = frame->reason[0]                     ? frame->reason
-                        : is_of_stream(schedule, job, frame) ? REASON_CONST(LOG_STREAM_RECOVERED)
-                                                             : REASON_CONST(LOG_WATCH_RECOVERED);
+    const char *entry = frame->reason[0] ? frame->reason
+
+                                         : REASON_CONST(LOG_WATCH_RECOVERED);
     event_log_announce(schedule->self, frame->reason[0] ? EFFECT_WARNING : EFFECT_INFO, job, NULL, entry);
 }

@@ -59,8 +59,6 @@ struct bytes check_event_data(const struct check *check)
 {
     if (check->payload.size)
         return check->payload;
-    if (check->line)
-        return buffer_view(check->line);
     if (check->event)
         return check->event->event.data;
     return check->request ? check->request->request.data : (struct bytes){0};

@@ -15,7 +15,7 @@
 #include "node/ledger/boot_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/runner/authorize/start_check.h"
-#include "node/runner/watch/streams.h"
+#include "node/runner/watch/line_seal.h"
 #include "node/runner/watch/watchers_supervisor.h"
 #include "proto/record/job_outline.h"
 
@@ -48,16 +48,44 @@ static int verify_file(struct check *check, const struct definition_trigger *tri
     return 0;
 }
 
+// Verifies that the line's stream command is still the job's, or was signed by a key that could still define
+// the job. The lines of a stolen key would otherwise run under the repaired job.
+static int verify_line_origin(struct check *check, const struct event_record *line)
+{
+    const struct check_context *context = check->context;
+    const struct authority_log *authority = &context->verified->authority;
+    if (line_seal_is_of(context->line_key, line, &check->definition))
+        return 0;
+    const struct authority_log_operator *signer = line_seal_find_signer(context->line_key, line, authority);
+    if (!signer)
+        return check_deny(check, REASON_STREAM_LINE_UNKNOWN);
+    const struct permission_request request = {.action = SCOPE_DEFINE,
+                                               .namespace_name = line->namespace_name,
+                                               .user = check->definition.user,
+                                               .labels = &check->self->labels,
+                                               .authority_number = authority_log_get_head(authority).number};
+    return check_permission(check, REASON_NOT_PERMITTED, &signer->id, &request)
+               ? check_deny(check, REASON_STREAM_LINE_REVOKED, signer->name)
+               : 0;
+}
+
 // Verifies a start caused by a stream: the runner itself must have read the line, for this job.
 static int verify_line(struct check *check)
 {
-    const struct streams_line *line =
-        streams_find_line(check->context->streams, &check->definition, &check->start->cause_record);
-    if (!line)
+    const struct verified_records *verified = check->context->verified;
+    char job[NAME_JOB_SIZE];
+    check->event = proofs_find_event(&verified->proofs, &check->start->cause_record);
+    if (!check->event)
+        return check_need(check, &check->start->cause_record);
+    const struct event_record *line = &check->event->event;
+    name_join_job(line->namespace_name, line->name, job);
+    if (!node_id_equal(&check->event->signer, &verified->self) || strcmp(job, check->occurrence.job) != 0 ||
+        line->incarnation != check->definition.incarnation)
         return check_deny(check, REASON_STREAM_LINE_UNKNOWN);
-    check->event_ms = line->wall_ms;
-    check->line = &line->text;
-    return 0;
+    if (check->context->wall_ms > line->expires_ms + check_waiting_ms(check))
+        return check_deny(check, REASON_EVENT_EXPIRED);
+    check->event_ms = stamp_wall_ms(line->stamp);
+    return verify_line_origin(check, line);
 }
 
 int check_repeated_files(struct check *check)
@@ -411,14 +439,14 @@ static int verify_upstream(struct check *check, const struct definition_trigger 
 }
 
 // Checks that the start is outside the job's blackouts and within its validity period. Like the scheduler, it
-// checks the time of the event for custom events and upstream results, and the start time for boot, file and
-// membership triggers.
+// checks the time of the event for custom events, lines and upstream results, and the start time for boot,
+// file and membership triggers.
 static int verify_limits(struct check *check, const struct definition_trigger *trigger)
 {
     const struct definition *definition = &check->definition;
     struct trigger_error error = {0};
     struct due *due = NULL;
-    bool has_time = trigger->kind == DEFINITION_EVENT || trigger->kind == DEFINITION_AFTER;
+    bool has_time = check->event || trigger->kind == DEFINITION_AFTER;
     int64_t at_ms = has_time ? check->event_ms : check->context->wall_ms;
     if (trigger->kind == DEFINITION_EVERY)
         at_ms = check->start->due_ms;

@@ -279,6 +279,7 @@ static struct definition_due find_due(const struct check *check)
         return (struct definition_due){check->event_ms, !check->event->is_from_node};
     case DEFINITION_BOOT:
     case DEFINITION_FILE:
+    case DEFINITION_STREAM:
         return (struct definition_due){check->event_ms, false};
     case DEFINITION_AFTER:
     case DEFINITION_MEMBER: // the network process could give these any time

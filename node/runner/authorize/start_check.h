@@ -56,7 +56,7 @@ struct check_context {
     const struct rate_limit *rate_limit;
     const struct processes *processes;
     const struct watchers *watchers;
-    const struct streams *streams;
+    const struct hash *line_key; // see watch/line_seal.h
     struct policy *policies[2];
     struct account_cache *accounts;
     const uint8_t *boot; // boot id of this machine, 16 bytes
@@ -105,7 +105,6 @@ struct check {
     bool is_user_pending;                  // the account lookup is still in progress
     bool is_paused;                        // the job is paused, which `allows_pause` lets pass
     const struct watch_batch *file_change; // changed files that trigger the run, or NULL
-    const struct buffer *line;             // line of a stream that triggers the run, or NULL
     const char *file_path;                 // the watched path that has them
     // What the job's commands get besides their environment; set by check_secrets()
     struct opened_secrets secrets;

@@ -34,7 +34,6 @@ struct output_forwarder_options {
     size_t message_size;   // if not 0, messages of this size (at most PIPE_BUF) are forwarded atomically
     bool keeps_background; // discard later output instead of closing the sources, so that no writer gets
                            // SIGPIPE
-    bool is_output_data;   // mask only standard error
 };
 
 struct output_forwarder_stream {

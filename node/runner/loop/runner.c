@@ -106,6 +106,7 @@ static int open_state(struct runner *runner)
     if (r != 0)
         return fail("runner/" WATCH_STATE_PREFIX "*", strerror(-r));
     const int status = repair_state(runner);
+    streams_open(&runner->streams, runner->dir.runner, &runner->verified);
     runner_end_leftovers(runner);
     return status;
 }
@@ -217,8 +218,7 @@ static void init(struct runner *runner, const struct runner_options *options)
                                            .requester = -1};
     zone_files_init(&runner->zones);
     watchers_init(&runner->watchers, &runner->verified, &runner->child);
-    runner->streams =
-        (struct streams){.child = &runner->child, .dir = &runner->dir, .ready = runner->watchers.ready};
+    runner->streams = (struct streams){.child = &runner->child, .ready = runner->watchers.ready};
     runner->resolver = resolver_open(&options->addresses);
     runner->child_args =
         base_alloc(options->argument_count + RESOLVER_TEXT_COUNT, sizeof *runner->child_args);
@@ -303,17 +303,25 @@ static bool has_finite_run(const struct processes *processes)
     return false;
 }
 
-// Stops the network process shortly after the last run. Until then it reports the runs as ended by an orderly
-// stop, which the other nodes could not otherwise tell from a crash.
+// Returns true if streams have more to store, and the network process has not ended for good.
+static bool has_lines_to_store(const struct runner *runner)
+{
+    return !streams_are_drained(&runner->streams) && !runner->exit_status &&
+           runner->child.exit_status != CHILD_STATUS_LEFT;
+}
+
+// Stops the network process shortly after the last run and line. Until then it reports the runs as ended by
+// an orderly stop, which the other nodes could not otherwise tell from a crash.
 static void stop_network_process(struct runner *runner, uint64_t now_ms)
 {
     if (!runner->linger_until_ms)
         return;
-    if (processes_is_busy(&runner->processes))
+    if (processes_is_busy(&runner->processes) || has_lines_to_store(runner))
         runner->linger_until_ms = MIN_OF(now_ms + 2 * RUNNER_BEAT_MS, runner->stop_at_ms - CHILD_STOP_MS);
     else
         runner->linger_until_ms = MIN_OF(runner->linger_until_ms, now_ms + RUNNER_LINGER_MS);
-    if (now_ms < runner->linger_until_ms && (runner->child.state == CHILD_UP || runner->processes.live_count))
+    if (now_ms < runner->linger_until_ms &&
+        (runner->child.state == CHILD_UP || runner->processes.live_count || has_lines_to_store(runner)))
         return;
     runner->linger_until_ms = 0;
     child_stop(&runner->child, now_ms);
@@ -330,7 +338,7 @@ static void stop(struct runner *runner)
     if (runner->processes.live_count)
         process_log(EFFECT_INFO, "stopping: %zu run%s being terminated", runner->processes.live_count,
                     runner->processes.live_count == 1 ? " is" : "s are");
-    runner->is_stopping = true;
+    runner->is_stopping = runner->streams.is_stopping = true;
     stop_watchdog_step("stopping its runs and its network process");
     reason_copy(runner->refusal, sizeof runner->refusal, REASON_CONST(AGENT_STOPPING));
     process_log_notify("STOPPING=1");
@@ -339,6 +347,7 @@ static void stop(struct runner *runner)
     runner->stop_at_ms = clock_now_ms() + grace_ms + RUNNER_STOP_MS;
     stop_watchdog_extend((unsigned)(grace_ms / 1000));
     extend_stop_timeout(grace_ms);
+    runner_update_streams(runner, clock_now_ms());
     runner->linger_until_ms = clock_now_ms();
     stop_network_process(runner, clock_now_ms());
 }
@@ -421,6 +430,7 @@ static void on_network_exit(void *context, const struct children_entry *entry)
     struct runner *runner = context;
     runner_listen(runner); // its last frames may acknowledge results
     child_ended(&runner->child, entry->report.status, clock_now_ms());
+    streams_rewind(&runner->streams);
     processes_thaw_all(&runner->processes, clock_now_ms());
 }
 
@@ -497,7 +507,6 @@ static void tick(struct runner *runner)
     children_tick(&runner->children, now_ms);
     runner_report_new(runner, now_ms);
     watchers_advance(&runner->watchers, now_ms);
-    streams_advance(&runner->streams, now_ms);
     stop_network_process(runner, now_ms);
     if (child_tick(&runner->child, now_ms)) {
         children_add_plain(&runner->children, runner->child.pid,
@@ -523,6 +532,7 @@ static void tick(struct runner *runner)
         children_keep_spare(&runner->children, now_ms);
         memory_tick(now_ms);
     }
+    streams_advance(&runner->streams);
     if (!runner->is_ready && runner->child.state == CHILD_UP) {
         runner->is_ready = true;
         process_log_notify("READY=1");
@@ -601,7 +611,8 @@ static void poll_once(struct runner *runner)
 
 static bool has_stopped(const struct runner *runner)
 {
-    return runner->is_stopping && runner->processes.live_count == 0 && runner->child.state == CHILD_DOWN;
+    return runner->is_stopping && runner->processes.live_count == 0 && !runner->linger_until_ms &&
+           runner->child.state == CHILD_DOWN;
 }
 
 // Logs the processes that have outlasted SIGKILL, usually because they are blocked on a file system.

@@ -35,7 +35,7 @@ struct check_context runner_context(struct runner *runner)
                                   .rate_limit = &runner->rate_limit,
                                   .processes = &runner->processes,
                                   .watchers = &runner->watchers,
-                                  .streams = &runner->streams,
+                                  .line_key = &runner->streams.key,
                                   .policies = {&runner->policies[0], &runner->policies[1]},
                                   .accounts = &runner->accounts,
                                   .refusal = runner->refusal[0] ? runner->refusal : NULL,
@@ -181,7 +181,7 @@ static void on_file_settled(struct runner *runner, const struct frame *frame)
         watchers_keep(&runner->watchers, &frame->cause);
     else
         watchers_settle(&runner->watchers, &frame->cause, frame->ok, clock_now_ms());
-    streams_settle(&runner->streams, &frame->cause, frame->ok, clock_now_ms());
+    streams_settle_dropped(&runner->streams, &frame->cause);
     watchers_settle_dropped(&runner->watchers, &frame->cause);
 }
 
@@ -189,7 +189,16 @@ static void on_file_cancel(struct runner *runner, const struct frame *frame)
 {
     const int64_t until_ms = MIN_OF(frame->start.due_ms, clock_wall_ms());
     watchers_cancel(&runner->watchers, frame->data, until_ms);
-    streams_cancel(&runner->streams, frame->data, until_ms);
+}
+
+static void on_line_ack(struct runner *runner, const struct frame *frame)
+{
+    streams_acknowledge(&runner->streams, frame);
+}
+
+static void on_boot_time(struct runner *runner, const struct frame *frame)
+{
+    runner->streams.boot_ms = frame->start.due_ms;
 }
 
 static void on_webhook_secret(struct runner *runner, const struct frame *frame)
@@ -255,6 +264,8 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_WEBHOOK_SECRET] = on_webhook_secret,
     [FRAME_FILE_SETTLED] = on_file_settled,
     [FRAME_FILE_CANCEL] = on_file_cancel,
+    [FRAME_LINE_ACK] = on_line_ack,
+    [FRAME_BOOT_TIME] = on_boot_time,
 };
 
 uint64_t runner_check_gap(struct runner *runner)

@@ -1,33 +1,19 @@
 // runner_streams.c - authorizes stream commands by runner rules 1 to 3, and starts and stops them
 // accordingly.
-#include <string.h>
-
 #include "node/os/clock.h"
 #include "node/runner/loop/runner_state.h"
 
 // How long a command keeps running while the network process does not supply its definition
 enum { UNVERIFIED_MS = 60 * 1000 };
-
-// Hashes the settings that the stream command runs with. An edit of any other leaves it running.
-static struct hash hash_settings(const struct definition *definition, const char *command)
-{
-    struct definition settings = {.shell = command,
-                                  .directory = definition->directory,
-                                  .environment = definition->environment,
-                                  .environment_count = definition->environment_count,
-                                  .env_file = definition->env_file,
-                                  .secrets = definition->secrets,
-                                  .secret_count = definition->secret_count,
-                                  .privileges = definition->privileges};
-    memcpy(settings.user, definition->user, sizeof settings.user);
-    return definition_content(&settings);
-}
+// This long before the end of a stop, lines that are still not stored are counted as lost, while that can be
+// recorded
+enum { GIVE_UP_MS = CHILD_STOP_MS + 2 * RUNNER_BEAT_MS };
 
 static void spawn_command(struct runner *runner, struct streams_item *item, const struct check *check,
                           const char *command)
 {
     const char *argv[] = {"/bin/sh", "-c", command, NULL};
-    struct environment_run run = {.job = item->job,
+    struct environment_run run = {.job = item->window.job,
                                   .due_ms = check->context->wall_ms,
                                   .attempt = 1,
                                   .node = check->self->name,
@@ -43,7 +29,6 @@ static void spawn_command(struct runner *runner, struct streams_item *item, cons
                                           .directory = check->definition.directory,
                                           .env_file = check->env_file,
                                           .secrets = check->secrets,
-                                          .forwarding.is_output_data = true,
                                           .limits.may_gain =
                                               check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
     stream_command_start(&item->command, &runner->children, &run.run, &request);
@@ -67,17 +52,21 @@ static int check_share(const struct runner *runner, const struct node_id *key, s
 static int enable(struct runner *runner, struct streams_item *item, struct check *check,
                   const struct definition_trigger *trigger)
 {
-    const struct hash settings = hash_settings(&check->definition, trigger->command);
-    if (!hash_equal(&settings, &item->settings)) {
+    const struct line_seal_origin origin = {line_seal_hash_settings(&check->definition),
+                                            check->entry->signer};
+    const bool is_edited = !hash_equal(&origin.settings, &item->window.origin.settings);
+    if (is_edited) {
         stream_command_stop(&item->command);
         item->too_long_until_ms = 0;
     }
-    item->settings = settings;
+    if (!is_edited ||
+        !stream_command_is_active(&item->command)) // the old command's last lines keep their origin
+        item->window.origin = origin;
     item->owner = check_share_owner(check);
     item->verified_ms = check->context->now_ms;
     if (check->user_error && !check->is_user_pending)
         return check_deny(check, check->user_error, check->user.name);
-    streams_enable(item, definition_rate(&check->definition, trigger));
+    streams_enable(item);
     if (check->user_error || !stream_command_is_due(&item->command, check->context->now_ms))
         return 0;
     if (check_share(runner, &item->owner.id, check))
@@ -86,21 +75,6 @@ static int enable(struct runner *runner, struct streams_item *item, struct check
     if (outcome == 0)
         spawn_command(runner, item, check, trigger->command);
     return outcome;
-}
-
-// Drops the lines of a command whose signer lost its permission, unless the same command was signed again.
-// The lines of a stolen key would otherwise run under the repaired job. Returns true while that command can
-// still print more.
-static bool drop_unauthorized_lines(struct streams_item *item, const struct definition *definition,
-                                    const char *command)
-{
-    if (reason_code(item->refusal) != REASON_NOT_PERMITTED)
-        return false;
-    const struct hash settings = hash_settings(definition, command);
-    if (hash_equal(&settings, &item->settings))
-        return false;
-    streams_discard_lines(item);
-    return stream_command_is_active(&item->command);
 }
 
 static void authorize(struct runner *runner, struct streams_item *item)
@@ -113,8 +87,6 @@ static void authorize(struct runner *runner, struct streams_item *item)
     const struct definition_trigger *trigger = definition_find_stream(&check.definition);
     if (trigger)
         item->trigger = (uint16_t)(trigger - check.definition.triggers);
-    if (trigger && drop_unauthorized_lines(item, &check.definition, trigger->command))
-        return;
     if (outcome == 0 && trigger && !check.is_paused)
         outcome = enable(runner, item, &check, trigger);
     if (outcome == CHECK_NEED) {
@@ -132,14 +104,12 @@ void runner_update_streams(struct runner *runner, uint64_t now_ms)
 {
     for (size_t i = 0; i < runner->streams.count; i++) {
         struct streams_item *item = runner->streams.items[i];
-        char namespace_name[NAME_SIZE], name[NAME_SIZE];
-        const struct rollback_entry *latest =
-            name_split_job(item->job, namespace_name, name)
-                ? rollback_find(&runner->verified.rollback, namespace_name, name)
-                : NULL;
-        if (!latest || rollback_incarnation(latest) > item->incarnation) {
+        const struct rollback_entry *latest = streams_find_job(item, &runner->verified);
+        if (!latest || rollback_incarnation(latest) > item->window.incarnation) {
             streams_disable(item, STREAMS_DELETED, "");
-        } else if (runner->is_stopping || latest->definition.incarnation != item->incarnation) {
+        } else if (runner->is_stopping && now_ms + GIVE_UP_MS >= runner->stop_at_ms) {
+            streams_disable(item, STREAMS_REMOVED, "");
+        } else if (runner->is_stopping || latest->definition.incarnation != item->window.incarnation) {
             streams_disable(item, STREAMS_HELD, "");
         } else {
             item->definition = latest->definition.by.id;

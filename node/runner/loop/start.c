@@ -235,7 +235,6 @@ void start_run(struct runner *runner, const struct check *check)
         start_deny(runner, check, 8, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
     } else {
         watchers_set_progress(&runner->watchers, &check->start->cause_record, FRAME_BATCH_STARTED);
-        streams_mark_started(&runner->streams, &check->start->cause_record);
         spawn_run(runner, check, &run);
     }
 }

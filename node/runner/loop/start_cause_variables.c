@@ -12,7 +12,7 @@
 //             KATYDID_EVENT_DATA     its data, unless it does not fit or goes to standard input
 //             KATYDID_EVENT_FILE     a file with any such data (set by exec/spawn.h)
 //     order   KATYDID_EVENT_DATA     likewise, the data of `katydid run --data`
-//     stream  KATYDID_EVENT_DATA     likewise, the line
+//     stream  those of `event`: the job, this node and the line
 //     retry   KATYDID_DUE and the variables of `event`, `member`, `after` and `file`, as the repeated run
 //             had them; KATYDID_BOOT of the present boot
 //     member  KATYDID_MEMBER         the node's name

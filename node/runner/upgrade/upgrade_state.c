@@ -10,10 +10,11 @@ enum section {
     SECTION_SHARED,
     SECTION_DYING,
     SECTION_RUN,
-    SECTION_FILTER = 6, // only in format 1
-    SECTION_STREAM,
-    SECTION_RELEASED, // the supervisor of an ended run's background processes
+    SECTION_FILTER = 6,    // only in format 1
+    SECTION_LEGACY_STREAM, // only in format 1
+    SECTION_RELEASED,      // the supervisor of an ended run's background processes
     SECTION_PORTS,
+    SECTION_STREAM,
 };
 
 // ---- sections: each function both encodes and decodes ----
@@ -166,11 +167,8 @@ static void buffer(struct wire *wire, struct buffer *member)
     buffer_add(wire->out ? wire->out : member, data.data, data.size);
 }
 
-// Only format 1 has anything for `forwarder`.
-static void stream_command(struct wire *wire, struct stream_command *command, struct children_entry *child,
-                           struct output_forwarder *forwarder)
+static void stream_process(struct wire *wire, struct stream_command *command, struct children_entry *child)
 {
-    struct masker_stream *masked = &forwarder->streams[1].masking;
     WIRE_BYTES(wire, child->run.b);
     WIRE_NUMBER(wire, child->report.pid, 4);
     WIRE_NUMBER(wire, child->legacy.forwarders[0], 4);
@@ -182,43 +180,49 @@ static void stream_command(struct wire *wire, struct stream_command *command, st
     }
     WIRE_NUMBER(wire, command->kill_ms, 8);
     supervisor_wire_text(wire, command->ending.packed, sizeof command->ending.packed);
-    buffer(wire, &command->lines);
-    WIRE_NUMBER(wire, command->line_count, 4);
-    WIRE_NUMBER(wire, command->too_long_count, 4);
-    WIRE_NUMBER(wire, command->lost_count, 4);
-    buffer(wire, &masked->held);
-    WIRE_NUMBER(wire, masked->hidden_size, 4);
-    wire_bool(wire, &masked->is_in_mark);
-    masker(wire, &forwarder->masker);
-    (void)supervision(wire, child);
 }
 
-static void stream_section(struct wire *wire, struct streams_item *item, struct children_entry *child,
-                           struct output_forwarder *forwarder)
+static void stream_job(struct wire *wire, struct streams_item *item)
 {
-    uint8_t count = (uint8_t)item->open_count;
-    static_assert(STREAMS_OPEN_COUNT_MAX <= UINT8_MAX, "the count must fit in one byte");
-    supervisor_wire_text(wire, item->job, sizeof item->job);
-    WIRE_NUMBER(wire, item->incarnation, 8);
-    WIRE_BYTES(wire, item->settings.b);
+    supervisor_wire_text(wire, item->window.job, sizeof item->window.job);
+    WIRE_NUMBER(wire, item->window.incarnation, 8);
+    WIRE_BYTES(wire, item->window.origin.settings.b);
     WIRE_NUMBER(wire, item->verified_ms, 8);
-    WIRE_NUMBER(wire, item->rate, 4);
-    uint64_t paid_ms = item->limiter.paid_us / 1000;
-    WIRE_NUMBER(wire, paid_ms, 8);
-    item->limiter.paid_us = paid_ms * 1000;
-    WIRE_NUMBER(wire, item->saved_count, 4);
+}
+
+static void stream_window(struct wire *wire, struct line_window *window)
+{
+    uint32_t count = (uint32_t)window->count;
+    WIRE_BYTES(wire, window->origin.signer.b);
+    WIRE_NUMBER(wire, window->next.series, 8);
+    WIRE_NUMBER(wire, window->next.offset, 8);
+    WIRE_NUMBER(wire, count, 4);
+    for (size_t i = 0; i < count && wire_is_valid(wire); i++) {
+        struct line_window_line line = wire->out ? window->lines[i] : (struct line_window_line){0};
+        WIRE_NUMBER(wire, line.stamp, 8);
+        buffer(wire, &line.event);
+        buffer(wire, &line.payload);
+        if (!wire->out)
+            line_window_adopt(window, line);
+    }
+}
+
+static void stream_section(struct wire *wire, struct streams_item *item, struct children_entry *child)
+{
+    struct stream_command *command = &item->command;
+    stream_job(wire, item);
+    WIRE_NUMBER(wire, item->streams->stamps.last, 8);
+    WIRE_NUMBER(wire, item->streams->boot_ms, 8);
     WIRE_BYTES(wire, item->drop_token.b);
     supervisor_wire_text(wire, item->drop_reason, sizeof item->drop_reason);
-    WIRE_NUMBER(wire, count, 1);
-    for (size_t i = 0; i < count; i++) {
-        if (!wire->out)
-            *APPEND(item->open, item->open_count, item->open_capacity) = (struct streams_line){0};
-        WIRE_BYTES(wire, item->open[i].token.b);
-        WIRE_NUMBER(wire, item->open[i].wall_ms, 8);
-        wire_bool(wire, &item->open[i].has_started);
-        buffer(wire, &item->open[i].text);
-    }
-    stream_command(wire, &item->command, child, forwarder);
+    stream_window(wire, &item->window);
+    stream_process(wire, command, child);
+    wire_bool(wire, &command->output.is_too_long);
+    wire_bool(wire, &command->is_reader_full);
+    WIRE_NUMBER(wire, command->too_long_count, 4);
+    WIRE_NUMBER(wire, command->lost_count, 4);
+    stream_activity_wire(wire, &command->activity);
+    (void)supervision(wire, child);
 }
 
 // ---- writing ----
@@ -262,7 +266,7 @@ void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
     for (size_t i = 0; i < state->streams->count; i++) {
         struct streams_item *item = state->streams->items[i];
         struct children_entry *child = item->command.child ? item->command.child : &none;
-        ADD_SECTION(wire, SECTION_STREAM, stream_section(wire, item, child, &(struct output_forwarder){0}));
+        ADD_SECTION(wire, SECTION_STREAM, stream_section(wire, item, child));
     }
     for (size_t i = 0; i < processes->count; i++) {
         struct processes_run *run = processes->items[i];
@@ -299,13 +303,54 @@ static void read_run(struct wire *wire, const struct upgrade_state *state, struc
     item->readers[1] = &run->errors;
 }
 
-static void read_stream(struct wire *wire, const struct upgrade_state *state, struct legacy_output *legacy)
+// Reads a stream of version 1.0, which queued its lines in the runner and masked only standard error.
+static void read_legacy_stream(struct wire *wire, struct streams_item *item, struct children_entry *child,
+                               struct output_forwarder *forwarder)
+{
+    struct stream_command *command = &item->command;
+    struct masker_stream *masked = &forwarder->streams[1].masking;
+    struct reader *reader = &wire->reader;
+    stream_job(wire, item);
+    (void)reader_bytes(reader, 4 + 8 + 4); // the rate, its limiter and the count on disk
+    WIRE_BYTES(wire, item->drop_token.b);
+    supervisor_wire_text(wire, item->drop_reason, sizeof item->drop_reason);
+    for (unsigned count = reader_u8(reader); count; count--) {
+        (void)reader_bytes(reader, HASH_SIZE + 8); // the token and time of a line on offer
+        const bool has_started = reader_u8(reader);
+        const struct bytes line = reader_bytes(reader, reader_u32(reader));
+        if (!has_started) {
+            buffer_add(&item->inherited, line.data, line.size);
+            buffer_add_u8(&item->inherited, '\n');
+        }
+    }
+    stream_process(wire, command, child);
+    command->output.is_too_long = command->output.partial.size > LIMIT_EVENT_DATA_SIZE_MAX;
+    buffer(wire, &item->inherited);
+    (void)reader_u32(reader); // the number of those lines
+    WIRE_NUMBER(wire, command->too_long_count, 4);
+    WIRE_NUMBER(wire, command->lost_count, 4);
+    buffer(wire, &masked->held);
+    WIRE_NUMBER(wire, masked->hidden_size, 4);
+    wire_bool(wire, &masked->is_in_mark);
+    masker(wire, &forwarder->masker);
+    (void)supervision(wire, child);
+    struct buffer *const unmasked[] = {&item->inherited, &command->output.partial};
+    for (size_t i = 0; forwarder->masker && i < COUNT_OF(unmasked); i++)
+        if (unmasked[i]->size)
+            unmasked[i]->size = masker_apply(forwarder->masker, unmasked[i]->data, unmasked[i]->size);
+}
+
+static void read_stream(struct wire *wire, enum section kind, const struct upgrade_state *state,
+                        struct legacy_output *legacy)
 {
     struct streams_item *stream = streams_add(state->streams);
     struct stream_command *command = &stream->command;
     struct children_entry child = {.owner = {stream_command_on_change, command}};
     struct output_forwarder saved = {0};
-    stream_section(wire, stream, &child, &saved);
+    if (kind == SECTION_STREAM)
+        stream_section(wire, stream, &child);
+    else
+        read_legacy_stream(wire, stream, &child, &saved);
     if (child.report.phase != SUPERVISOR_DONE && (child.report.pid || command->ending.packed[0]))
         command->child = children_inherit(state->children, &child);
     if (!command->child || !saved.masker) {
@@ -314,7 +359,6 @@ static void read_stream(struct wire *wire, const struct upgrade_state *state, st
         return;
     }
     struct legacy_output_item *item = legacy_output_get(legacy, command->child);
-    item->forwarder.options.is_output_data = true;
     item->forwarder.masker = saved.masker;
     item->forwarder.streams[1].masking = saved.streams[1].masking;
     item->readers[0] = &command->output.fd;
@@ -358,8 +402,8 @@ static bool read_section(uint8_t kind, struct bytes fields, const struct upgrade
             reader_u64(&wire.reader);
     else if (kind == SECTION_RUN)
         read_run(&wire, state, legacy);
-    else if (kind == SECTION_STREAM)
-        read_stream(&wire, state, legacy);
+    else if (kind == SECTION_STREAM || kind == SECTION_LEGACY_STREAM)
+        read_stream(&wire, kind, state, legacy);
     else if (kind == SECTION_RELEASED)
         read_released(&wire, state->children);
     else if (kind == SECTION_FILTER)

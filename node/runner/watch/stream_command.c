@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/wait.h>
@@ -13,7 +12,6 @@
 #include "node/os/file.h"
 #include "node/os/process_log.h"
 #include "proto/base/backoff.h"
-#include "proto/base/sorted_array.h"
 
 enum {
     START_MS = 10 * 1000, // a command that has not reached exec after this long is killed
@@ -28,9 +26,15 @@ enum {
 
 static const struct backoff RESTART = {1000, DELAY_MS_MAX};
 
-void stream_command_init(struct stream_command *command, const char *job, int ready)
+void stream_command_init(struct stream_command *command, const char *job, int ready,
+                         stream_command_reader *on_line)
 {
-    *command = (struct stream_command){.job = job, .ready = ready, .output.fd = -1, .errors.fd = -1};
+    *command = (struct stream_command){.job = job,
+                                       .ready = ready,
+                                       .output.fd = -1,
+                                       .errors.fd = -1,
+                                       .on_line = on_line,
+                                       .activity.since_ms = clock_wall_ms()};
 }
 
 bool stream_command_is_active(const struct stream_command *command)
@@ -47,14 +51,23 @@ bool stream_command_is_due(const struct stream_command *command, uint64_t now_ms
 
 static void log_error(struct stream_command *command, struct bytes line)
 {
-    const size_t size = MIN_OF(line.size, sizeof command->last_error - 1);
+    struct stream_activity *activity = &command->activity;
+    const size_t size = MIN_OF(line.size, sizeof activity->last_error - 1);
     for (size_t i = 0; i < size; i++)
-        command->last_error[i] = (char)(line.data[i] < ' ' || line.data[i] > '~' ? '?' : line.data[i]);
-    command->last_error[size] = '\0';
+        activity->last_error[i] = (char)(line.data[i] < ' ' || line.data[i] > '~' ? '?' : line.data[i]);
+    activity->last_error[size] = '\0';
+    activity->last_error_ms = clock_wall_ms();
+    command->has_error = true;
     if (++command->logged_count <= LOG_COUNT_MAX)
         process_log(EFFECT_INFO, "stream of %s: %.*s", command->job, (int)line.size, (const char *)line.data);
     else if (command->logged_count == LOG_COUNT_MAX + 1)
         process_log(EFFECT_WARNING, "stream of %s: omitting standard error for up to a minute", command->job);
+}
+
+static void clear_line(struct stream_command_pipe *from)
+{
+    buffer_deinit(&from->partial);
+    from->is_too_long = false;
 }
 
 static void end_line(struct stream_command *command, struct stream_command_pipe *from)
@@ -63,29 +76,25 @@ static void end_line(struct stream_command *command, struct stream_command_pipe 
     line.size -= line.size && line.data[line.size - 1] == '\r';
     if (from == &command->errors && line.size) {
         log_error(command, line);
-    } else if (from == &command->output && line.size <= STREAM_COMMAND_LINE_SIZE_MAX) {
-        buffer_add(&command->lines, line.data, line.size);
-        buffer_add_u8(&command->lines, '\n');
-        command->line_count++;
-        const int64_t wall_ms = clock_wall_ms();
-        if (!command->burst_count || command->bursts[command->burst_count - 1].wall_ms != wall_ms)
-            *APPEND(command->bursts, command->burst_count, command->burst_capacity) =
-                (struct stream_command_burst){wall_ms, 0};
-        command->bursts[command->burst_count - 1].line_count++;
-        command->dated_count++;
+    } else if (from == &command->output && !from->is_too_long) {
+        command->activity.line_count++;
+        command->activity.last_line_ms = clock_wall_ms();
+        command->on_line(command, line);
     }
-    buffer_clear(&from->partial);
+    clear_line(from);
 }
 
 static void split(struct stream_command *command, struct stream_command_pipe *from, struct bytes data)
 {
+    const size_t size_max =
+        from == &command->output ? STREAM_COMMAND_LINE_SIZE_MAX : STREAM_COMMAND_ERROR_SIZE_MAX;
     for (size_t i = 0; i < data.size; i++) {
         if (data.data[i] == '\n') {
             end_line(command, from);
-        } else if (from->partial.size < STREAM_COMMAND_LINE_SIZE_MAX) {
+        } else if (from->partial.size < size_max) {
             buffer_add_u8(&from->partial, data.data[i]);
-        } else if (from->partial.size ==
-                   STREAM_COMMAND_LINE_SIZE_MAX) { // count it now, since it may never end
+        } else if (!from->is_too_long) { // count it now, since it may never end
+            from->is_too_long = true;
             buffer_add_text(&from->partial, "...");
             command->too_long_count += from == &command->output;
         }
@@ -108,7 +117,7 @@ static void close_pipe(const struct stream_command *command, struct stream_comma
 static bool wants_input(const struct stream_command *command, const struct stream_command_pipe *from)
 {
     return from->fd >= 0 && from->read_bytes < TICK_SIZE_MAX &&
-           (from == &command->errors || command->lines.size < STREAM_COMMAND_BUFFER_SIZE);
+           (from == &command->errors || !command->is_reader_full);
 }
 
 static void read_pipe(struct stream_command *command, struct stream_command_pipe *from)
@@ -137,13 +146,16 @@ static void finish(struct stream_command *command)
         !reason_number(ending, "exit_code"))
         end_line(command, &command->output);
     else
-        command->lost_count += size && size <= STREAM_COMMAND_LINE_SIZE_MAX;
-    buffer_clear(&command->output.partial);
+        command->lost_count += size && !command->output.is_too_long;
+    clear_line(&command->output);
     end_line(command, &command->errors);
     if (command->exit_count > 1)
-        reason_copy(command->problem, sizeof command->problem,
-                    reason_make(REASON_STREAM_EXITS, ending, command->last_error).packed);
-    command->ending.packed[0] = command->last_error[0] = '\0';
+        reason_copy(
+            command->problem, sizeof command->problem,
+            reason_make(REASON_STREAM_EXITS, ending, command->has_error ? command->activity.last_error : "")
+                .packed);
+    command->ending.packed[0] = '\0';
+    command->has_error = false;
 }
 
 void stream_command_read(struct stream_command *command)
@@ -152,37 +164,6 @@ void stream_command_read(struct stream_command *command)
     read_pipe(command, &command->errors);
     if (command->ending.packed[0] && !stream_command_is_active(command))
         finish(command);
-}
-
-int64_t stream_command_read_ms(const struct stream_command *command)
-{
-    return command->dated_count == command->line_count ? command->bursts[0].wall_ms : 0;
-}
-
-void stream_command_pop(struct stream_command *command, struct buffer *out)
-{
-    const uint8_t *end = memchr(command->lines.data, '\n', command->lines.size);
-    assert(end);
-    const size_t size = (size_t)(end - command->lines.data);
-    buffer_add(out, command->lines.data, size);
-    buffer_drop_front(&command->lines, size + 1);
-    if (command->dated_count == command->line_count) {
-        command->dated_count--;
-        if (!--command->bursts[0].line_count)
-            SORTED_REMOVE(command->bursts, command->burst_count, 0);
-    }
-    if (!--command->line_count)
-        buffer_deinit(&command->lines);
-}
-
-void stream_command_discard(struct stream_command *command)
-{
-    do {
-        command->lost_count += command->line_count;
-        command->burst_count = command->dated_count = command->line_count = 0;
-        buffer_deinit(&command->lines);
-        stream_command_read(command);
-    } while (command->line_count);
 }
 
 // --- the process ---
@@ -278,8 +259,6 @@ void stream_command_deinit(struct stream_command *command)
     children_abandon(&command->child);
     close_pipe(command, &command->output);
     close_pipe(command, &command->errors);
-    free(command->bursts);
     buffer_deinit(&command->output.partial);
     buffer_deinit(&command->errors.partial);
-    buffer_deinit(&command->lines);
 }

@@ -1,29 +1,30 @@
 // stream_command.h - supervises the command of a stream trigger, and splits its output into lines.
 //
-// The runner stops reading while STREAM_COMMAND_BUFFER_SIZE bytes wait, so a fast command blocks instead of
-// losing lines. Standard error is masked by its forwarder and goes to the process log. A command that ends is
-// due again after an exponential backoff, once all its output has been read.
+// Nothing is read while the reader is full, so a fast command blocks instead of losing lines. Both outputs
+// are masked by their forwarder, and standard error goes to the process log. A command that ends is due again
+// after an exponential backoff, once all its output has been read.
 #ifndef NODE_RUNNER_WATCH_STREAM_COMMAND_H
 #define NODE_RUNNER_WATCH_STREAM_COMMAND_H
 
 #include "node/runner/exec/children.h"
+#include "proto/local/stream_activity.h"
 
 enum {
-    STREAM_COMMAND_LINE_SIZE_MAX = LIMIT_EVENT_DATA_SIZE_MAX,
-    STREAM_COMMAND_BUFFER_SIZE = 256 * 1024,
+    STREAM_COMMAND_LINE_SIZE_MAX = LIMIT_PAYLOAD_SIZE_MAX,
+    STREAM_COMMAND_ERROR_SIZE_MAX = 4096, // a longer line of standard error is cut off
 };
 
 struct stream_command_pipe {
     int fd; // owned; the read end, or -1
     bool is_polled;
     size_t read_bytes;     // since the last tick
-    struct buffer partial; // owned; the unfinished line, cut off once it is too long
+    struct buffer partial; // owned; the unfinished line, cut off if `is_too_long`
+    bool is_too_long;
 };
 
-struct stream_command_burst { // waiting lines that were read in the same millisecond
-    int64_t wall_ms;
-    uint32_t line_count;
-};
+struct stream_command;
+// Receives a line without its newline. Call stream_command_read() after clearing `is_reader_full`.
+typedef void stream_command_reader(struct stream_command *command, struct bytes line);
 
 struct stream_command {
     const char *job;              // borrowed; the name for the log
@@ -32,23 +33,22 @@ struct stream_command {
     struct stream_command_pipe output, errors;
 
     uint64_t started_ms, restart_ms;
-    uint64_t kill_ms;                   // when to send SIGKILL; 0 unless the latest command was told to stop
-    uint32_t exit_count;                // early exits in a row
-    struct reason ending;               // how the latest command ended
-    char last_error[FRAME_REASON_SIZE]; // its last line on standard error
-    char problem[FRAME_REASON_SIZE];    // packed reason if the command keeps ending, otherwise ""
+    uint64_t kill_ms;                // when to send SIGKILL; 0 unless the latest command was told to stop
+    uint32_t exit_count;             // early exits in a row
+    struct reason ending;            // how the latest command ended
+    bool has_error;                  // it wrote `activity.last_error`
+    char problem[FRAME_REASON_SIZE]; // packed reason if the command keeps ending, otherwise ""
     uint64_t log_reset_ms;
     uint32_t logged_count; // lines of standard error in the current minute
 
-    struct buffer lines; // owned; the complete lines, each with its newline
-    uint32_t line_count;
-    struct stream_command_burst *bursts; // owned; oldest first
-    size_t burst_count, burst_capacity;
-    uint32_t dated_count;                // lines in `bursts`: all but those from before a hot upgrade
+    stream_command_reader *on_line;
+    bool is_reader_full; // set by the caller
+    struct stream_activity activity;
     uint32_t too_long_count, lost_count; // dropped lines; the caller resets these counts
 };
 
-void stream_command_init(struct stream_command *command, const char *job, int ready);
+void stream_command_init(struct stream_command *command, const char *job, int ready,
+                         stream_command_reader *on_line);
 void stream_command_deinit(struct stream_command *command); // kills the command
 // Returns true until the command has ended and its pipes are closed.
 bool stream_command_is_active(const struct stream_command *command);
@@ -62,11 +62,5 @@ void stream_command_on_change(void *context, const struct children_entry *child)
 void stream_command_stop(struct stream_command *command);
 void stream_command_read(struct stream_command *command);                  // never blocks
 void stream_command_tick(struct stream_command *command, uint64_t now_ms); // call once a second
-// Returns the Unix time at which the oldest line was read, or 0 if that is unknown. There must be a line.
-int64_t stream_command_read_ms(const struct stream_command *command);
-// Moves the oldest line, without its newline, into `out`. There must be one.
-void stream_command_pop(struct stream_command *command, struct buffer *out);
-// Counts the waiting lines as lost, including those that are still in the pipe.
-void stream_command_discard(struct stream_command *command);
 
 #endif

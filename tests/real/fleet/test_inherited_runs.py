@@ -64,6 +64,23 @@ class InheritedRuns(fleet_case.FleetCase):
             node.wait_ready()
         node.kill_runner()  # waits for all descendants
 
+    def test_the_waiting_lines_of_a_stream(self):
+        node = self.fleet.first_node(binary=released.binary("1.0.0"))
+        gate, seen = (pathlib.Path(self.fleet.path(name)) for name in ("gate", "seen"))
+        wait = f"until [ -e {gate} ]; do sleep 0.1; done"
+        node.run("secret", "set", "WORD", stdin="correct-horse")
+        node.add("job", "--node", "one", "--secret", "WORD", "--shell", f'echo "$KATYDID_EVENT_DATA" >> {seen}; {wait}',
+                 "--stream", f"seq 3; echo $WORD; printf 4; {wait}; echo 4; echo $WORD; echo end; sleep 999")
+        fleet.wait_until(seen.exists, 30, "the first line runs")
+        node.binary = None
+        for _ in range(2):
+            node.run("restart")
+            node.wait_ready()
+        gate.touch()
+        fleet.wait_until(lambda: "end" in seen.read_text(), 60, "the last line has run")
+        self.assertEqual(seen.read_text().split(), ["1", "2", "3", "***", "44", "***", "end"])
+        self.assertEqual([(row["outcome"], row["reason"]) for row in node.ended("job") if row["outcome"] not in ("ok", "skipped")], [])
+
 
 if __name__ == "__main__":
     fleet_case.main()

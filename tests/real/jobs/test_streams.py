@@ -1,9 +1,6 @@
-# test_streams.py - stream triggers: MQTT with a real broker, order, restarts of each process, and bad streams.
+# test_streams.py - stream triggers: order, restarts of each process, and bad streams.
 import os
 import pathlib
-import shutil
-import subprocess
-import unittest
 
 import fleet
 import fleet_case
@@ -11,7 +8,6 @@ import processes
 import webhook
 
 USER = "nobody" if os.geteuid() == 0 else fleet.USER[1]
-BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + f":/usr/sbin:{fleet.ROOT}/build/unpacked/usr/sbin")
 
 
 class Streams(fleet_case.FleetCase):
@@ -23,7 +19,7 @@ class Streams(fleet_case.FleetCase):
         policy.write_text("deny command *forbidden*\n")
         self.node = self.fleet.node("one")
         self.node.init()
-        self.node.start("--policy", str(policy))
+        self.node.start("--policy", str(policy), "--store-size", "16M")
         self.record = f'echo "$KATYDID_EVENT_DATA" >> {self.seen}'
 
     def add(self, name, stream, *options, shell="true", user=fleet.USER[1]):
@@ -40,33 +36,16 @@ class Streams(fleet_case.FleetCase):
         fleet.wait_until(lambda: tuple(processes.is_running(int(pid)) for pid in self.pids.read_text().split()) == running, 30,
                          f"the stream commands so far are running: {running}")
 
+    def count(self, job, outcome):
+        return sum(row.get("count", 1) for row in self.node.ended(job, outcome))
+
     def wait_missed(self, job):
         return fleet.wait_until(lambda: self.node.ended(job, "missed"), 30, f"{job} has a missed row")[0]["reason_clauses"][0]
-
-    @unittest.skipUnless(BROKER, "mosquitto is not installed")
-    def test_mqtt_through_a_restart_of_the_broker(self):
-        socket, config, log = (pathlib.Path(self.fleet.path(name)) for name in ("mqtt", "mqtt.conf", "mqtt.log"))
-        config.write_text(f"listener 0 {socket}\nallow_anonymous true\nuser {fleet.USER[1]}\nlog_type subscribe\n")
-        self.add("alarm", f"mosquitto_sub --unix {socket} -q 1 -v -t 'plant/+/alarm'", shell=self.record)
-        self.wait_problem("alarm", "stream_exits")  # there is no broker yet
-        sent = []
-        for messages in (range(101), ["$(id) 'after' a restart"]):
-            with log.open("w") as output, subprocess.Popen([BROKER, "-c", config], stderr=output) as broker:
-                try:
-                    fleet.wait_until(lambda: "plant/+/alarm" in log.read_text(), 60, "the stream has subscribed")
-                    subprocess.run(["mosquitto_pub", "--unix", socket, "-q", "1", "-t", "plant/00:1A/alarm", "-l"], text=True,
-                                   input="".join(f"{message}\n" for message in messages), check=True, timeout=60)
-                    sent += [f"plant/00:1A/alarm {message}" for message in messages]
-                    self.expect(sent)
-                    if len(messages) == 1:
-                        self.wait_problem("alarm", None)
-                finally:
-                    broker.terminate()
 
     def test_waiting_lines_survive_restarts_edits_and_a_pause(self):
         node, wait = self.node, f"until [ -e {self.gate} ]; do sleep 0.1; done"
         node.run("secret", "set", "WORD", stdin="correct-horse")
-        self.add("job", f"echo $$ >> {self.pids}; seq 5; printf 6; {wait}; echo 6; echo word=$WORD >&2; sleep 999",
+        self.add("job", f"echo $$ >> {self.pids}; seq 5; printf 6; {wait}; echo 6$WORD; echo word=$WORD >&2; sleep 999",
                  "--secret", "WORD", shell=f"{self.record}; {wait}", user=USER)
         self.expect([1])
         node.kill_network_process()
@@ -74,20 +53,20 @@ class Streams(fleet_case.FleetCase):
         node.run("restart")
         node.run("set", "job", "--priority", "60")
         self.gate.touch()
-        lines = [1, 2, 3, 4, 5, 66]
+        lines = [1, 2, 3, 4, 5, "66***"]
         self.expect(lines)
         self.wait_commands(True)
         fleet.wait_until(lambda: "word=***" in node.log_text(), 30, "standard error is masked and logged")
         fleet.wait_until(lambda: len(node.ended("job", "ok")) == 6, 30, "the runs have ended")
         self.gate.unlink()
-        node.run("set", "job", "--stream", f"echo $$ >> {self.pids}; seq 7 9; sleep 999")
+        node.run("set", "job", "--stream", f"echo $$ >> {self.pids}; seq 7 12; sleep 999")
         self.expect([*lines, 7])
         node.run("pause", "job")
         self.wait_commands(False, False)
-        node.run("set", "job", "--stream", f"echo $$ >> {self.pids}; echo 10; sleep 999")
+        node.run("set", "job", "--stream", f"echo $$ >> {self.pids}; echo 13; sleep 999")
         self.gate.touch()
         node.run("resume", "job")
-        self.expect([*lines, 7, 8, 9, 10])
+        self.expect([*lines, *range(7, 14)])
         node.run("rm", "job")
         self.wait_commands(False, False, False)
 
@@ -97,24 +76,55 @@ class Streams(fleet_case.FleetCase):
         self.expect([1])
         self.node.run("pause", "job")
         self.node.run("cancel", "job")
-        fleet.wait_until(lambda: "stream_lines_cancelled" in [row["reason_code"] for row in self.node.ended("job", "cancelled")],
-                         30, "the lines are counted")
+        fleet.wait_until(lambda: self.count("job", "cancelled") == 5, 30, "the lines are counted")
         self.gate.touch()
         self.node.run("resume", "job")
         self.expect([1, "later"])
 
-    def test_lost_lines_are_recorded(self):
-        for job in ("crashed", "edited"):
-            self.add(job, f"[ -e {self.gate} ] || seq 10; sleep 999 & echo $! >> {self.pids}; wait", "--rate", "1")
-            self.wait_problem(job, "stream_rate")
+    def test_stored_lines_survive_a_crash_or_are_recorded(self):
+        for job, shell in ("crashed", self.record), ("edited", "true"):
+            self.add(job, f"[ -e {self.gate} ] || seq 10; sleep 999 & echo $! >> {self.pids}; wait", "--rate", "1", shell=shell)
+            self.wait_problem(job, "rate_waiting")
             fleet.wait_until(lambda: self.node.ended(job, "ok"), 30, "the first line has run")
         self.node.run("set", "edited", "--unset", "stream", "--unset", "rate")
-        self.assertEqual(self.wait_missed("edited"), {"code": "stream_lines_lost", "count": 9})
+        self.assertEqual(self.wait_missed("edited")["count"], 9)
         self.gate.touch()
         self.node.kill()
         self.wait_commands(False, False)
         self.node.start()
-        self.assertEqual(self.wait_missed("crashed"), {"code": "stream_lines_lost", "count": 9})
+        self.node.run("set", "crashed", "--unset", "rate")
+        self.expect(range(1, 11))
+
+    def test_a_stop_stores_the_last_words_without_a_network_process(self):
+        self.add("job", f"trap 'seq 20; printf cut; exit' TERM; echo $$ >> {self.pids}; sleep 999 & wait", shell=self.record)
+        self.wait_commands(True)
+        self.node.kill_network_process()
+        self.node.stop()
+        self.node.start()
+        self.expect(range(1, 21))
+        self.assertEqual(self.wait_missed("job"), {"code": "stream_lines_lost", "count": 1})
+
+    def test_a_full_share_blocks_the_command_and_loses_nothing(self):
+        self.node.stop()
+        self.node.start("--store-size", "2M")
+        self.add("job", f"[ -e {self.gate} ] || seq -f %4000g 300; echo $$ >> {self.pids}; sleep 999",
+                 shell=f"[ -e {self.gate} ] || exec sleep 999; echo $KATYDID_EVENT_DATA >> {self.seen}")
+        self.wait_problem("job", "stream_full")
+        self.wait_commands(True)
+        self.node.run("restart")
+        self.wait_problem("job", "stream_full")
+        self.node.stop()
+        self.gate.touch()
+        self.node.start("--store-size", "2M")
+        self.expect(range(1, 301))
+
+    def test_a_node_whose_clock_is_years_behind(self):
+        late = self.fleet.join("late", self.node)
+        late.stop()
+        late.environment["KATYDID_CLOCK_OFFSET_MS"] = str(-1000 * 86400 * 1000)
+        late.start()
+        self.node.add("job", "--node", "late", "--stream", "seq 3; sleep 999", "--shell", self.record)
+        self.expect([1, 2, 3])
 
     def test_revocation_stops_the_command_and_voids_its_lines(self):
         node = self.node
@@ -127,7 +137,8 @@ class Streams(fleet_case.FleetCase):
         job = f"{{node: one, user: {USER}, stream: echo repaired; sleep 999, shell: '{self.record}'}}"
         node.run("apply", "-", stdin=f"katydid: 1\njobs:\n  job: {job}\n")
         self.expect([USER, "repaired"])
-        self.assertEqual(self.wait_missed("job"), {"code": "stream_lines_lost", "count": 5})
+        self.assertEqual(self.count("job", "denied"), 5)
+        self.assertEqual(node.ended("job", "denied")[0]["reason_code"], "stream_line_revoked")
 
     def test_a_stream_over_the_limit_waits_for_a_place(self):
         job = f"{{node: one, user: {fleet.USER[1]}, stream: echo $$ >> {self.pids}; exec sleep 999, run: [date]}}"
@@ -156,12 +167,13 @@ class Streams(fleet_case.FleetCase):
         self.expect(["line stream", "line stream", "next"])
 
     def test_bad_streams_reach_status(self):
-        self.add("floods", "yes", "--rate", "60")
+        self.add("floods", "yes $(printf %04000d 0)", "--rate", "60")
         self.add("exits", "echo no route >&2; exit 3")
         self.add("endless", "cat /dev/zero")
         self.add("denied", f"echo forbidden > {self.gate}")
-        self.add("long", r"printf '%4096s\n%4097s\n\nlast\r\n' a b; sleep 999", shell=self.record)
-        self.expect(["a".rjust(4096), "", "last"])
+        self.add("long", r"printf '%4096s\n%4097s\n%1048576s\n%1048577s\n\nlast\r\n' a b c d; sleep 999", "--stdin", "event",
+                 shell=f"(cat; echo) >> {self.seen}")
+        self.expect(["a".rjust(4096), "b".rjust(4097), "c".rjust(1 << 20), "", "last"])
         problems = {"floods": "stream_full", "exits": "stream_exits", "denied": "stream_not_started",
                     "endless": "stream_lines_too_long", "long": "stream_lines_too_long"}
         for job, code in problems.items():

@@ -3,6 +3,7 @@
 #include "tests/sim/world/sim.h"
 
 enum { DETECTION_MS = 8000 }; // until all nodes have noticed a member change
+enum { STORE_MS = 1000 };     // until a line is on disk
 
 static bool overlaps(struct crossing_span span, int64_t from_ms, int64_t until_ms)
 {
@@ -40,7 +41,9 @@ static bool may_vanish(const struct burst_history *history, const struct burst_c
     const bool is_cut_off = is_stranded(history, task) && cause->at_ms <= history->span.from_ms;
     if (cause->trigger == BY_BOOT) // the next boot has its own run
         return is_cut_off && history->fault >= BURST_SHUTDOWN;
-    return cause->trigger == BY_STREAM && is_cut_off && history->fault >= BURST_AGENT_CRASH;
+    const bool is_abrupt = history->fault >= BURST_AGENT_CRASH && history->fault != BURST_SHUTDOWN;
+    return cause->trigger == BY_STREAM && is_cut_off && is_abrupt &&
+           history->span.from_ms - cause->at_ms <= STORE_MS;
 }
 
 static bool is_cancelled(const struct burst_history *history, const struct burst_cause *cause)
@@ -176,8 +179,14 @@ static void check_pair(const struct burst_history *history, struct sim *sim,
         return;
     }
     require(sim, later, SIM_RULE_OVERLAP, !is_running, "ran beside another run of its job");
-    // A boot does not wait for the network, and so may pass what was requested while its node was off
-    if (history->causes[earlier->round].trigger != BY_BOOT)
+    // Boots and lines do not wait for the network, and so may pass what was requested while their node was
+    // cut off
+    const struct burst_cause *passed = &history->causes[later->round];
+    const enum burst_trigger trigger = history->causes[earlier->round].trigger;
+    const bool was_unknown = passed->trigger == BY_REQUEST && history->down_nodes >> later->node & 1 &&
+                             overlaps(history->span, passed->at_ms, passed->at_ms + MODEL_RACE_MS) &&
+                             earlier->started_ms < history->span.until_ms + MODEL_SETTLE_MS;
+    if (trigger != BY_BOOT && !(trigger == BY_STREAM && was_unknown))
         require(sim, later, SIM_RULE_ORDER,
                 history->causes[earlier->round].at_ms <=
                     date_of(history, &history->causes[later->round]).until_ms,

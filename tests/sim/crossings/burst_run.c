@@ -165,12 +165,11 @@ static void end_fault(struct burst_world *world)
 
 // --- the run ---
 
-// Files and lines are not mixed with manual runs, because they join the job's line only when their turn is
-// near.
+// Files are not mixed with manual runs, because they join the job's line only when their turn is near.
 static void fire(struct burst_world *world)
 {
     const bool is_manual =
-        world->trigger == BY_BOOT || (world->trigger < BY_FILE && sim_chance(world->sim, 150));
+        world->trigger == BY_BOOT || (world->trigger != BY_FILE && sim_chance(world->sim, 150));
     burst_fire(world, is_manual ? BY_REQUEST : world->trigger);
 }
 

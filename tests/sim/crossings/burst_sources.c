@@ -39,18 +39,16 @@ void burst_submit(struct burst_world *world, struct sim_record record)
         sim_fail(world->sim, "a record of the operator is not accepted");
 }
 
-// --- the runner's side of files and streams ---
+// --- the runner's side of files ---
 
-// Offers what has started, and the oldest file or line that has not. Each file fills a batch. Lines end with
-// their runner.
+// Offers what has started, and the oldest file that has not. Each file fills a batch.
 static void offer(struct burst_world *world)
 {
     struct sim_runner *runner = &world->victim->runner;
     bool has_unstarted = false;
     for (struct burst_source *source = world->sources; source < world->sources + world->history.cause_count;
          source++) {
-        if (world->trigger == BY_STREAM && !runner->is_running)
-            source->progress = FRAME_BATCH_KEPT;
+
         if (!world->victim->core || has_unstarted || source->progress == FRAME_BATCH_KEPT)
             continue;
         has_unstarted = source->progress == FRAME_BATCH_WAITING;
@@ -76,7 +74,7 @@ static void cancel_offers(struct burst_world *world, int64_t until_wall_ms)
 static void on_frame(struct sim_witness *witness, const struct sim_node *node, const struct frame *frame)
 {
     struct burst_world *world = CONTAINER_OF(witness, struct burst_world, witness);
-    if (world->trigger < BY_FILE || node != world->victim)
+    if (world->trigger != BY_FILE || node != world->victim)
         return;
     struct burst_source *source = find_source(world, &frame->cause);
     if (frame->kind == FRAME_FILE_CANCEL)
@@ -84,8 +82,7 @@ static void on_frame(struct sim_witness *witness, const struct sim_node *node, c
     if (frame->kind != FRAME_FILE_SETTLED || !source || source->progress == FRAME_BATCH_KEPT)
         return;
     const bool is_returned =
-        !frame->ok && (source->progress == FRAME_BATCH_WAITING ||
-                       (source->progress == FRAME_BATCH_STARTED && world->trigger == BY_FILE));
+        !frame->ok && (source->progress == FRAME_BATCH_WAITING || source->progress == FRAME_BATCH_STARTED);
     source->progress = is_returned ? FRAME_BATCH_WAITING : FRAME_BATCH_KEPT;
     source->id.b[2] += is_returned; // a new token
 }
@@ -155,7 +152,10 @@ void burst_fire(struct burst_world *world, enum burst_trigger trigger)
     } else if (trigger == BY_MEMBER) {
         change_member(world);
     } else if (world->victim->runner.is_running) {
-        add_cause(world, trigger, (struct hash){{1, (uint8_t)world->history.cause_count}}, world->victim);
+        const struct hash id = {{1, (uint8_t)world->history.cause_count}};
+        add_cause(world, trigger, id, world->victim);
+        if (trigger == BY_STREAM)
+            sim_host_print_line(&world->victim->runner, world->job.name, bytes_of(&id, sizeof id));
     }
 }
 
@@ -171,6 +171,15 @@ static struct burst_source *find_change(struct burst_world *world, const struct 
     return NULL;
 }
 
+// A line is known by the data that its command gets.
+static struct burst_source *find_cause(struct burst_world *world, const struct sim_node *node, struct hash id)
+{
+    const struct bytes line = sim_host_event_data(&node->runner, &id);
+    if (world->trigger == BY_STREAM && line.size == sizeof id)
+        memcpy(&id, line.data, sizeof id);
+    return find_source(world, &id);
+}
+
 static void on_start(struct sim_witness *witness, const struct sim_node *node, struct sim_run *run,
                      const struct ledger_occurrence *occurrence)
 {
@@ -182,7 +191,7 @@ static void on_start(struct sim_witness *witness, const struct sim_node *node, s
         return;
     }
     struct burst_source *source = run->start.member.change ? find_change(world, &run->start.member)
-                                                           : find_source(world, &occurrence->cause);
+                                                           : find_cause(world, node, occurrence->cause);
     if (!source) {
         sim_fail(world->sim, "%s starts the job for no known cause", node->identity->name);
         return;
@@ -209,7 +218,7 @@ void burst_witness_init(struct burst_world *world)
 {
     world->witness = (struct sim_witness){.on_frame = on_frame, .on_start = on_start, .on_write = on_write};
     world->sim->witness = &world->witness;
-    if (world->trigger >= BY_FILE)
+    if (world->trigger == BY_FILE)
         tick(world->sim, world, 0);
 }
 

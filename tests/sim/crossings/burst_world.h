@@ -18,7 +18,7 @@ struct burst_source {    // what the witness knows about a cause
     uint64_t generation; // for a member change: of the agent that came or went
     bool is_join;
     unsigned failing_tasks;    // bit set of those whose next attempt fails
-    enum frame_batch progress; // of a file or line; FRAME_BATCH_KEPT once it is settled or lost
+    enum frame_batch progress; // of a file; FRAME_BATCH_KEPT once it is settled
 };
 
 struct burst_world {

@@ -1,6 +1,5 @@
 #include "tests/sim/world/sim_authorize.h"
 
-#include "node/runner/watch/streams.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/invariants/sim_ownership.h"
 #include "tests/sim/world/sim_files.h"
@@ -55,6 +54,7 @@ void sim_authorize_close(struct sim_runner *runner)
 {
     runner->real->parked.count = 0;
     processes_deinit(&runner->real->processes);
+    line_window_deinit(&runner->real->lines);
     ballot_box_deinit(&runner->real->ballots);
     rate_limit_deinit(&runner->real->rate_limit);
     journal_close(&runner->real->journal);
@@ -189,7 +189,7 @@ void sim_authorize_start(struct sim_runner *runner, const struct frame_start *st
                                           .rate_limit = &runner->real->rate_limit,
                                           .processes = &runner->real->processes,
                                           .watchers = &runner->real->watchers,
-                                          .streams = &runner->real->streams,
+                                          .line_key = &SIM_HOST_LINE_KEY,
                                           .policies = {&no_policy, &no_policy},
                                           .accounts = sim_host_accounts(sim_node_now_ms(node)),
                                           .boot = boot,

@@ -3,10 +3,11 @@
 #ifndef TESTS_SIM_WORLD_SIM_AUTHORIZE_H
 #define TESTS_SIM_WORLD_SIM_AUTHORIZE_H
 
+#include "crdt/hlc_stamp.h"
 #include "node/runner/authorize/parked_starts.h"
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/exec/start_journal.h"
-#include "node/runner/watch/streams.h"
+#include "node/runner/watch/line_window.h"
 #include "node/runner/watch/watchers_supervisor.h"
 #include "proto/base/rate_limiter.h"
 #include "tests/sim/world/sim_fleet.h"
@@ -14,7 +15,7 @@
 
 struct sim_real_runner { // the parts of struct runner (loop/runner_state.h) that the checks use
     struct zone_files zones;
-    struct streams streams;
+
     struct watchers watchers;
 
     // Valid while the runner is running.
@@ -25,6 +26,8 @@ struct sim_real_runner { // the parts of struct runner (loop/runner_state.h) tha
     struct processes processes;
     struct parked_starts parked;
     struct rate_limiter start_limiter;
+    struct line_window lines; // a simulated node has at most one stream
+    struct stamp_clock line_stamps;
 };
 
 // Writes the runner's files of a node into an empty directory, as `katydid join` does.

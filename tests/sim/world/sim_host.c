@@ -17,11 +17,7 @@ void sim_host_deinit(struct sim_runner *runner)
         free(runner->real->watchers.items[i]);
     }
     free(runner->real->watchers.items);
-    for (size_t i = 0; i < runner->real->streams.count; i++) {
-        free(runner->real->streams.items[i]->open);
-        free(runner->real->streams.items[i]);
-    }
-    free(runner->real->streams.items);
+
     zone_files_deinit(&runner->real->zones);
 }
 
@@ -91,18 +87,6 @@ static void add_batch(struct sim_runner *runner, const struct sim_name *name, co
         (struct watch_batch){.token = *token, .wall_ms = sim_node_wall_ms(runner->node), .is_durable = true};
 }
 
-// A simulated node has at most one stream.
-static void add_line(struct sim_runner *runner, const struct sim_name *name, const struct hash *token)
-{
-    struct streams *streams = &runner->real->streams;
-    struct streams_item *item = streams->count ? streams->items[0] : streams_add(streams);
-    item->incarnation = name->incarnation;
-    snprintf(item->job, sizeof item->job, "%s", name->full);
-    if (!FIND_BY(item->open, item->open_count, token, token))
-        *APPEND(item->open, item->open_count, item->open_capacity) =
-            (struct streams_line){.token = *token, .wall_ms = sim_node_wall_ms(runner->node)};
-}
-
 void sim_host_offer_files(struct sim_runner *runner, const char *name, const struct hash *token,
                           enum frame_batch progress)
 {
@@ -110,9 +94,7 @@ void sim_host_offer_files(struct sim_runner *runner, const char *name, const str
     if (!definition)
         return;
     const struct sim_name *job = sim_jobs_find(runner->node->sim, name);
-    if (job->job.waits->kind == DEFINITION_STREAM)
-        add_line(runner, job, token);
-    else if (!find_batch(runner, token))
+    if (!find_batch(runner, token))
         add_batch(runner, job, token);
     const struct frame frame = {
         .kind = FRAME_FILE_CHANGED,
@@ -127,4 +109,39 @@ void sim_host_settle_files(struct sim_runner *runner, const struct hash *token)
     struct watch_batch *batch = find_batch(runner, token);
     if (batch)
         batch->progress = FRAME_BATCH_KEPT;
+}
+
+// --- the stream ---
+
+const struct hash SIM_HOST_LINE_KEY = {{1}};
+
+static void send_frame(void *runner, const struct frame *frame)
+{
+    sim_runner_send(runner, frame);
+}
+
+void sim_host_send_lines(struct sim_runner *runner)
+{
+    if (runner->node->core)
+        line_window_send(&runner->real->lines, runner->is_stopping, send_frame, runner);
+}
+
+void sim_host_print_line(struct sim_runner *runner, const char *name, struct bytes line)
+{
+    const struct rollback_entry *job = rollback_find(&runner->real->verified.rollback, "main", name);
+    struct line_window *window = &runner->real->lines;
+    assert(job);
+    name_join_job("main", name, window->job);
+    window->incarnation = job->definition.incarnation;
+    window->origin.signer = job->definition.by.signer;
+    line_window_add(window, &SIM_HOST_LINE_KEY,
+                    stamp_next(&runner->real->line_stamps, sim_node_wall_ms(runner->node)),
+                    (uint32_t)sim_random(runner->node->sim, UINT32_MAX), line);
+    sim_host_send_lines(runner);
+}
+
+struct bytes sim_host_event_data(const struct sim_runner *runner, const struct hash *id)
+{
+    const struct proofs_event *found = proofs_find_event(&runner->real->verified.proofs, id);
+    return found ? found->event.data : (struct bytes){0};
 }

@@ -125,6 +125,8 @@ static void beat(struct sim *sim, void *context, uint64_t number)
         if (!runner->node->core || !core_is_idle(runner->node->core))
             send_heartbeat(runner);
         sim_authorize_parked(runner, NULL);
+        line_window_retry(&runner->real->lines);
+        sim_host_send_lines(runner);
     }
     sim_after(sim, HEARTBEAT_MS, beat, runner, number);
 }
@@ -205,6 +207,7 @@ void sim_runner_network_died(struct sim_runner *runner)
         runner->back_off_ms = BACK_OFF_MIN_MS;
     runner->forks++;
     runner->real->parked.count = 0;
+    line_window_rewind(&runner->real->lines);
     for (size_t i = 0; i < runner->run_count; i++)
         runner->runs[i]->is_silent = true;
     sim_processes_unfreeze_all(runner);
@@ -237,6 +240,10 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
         return;
     case FRAME_FILE_SETTLED:
         sim_host_settle_files(runner, &frame->cause);
+        return;
+    case FRAME_LINE_ACK:
+        (void)line_window_acknowledge(&runner->real->lines, frame);
+        sim_host_send_lines(runner);
         return;
     case FRAME_VOTES:
         ballot_box_add_votes(&runner->real->ballots, &runner->real->verified.authority, frame->data);

@@ -127,7 +127,6 @@ enum frame_cause cause_kind(const struct trigger_sources *sources, const struct 
     case DEFINITION_AFTER:
         return FRAME_UPSTREAM;
     case DEFINITION_FILE:
-    case DEFINITION_STREAM:
         return FRAME_FILE;
     case DEFINITION_EVERY:
         return FRAME_SCHEDULED;
@@ -223,6 +222,7 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
     struct hash boot;
     switch (run_version_trigger_kind(sources->jobs, job, key)) {
     case DEFINITION_EVENT:
+    case DEFINITION_STREAM:
         return event_set_find(&sources->self->events, &key->cause) != NULL;
     case DEFINITION_MEMBER:
         change = member_events_find(sources, &key->cause);
@@ -244,8 +244,7 @@ const char *cause_blackout_reason(const struct trigger_sources *sources, const s
         return NULL;
     enum definition_trigger_kind kind = run_version_trigger_kind(sources->jobs, job, key);
     bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
-                             kind == DEFINITION_STREAM || kind == DEFINITION_MEMBER ||
-                             kind == DEFINITION_ALERT;
+                             kind == DEFINITION_MEMBER || kind == DEFINITION_ALERT;
     return uses_current_time ? blackout_reason(job, key->trigger, sources->self->wall_ms) : NULL;
 }
 
@@ -305,7 +304,9 @@ static void condense(const struct trigger_sources *sources, struct job *job)
     for (uint16_t i = 0; job->spec.has_event_trigger && !job->spec.fanout_kind && i < job->trigger_count;
          i++) {
         const enum definition_trigger_kind kind = cause_trigger_kind(sources, job, i);
-        triggers |= (uint32_t)(kind == DEFINITION_EVENT || kind == DEFINITION_AFTER) << i;
+        triggers |=
+            (uint32_t)(kind == DEFINITION_EVENT || kind == DEFINITION_STREAM || kind == DEFINITION_AFTER)
+            << i;
     }
     attempts_condense(&job->attempts, triggers, self->wall_ms - CAUSE_LATE_MS, JOBS_SETTLED_KEEP_COUNT);
 }

@@ -39,6 +39,7 @@ struct trigger_sources {
     struct custom_events custom_events;
     struct webhooks webhooks;
     struct deliveries deliveries;
+    struct buffer line_payload; // owned; the parts so far of the next line of a stream
     struct member_events member_events;
     struct completions completions;
     struct join *joins; // owned list

@@ -401,13 +401,45 @@ static void unmatched_or_forged_membership_event_is_denied(void **state)
 
 // --- streams ---
 
-static void line_that_the_runner_did_not_read_is_denied(void **state)
+static void only_a_sealed_line_starts_and_only_once(void **state)
 {
     struct support_runner *runner = *state;
-    struct definition_trigger trigger = {.kind = DEFINITION_STREAM, .command = "sleep 999"};
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    const struct definition_trigger trigger = {.kind = DEFINITION_STREAM,
+                                               .command = "echo real; exec sleep 999"};
+    struct event_record line;
+    (void)define_event(runner, &trigger);
+    const struct bytes sent = support_runner_wait(runner, 1u << FRAME_LINE)->data;
+    buffer_add(&body, sent.data, sent.size);
+    assert_int_equal(event_record_decode(buffer_view(&body), &arena, &line), 0);
+
+    support_runner_disconnect(runner); // without an acknowledgement
+    support_runner_connect(runner);
+    support_runner_send(runner, &(struct frame){.kind = FRAME_HEARTBEAT});
+    assert_true(bytes_equal(support_runner_wait(runner, 1u << FRAME_LINE)->data, buffer_view(&body)));
+
+    support_runner_stop(runner, SIGKILL);
+    support_runner_start(runner);
     struct frame_start start = define_event(runner, &trigger);
-    start.cause_record = (struct hash){{1}};
-    support_attack_denied(runner, &start, 4, "the line for this run");
+    struct event_record forged[] = {line, line, line, line, line, line, line, line};
+    forged[0].data = bytes_of_text("fake");
+    forged[1].position.offset += event_record_weight(&line);
+    forged[2].position.series++;
+    forged[3].stamp++;
+    forged[4].expires_ms--;
+    forged[5].is_webhook = true;
+    forged[6].payload = (struct content_ref){{{1}}, 5000};
+    forged[7].seal = (struct hash){{1}};
+    for (size_t i = 0; i < COUNT_OF(forged); i++) {
+        start.cause_record = send_event(runner, &runner->node, &forged[i]);
+        support_attack_denied(runner, &start, 4, "the line for this run");
+    }
+    start.cause_record = send_event(runner, &runner->node, &line);
+    support_attack_started(runner, &start);
+    line.random[0]++; // another record for the same line
+    start.cause_record = send_event(runner, &runner->node, &line);
+    support_attack_denied(runner, &start, 5, "");
 }
 
 // --- alerts ---
@@ -515,7 +547,7 @@ int main(int argc, char **argv)
         TEST(event_starts_are_rate_limited_per_hour),
         TEST(the_shards_of_an_event_count_as_one_start),
         TEST(unmatched_or_forged_membership_event_is_denied),
-        TEST(line_that_the_runner_did_not_read_is_denied),
+        TEST(only_a_sealed_line_starts_and_only_once),
         TEST(invalid_or_repeated_alert_is_denied),
         TEST(replaced_definition_starts_only_for_an_earlier_boot_or_node_event),
         TEST(forgeable_cause_starts_a_replaced_definition_for_a_day),

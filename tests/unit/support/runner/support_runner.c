@@ -18,6 +18,7 @@
 #include "crdt/hlc_stamp.h"
 #include "node/os/clock.h"
 #include "node/runner/disk/agent_dir.h"
+#include "node/runner/disk/runner_key.h"
 #include "node/runner/exec/supervisor.h"
 #include "node/runner/loop/runner.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
@@ -139,6 +140,7 @@ static void make_directory(struct support_runner *runner)
     strcpy(first.pin.node_name, "nas");
     must(agent_dir_create(&dir, runner->directory) == 0, "agent_dir_create");
     must(verified_create(dir.runner, &first) == 0, "verified_create");
+    must(runner_key_save(dir.runner, &(struct dh_secret){{1}}) == 0, "runner_key_save");
     agent_dir_close(&dir);
     support_envelope_deinit(&node);
 }
