@@ -16,7 +16,7 @@ const ROW_COUNT = 15;
 // The history has up to RUN_COUNT runs, or fewer if they have more than TASK_COUNT tasks. "Load more" multiplies both.
 const RUN_COUNT = 100, RUN_COUNT_MIN = 2, TASK_COUNT = 300, MORE_FACTOR = 10;
 const HISTORY_FIELDS = `${RUN_FIELDS},reason_clauses,jitter_ms,task,tasks`;
-const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count";
+const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count,streams";
 
 // Loads the job's latest runs with their tasks. The answer's `hasMore` is true if older runs were left out.
 function useHistory(job, factor, refresh) {
@@ -106,11 +106,20 @@ function Definition({ job }) {
 const nextTimes = ({ next_times }) =>
     next_times?.map(Date.parse).map((atMs) => <div>{time(atMs, nowMs())} <span class="quiet"><Relative atMs={atMs} /></span></div>);
 
+const streamsOf = ({ streams }) => streams?.map((stream) => (
+    <div key={stream.node}>
+        <NodeLink name={stream.node} />: {stream.line_count} line{stream.line_count !== 1 && "s"} since {time(Date.parse(stream.since), nowMs())}
+        {stream.last_line_at && <>, the last <Relative atMs={Math.min(Date.parse(stream.last_line_at), nowMs())} /></>}
+        {stream.last_error && <div class="quiet">standard error, {time(Date.parse(stream.last_error_at), nowMs())}: {stream.last_error}</div>}
+    </div>
+));
+
 const Schedule = ({ job, running }) => (
     <Section title="Schedule">
         <Facts facts={[
             ["When", job.when_text],
             ["Where", job.where_text],
+            ["Stream", streamsOf(job)],
             ["Guarantee", job.guarantee === "at-most-once" && <>at most once, if the <a href={linkTo("nodes")}>voters</a> agree</>],
             ["Last run", <JobState job={job} running={running} />],
             [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],

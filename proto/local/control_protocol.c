@@ -158,6 +158,16 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_ANY(722, struct control_member, is_attached),
 };
 
+static const struct codec_field STREAM_FIELDS[] = {
+    CODEC_TEXT(1, struct control_stream, node, LIMIT_NAME_SIZE_MAX),
+    CODEC_ANY(2, struct control_stream, line_count),
+    CODEC_NUMBER(3, struct control_stream, since_ms, 0, LIMIT_WALL_MS_MAX),
+    CODEC_NUMBER(4, struct control_stream, last_line_ms, 0, LIMIT_WALL_MS_MAX),
+    CODEC_NUMBER(5, struct control_stream, last_error_ms, 0, LIMIT_WALL_MS_MAX),
+    CODEC_TEXT(6, struct control_stream, last_error, LIMIT_TEXT_SIZE_MAX),
+};
+static const struct codec_record STREAM = {CODEC_ROWS(STREAM_FIELDS, struct control_stream)};
+
 static const struct codec_field JOB_FIELDS[] = {
     CODEC_JOB_TEXT(1, struct control_job, job),
     CODEC_ANY(2, struct control_job, incarnation),
@@ -187,6 +197,8 @@ static const struct codec_field JOB_FIELDS[] = {
     CODEC_ANY(293, struct control_job, last_failed_count),
     CODEC_ANY(294, struct control_job, last_offline_count),
     CODEC_ANY(330, struct control_job, is_last_incomplete),
+    CODEC_PARTS(338, struct control_job, streams, stream_count, CONTROL_STREAM_COUNT_MAX,
+                struct control_stream, &STREAM),
 };
 
 static const struct codec_field RUN_FIELDS[] = {

@@ -270,6 +270,15 @@ struct control_member {
     bool has_unknown_features; // no alive record of the node has arrived
 };
 
+enum { CONTROL_STREAM_COUNT_MAX = 256 };
+
+struct control_stream { // a job's stream on one node; see struct stream_activity
+    const char *node;
+    uint64_t line_count;
+    int64_t since_ms, last_line_ms, last_error_ms;
+    const char *last_error;
+};
+
 struct control_job {
     const char *job;
     uint64_t incarnation, version;
@@ -300,6 +309,9 @@ struct control_job {
     // Set if the request had `folds_last`, and the last run of a per-node job that ended did not succeed
     const char *last_reason;
     uint32_t last_task_count, last_ok_count, last_failed_count, last_offline_count;
+    const struct control_stream
+        *streams; // of the nodes that answered, by name; set only in a reply to CONTROL_JOB
+    size_t stream_count;
 };
 
 // One row of a job's history: a run, a due time without a run, or several consecutive due times.

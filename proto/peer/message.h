@@ -447,7 +447,7 @@ struct message_reply {
     bool refers_to_all;
     // For a COUNTS query: an encoded CONTROL_REPLY_TALLY. For a seek: its answer. With `envelopes`: the
     // claims that match the query, in order, each as u16 index of the envelope and u16 index within it; if
-    // empty, all.
+    // empty, all. For a STATUS query about one job: the struct stream_activity of its stream, or empty.
     struct bytes counts;
     uint8_t overload; // since 1.1, in the last reply to a STATUS query: enum message_overload
 };

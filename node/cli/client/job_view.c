@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 
 int job_view_name(const char *typed, char ret_job[NAME_JOB_SIZE])
@@ -183,4 +184,13 @@ int job_view_each_of(struct client *client, const struct trust *trust, const str
         RETURN_IF_ERROR(fetch_batch(client, &walk));
     }
     return COMMAND_DONE;
+}
+
+struct print_text job_view_describe_lines(const struct control_stream *stream, const struct zone *zone,
+                                          int64_t now_ms)
+{
+    return print_format(
+        "%s since %s%s%s", print_count((size_t)stream->line_count, "line").text,
+        local_time_short(zone, stream->since_ms, now_ms).text, stream->last_line_ms ? ", the last " : "",
+        stream->last_line_ms ? print_relative(MIN_OF(stream->last_line_ms, now_ms), now_ms).text : "");
 }

@@ -6,6 +6,7 @@
 #include "node/cli/jobfile/job_change.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
 
 struct job_view {
     char job[NAME_JOB_SIZE];         // "namespace/name"
@@ -57,5 +58,10 @@ int job_view_check_supported(const struct job_view *view) WARN_UNUSED;
 // Fills in the version that an edit of this job is based on, and lists the conflicting versions that the edit
 // will resolve. Conflicting versions that fail verification are left out.
 void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret);
+
+struct zone;
+// Returns a text like "12 lines since Sun 02:30, the last 5s ago".
+struct print_text job_view_describe_lines(const struct control_stream *stream, const struct zone *zone,
+                                          int64_t now_ms);
 
 #endif

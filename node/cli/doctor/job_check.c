@@ -303,6 +303,44 @@ static void add_summary(struct doctor_context *doctor, const struct job_facts *f
         add_not_due(doctor, facts);
 }
 
+// Reports what the job's stream command has printed on each node. A source that is refused often says so on
+// standard error and keeps running.
+static void examine_stream(struct doctor_context *doctor, const struct job_facts *facts)
+{
+    struct control_reply reply;
+    doctor_send(doctor, &(struct control_request){.kind = CONTROL_JOB, .job = facts->job});
+    while (doctor_next(doctor, CONTROL_REPLY_JOB, &reply))
+        for (size_t i = 0; i < reply.is.job.stream_count; i++) {
+            const struct control_stream *stream = &reply.is.job.streams[i];
+            AUTO_FREE char *text =
+                print_new("the stream of %s on %s has printed %s", facts->name, stream->node,
+                          job_view_describe_lines(stream, doctor->zone.zone, doctor->now_ms).text);
+            if (stream->last_error_ms < MIN_OF(doctor->since_ms, stream->last_line_ms + 1)) {
+                report_ok(&doctor->report, "%s", text);
+                continue;
+            }
+            report_add(
+                &doctor->report,
+                &(struct report_finding){.kind = "stream", .job = facts->job, .quote = stream->last_error},
+                "%s; it last wrote to standard error %s", text,
+                doctor_time(doctor, stream->last_error_ms).text);
+            report_command(&doctor->report, "katydid show %s", facts->name);
+        }
+}
+
+static void examine_streams(const struct survey *survey)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < survey->count; i++) {
+        if (!survey->jobs[i].has_stream)
+            continue;
+        if (count++ < JOB_CHECK_COUNT_MAX && doctor_has_time(survey->doctor))
+            examine_stream(survey->doctor, &survey->jobs[i]);
+        else
+            report_skipped(&survey->doctor->report, "some streams (`katydid doctor JOB` checks one)");
+    }
+}
+
 static int examine_one(struct survey *survey)
 {
     struct job_facts *facts = find(survey, survey->doctor->job);
@@ -310,6 +348,8 @@ static int examine_one(struct survey *survey)
     if (facts) {
         (void)examine_job(survey, facts);
         add_summary(survey->doctor, facts);
+        if (facts->has_stream)
+            examine_stream(survey->doctor, facts);
         return COMMAND_DONE;
     }
     // The job is not in the list. Request it by name, so that the agent supplies the error message.
@@ -349,6 +389,7 @@ static int examine_all(struct survey *survey)
     if (survey->count)
         examine_fleet(survey);
     check_outlines(survey);
+    examine_streams(survey);
     return COMMAND_DONE;
 }
 

@@ -33,6 +33,7 @@ void facts_init(struct job_facts *facts, struct doctor_context *doctor, const st
         .problem = doctor_copy(doctor, view->row->problem),
         .when = doctor_copy(doctor, view->row->when),
         .is_paused = view->row->paused,
+        .has_stream = definition_find_stream(definition) != NULL,
         .health = view->row->health,
         .has_failed = last_run_failed(view->row) && !view->row->paused,
         .is_each = definition->spread == DEFINITION_SPREAD_ALL,

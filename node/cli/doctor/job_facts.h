@@ -17,6 +17,7 @@ struct job_facts {
     const char *when;       // description of the job's schedule
     enum health_state health; // as decided by the agent
     bool is_paused;
+    bool has_stream;
     bool has_failed;   // true if the job's last run failed and the job is not paused
     bool is_each;      // true if every node schedules and runs the job itself
     bool is_spread;    // true if each run of the job is spread over several nodes

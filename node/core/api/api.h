@@ -118,6 +118,10 @@ bool api_job_is_unknown(const struct api *api, const struct answer *answer, cons
 void api_jobs(struct api *api, uint64_t client, const struct control_request *request);
 void api_job(struct api *api, uint64_t client, const struct control_request *request);
 void api_job_done(struct api *api, struct answer *answer);
+struct stream_activity;
+// Adds a node's report on the stream of the answer's job, unless the job does not run there.
+void api_job_add_stream(struct api *api, struct answer *answer, const struct node_id *node,
+                        const struct stream_activity *activity);
 void api_owner(struct api *api, uint64_t client, const struct control_request *request);
 int64_t api_job_next_ms(const struct api *api, const struct job *job); // next due time, or 0 if unknown
 // Each of these functions sends one row of a job listing to the client.

@@ -14,8 +14,10 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/interval_fill_in.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -263,7 +265,26 @@ void api_job(struct api *api, uint64_t client, const struct control_request *req
         api_query_latest(api, answer_new(api->answers, client, request));
 }
 
-static void reply_details(struct api *api, const struct answer *answer, const struct job *job)
+static int compare_streams(const void *left, const void *right)
+{
+    return strcmp(((const struct answer_stream *)left)->node, ((const struct answer_stream *)right)->node);
+}
+
+void api_job_add_stream(struct api *api, struct answer *answer, const struct node_id *node,
+                        const struct stream_activity *activity)
+{
+    const struct job *job = jobs_find(api->jobs, answer->job);
+    struct answer_stream stream = {.activity = *activity};
+    size_t at;
+    if (!job || !job->row || !jobs_runs_on(api->jobs, job, node) ||
+        answer->stream_count == CONTROL_STREAM_COUNT_MAX)
+        return;
+    snprintf(stream.node, sizeof stream.node, "%s", fleet_node_name(api->fleet, node));
+    if (!sorted_find(SORTED(answer->streams, answer->stream_count, compare_streams), &stream, &at))
+        *SORTED_INSERT(answer->streams, answer->stream_count, answer->stream_capacity, at) = stream;
+}
+
+static void reply_details(struct api *api, struct answer *answer, const struct job *job)
 {
     struct signed_records storage;
     struct control_reply reply = build_signed_reply(job, &storage);
@@ -274,6 +295,16 @@ static void reply_details(struct api *api, const struct answer *answer, const st
         times_ms[count++] = due_ms;
     reply.is.job.next_times_ms = times_ms;
     reply.is.job.next_time_count = count;
+    struct control_stream streams[CONTROL_STREAM_COUNT_MAX];
+    if (jobs_find_stream(job))
+        api_job_add_stream(api, answer, &api->self->id, &jobs_find_stream(job)->activity);
+    for (size_t i = 0; i < answer->stream_count; i++) {
+        const struct stream_activity *of = &answer->streams[i].activity;
+        streams[i] = (struct control_stream){answer->streams[i].node, of->line_count,    of->since_ms,
+                                             of->last_line_ms,        of->last_error_ms, of->last_error};
+    }
+    reply.is.job.streams = streams;
+    reply.is.job.stream_count = answer->stream_count;
     reply_job(api, answer, job, reply);
 }
 

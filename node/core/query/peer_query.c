@@ -350,6 +350,11 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
     }
     struct node_id referrals[MESSAGE_REFERRAL_MAX];
     targets_refer(ingest, message->job, true, referrals, &reply);
+    const struct job *named = jobs_find(ingest->jobs, message->job);
+    CLEANUP(buffer_deinit) struct buffer activity = {0};
+    if (named && jobs_find_stream(named))
+        stream_activity_encode(&jobs_find_stream(named)->activity, &activity);
+    reply.counts = buffer_view(&activity);
     reply.done = true;
     reply.overload = socket_overload(ingest->net);
     send_reply(ingest, &incoming, &reply);

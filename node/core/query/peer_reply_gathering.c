@@ -241,6 +241,10 @@ static void apply_rows(struct api *api, struct answer *answer, const struct mess
             api_latest(api, reply->number, &reply->latest[i]);
     for (size_t i = 0; i < reply->offline_count && !is_limited(api, from); i++)
         accept_offline(api, answer, &reply->offline[i]);
+    struct stream_activity activity;
+    if (answer->kind == CONTROL_JOB && reply->number == answer->health_query &&
+        stream_activity_decode(reply->counts, &activity))
+        api_job_add_stream(api, answer, from, &activity);
 }
 
 // Applies a reply to a query of this type. Returns true if no further reply is expected from that node.

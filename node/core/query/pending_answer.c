@@ -42,6 +42,7 @@ static void answer_free(struct answer *answer)
     free(answer->counter);
     free(answer->live);
     free(answer->summaries);
+    free(answer->streams);
     free(answer->metrics.sources);
     free(answer->metrics.statuses);
     if (answer->list) {

@@ -19,6 +19,7 @@
 #include "proto/base/name_validation.h"
 #include "proto/base/timer_heap.h"
 #include "proto/local/control_protocol.h"
+#include "proto/local/stream_activity.h"
 #include "proto/peer/run_filter.h"
 #include "proto/reason/reason.h"
 #include "proto/record/health_summary.h"
@@ -245,9 +246,16 @@ struct answer {
     struct answer_list *list;      // owned; used by JOBS requests, and by OWNER requests without a job
     struct batch_listing *batches; // owned; used by BATCHES requests
     struct answer_last_run last_run;
+    struct answer_stream *streams; // owned; for a JOB request, sorted by node
+    size_t stream_count, stream_capacity;
     // The request for which this one looks up a last run, or NULL. Both have the same client, so a disconnect
     // ends both.
     struct answer *parent;
+};
+
+struct answer_stream {
+    char node[NAME_SIZE];
+    struct stream_activity activity;
 };
 
 struct answer_summary {

@@ -91,6 +91,17 @@ static void describe_definition(struct object out, const struct definition *defi
     object_count(rolling, "max_failures_percent", spread->failed_percent);
 }
 
+static void describe_stream(struct object out, const void *item)
+{
+    const struct control_stream *stream = item;
+    object_text(out, "node", stream->node);
+    object_count(out, "line_count", stream->line_count);
+    object_time(out, "since", stream->since_ms);
+    object_time(out, "last_line_at", stream->last_line_ms);
+    object_text_or_null(out, "last_error", stream->last_error);
+    object_time(out, "last_error_at", stream->last_error_ms);
+}
+
 static void describe_state(struct object out, const struct control_job *job)
 {
     static const char *const STATES[] = {
@@ -117,6 +128,8 @@ static void describe_state(struct object out, const struct control_job *job)
         object_count(last, "tasks_failed", job->last_failed_count);
         object_count(last, "tasks_offline", job->last_offline_count);
     }
+    if (object_has(out, job->stream_count))
+        object_list(out, "streams", OBJECT_ARRAY(job->streams, job->stream_count), describe_stream);
     object_reason(out, "problem", job->problem);
     object_enum(out, "health", OBJECT_WORDS(STATES), job->health);
     object_bool(out, "needs_attention", health_is_bad(job->health));

@@ -150,6 +150,19 @@ class Streams(fleet_case.FleetCase):
         self.expect(["line"])
         self.wait_problem("last", None)
 
+    def test_any_node_shows_lines_and_the_last_error(self):
+        two = self.fleet.join("two", self.node)
+        self.node.add("job", "--spread", "all", "--shell", "true",
+                      "--stream", "if [ $KATYDID_NODE = two ]; then seq 3; else echo E40301 >&2; fi; sleep 999")
+
+        def streams():
+            return [(of["node"], of["line_count"], bool(of["last_line_at"]), of["last_error"])
+                    for of in self.node.ask("show", "job").get("streams", [])]
+
+        fleet.wait_until(lambda: streams() == [("one", 0, False, "E40301"), ("two", 3, True, None)], 30, "both nodes have reported")
+        for words in ["show", "job"], ["doctor"], ["--json", "doctor", "job"]:
+            self.assertIn("E40301", two.run(*words, status=None).stdout)
+
     def test_a_webhook_beside_the_stream(self):
         self.add("job", f"echo before; until [ -e {self.gate} ]; do sleep 0.1; done; echo after; sleep 999", shell=self.record)
         self.expect(["before"])

@@ -100,6 +100,7 @@ class Work(fleet_case.FleetCase):
         tab.page("selectOption", "[aria-label='Kind of trigger']", "stream")
         self.fill(args="the door", stream="echo opened; sleep 600")
         self.save("bridge")
+        tab.wait("dl", "nas: 1 line since")
         tab.page("click", "td.when a")
         tab.wait(".log", "the door opened")
 

@@ -148,6 +148,15 @@ static void print_owners(const struct control_job *row)
                replicas[0] ? " (history on " : "", replicas, replicas[0] ? ")" : "");
 }
 
+static void print_stream(const struct display *display, const struct control_stream *stream)
+{
+    wrap_field("stream    ", "on %s: %s", stream->node,
+               job_view_describe_lines(stream, display->zone.zone, display->now_ms).text);
+    if (stream->last_error_ms)
+        wrap_field("          ", "standard error, %s: %s", time_of(display, stream->last_error_ms).text,
+                   stream->last_error);
+}
+
 static int print_job(const struct display *display)
 {
     const struct control_job *row = display->view->row;
@@ -167,6 +176,8 @@ static int print_job(const struct display *display)
                    row->running ? "; running now" : "");
     if (row->retry_ms)
         wrap_field("retry     ", "pending, at %s", time_of(display, row->retry_ms).text);
+    for (size_t i = 0; i < row->stream_count; i++)
+        print_stream(display, &row->streams[i]);
     print_signature(display);
     if (row->problem[0])
         wrap_field("problem   ", "%s", reason_text(row->problem).text);
