@@ -15,7 +15,7 @@ const TRIGGERS = [
     { key: "after", short: "jobs", type: "words", label: "After jobs", hint: "names, separated by commas" },
     { key: "event", short: "name", label: "Event", hint: "like deploy or usb/*" },
     { key: "file", short: "path", label: "File change", hint: "a file or directory" },
-    { key: "stream", label: "Stream", hint: "a command; each line starts a run" },
+    { key: "stream", short: "command", label: "Stream", hint: "a command; each line starts a run" },
     { key: "restart", label: "Restart", initial: "always", hint: "always" },
 ];
 const COMMANDS = [

@@ -250,8 +250,9 @@ static void definition_check_command(struct codec *codec, const struct definitio
 bool definition_needs_deliveries(const struct definition *definition)
 {
     const struct definition_webhook *webhook = &definition->webhook;
+    const struct definition_trigger *stream = definition_find_stream(definition);
     return definition->rate > LIMIT_RATE_MAX || webhook->secret[0] || webhook->id || webhook->filters ||
-           webhook->allows_get;
+           webhook->allows_get || (stream && (stream->quiet_ms || stream->throttle_ms));
 }
 
 // Writes the settings that 1.0 would reject or ignore in such a way that it stores the job but does not run

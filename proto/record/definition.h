@@ -105,7 +105,7 @@ struct definition_trigger {
     char node[NAME_SIZE];
     // For event and file triggers: fire only after this long without further events (debouncing)
     uint64_t quiet_ms;
-    uint64_t throttle_ms; // for event and file triggers: minimum interval between runs
+    uint64_t throttle_ms; // for event, stream and file triggers: minimum interval between runs
     const char *path;     // for file triggers: absolute path to watch
     // For file, membership and alert triggers: bit set of the kinds of change to react to; never empty
     uint32_t changes;

@@ -155,6 +155,8 @@ void trigger_view_explain(const struct definition *definition, size_t index, con
         return;
     case DEFINITION_STREAM:
         phrase_add(&phrase, "for each line that its stream command prints");
+        add_duration(&phrase, ", after a quiet period of ", trigger->quiet_ms);
+        add_duration(&phrase, ", at most once every ", trigger->throttle_ms);
         return;
     case DEFINITION_FILE:
         explain_file(trigger, &phrase);

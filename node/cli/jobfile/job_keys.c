@@ -182,10 +182,10 @@ const struct job_key job_keys[] = {
      .read = job_trigger_read_source, .print = job_trigger_print_source},
 #define RATE_LIMITS(key) \
     {key, "quiet_for", TRIGGER(SPAN, quiet_ms, ANY_SPAN), \
-     OPTION("quiet-for", "DUR", "debounce events or file changes: run after this long without a new one", \
-            .default_text = "none for events, 1s for files")}, \
+     OPTION("quiet-for", "DUR", "debounce events, lines or file changes: run after this long without a new one", \
+            .default_text = "1s for files, otherwise none")}, \
     {key, "throttle", TRIGGER(SPAN, throttle_ms, ANY_SPAN), \
-     OPTION("throttle", "DUR", "start at most one run in this period for events or file changes")}
+     OPTION("throttle", "DUR", "start at most one run in this period for events, lines or file changes")}
     RATE_LIMITS("event"),
     {"file", "path", TRIGGER(PATH, path, 0),
      OPTION("file", "PATH", "run when this file, or a file in this directory, changes"),
@@ -239,10 +239,11 @@ const struct job_key job_keys[] = {
      NO_OPTION("how long a node must be offline, or a job blocked, before an alert", .default_text = "10m"),
      JOB_KEY_STORES_DEFAULT},
 
-    {"stream", NULL, TRIGGER(TEXT, command, LIMIT_TEXT_SIZE_MAX),
+    {"stream", "command", TRIGGER(TEXT, command, LIMIT_TEXT_SIZE_MAX),
      OPTION("stream", "COMMAND", "keep this /bin/sh command line running, and run the job for each line that it "
             "prints, with the line in KATYDID_EVENT_DATA", .heading = "Streams and services"),
-     .trigger = DEFINITION_STREAM},
+     JOB_KEY_REQUIRED | JOB_KEY_SHORT, DEFINITION_STREAM},
+    RATE_LIMITS("stream"),
     {"restart", NULL, TYPE(TEXT, 0),
      OPTION("restart", "always", "keep the job running: start it now and whenever it ends, with backoff and "
             "without a default time limit"),

@@ -5,6 +5,7 @@ import pathlib
 import fleet
 import fleet_case
 import processes
+import released
 import webhook
 
 USER = "nobody" if os.geteuid() == 0 else fleet.USER[1]
@@ -172,6 +173,21 @@ class Streams(fleet_case.FleetCase):
         self.expect(["before", "posted", "after"])
         self.node.run("apply", "-", "--dry-run", "--exit-code", stdin=self.node.run("export").stdout)
         self.assertIn("stream triggers", self.node.run("set", "job", "--at-most-once", status=2).stderr)
+
+    def test_debounce_and_throttle(self):
+        self.add("quiet", "seq 20; sleep 999", "--quiet-for", "2s", shell=self.record)
+        self.expect([20])
+        self.add("throttled", "seq 20; sleep 999", "--throttle", "1h", shell=self.record)
+        fleet.wait_until(lambda: self.count("throttled", "skipped"), 30, "lines are skipped")
+        self.expect([20, 1])
+        self.node.run("apply", "-", "--dry-run", "--exit-code", stdin=self.node.run("export").stdout)
+
+    def test_version_1_0_does_not_run_a_debounced_stream(self):
+        old = self.fleet.join("old", self.node, binary=released.binary("1.0.0"))
+        self.node.add("job", "--node", "old", "--stream", "seq 3; sleep 999", "--quiet-for", "1s", "--shell", self.record)
+        for node in old, self.node:
+            fleet.wait_until(lambda: "deliveries" in node.run("--json", "status", status=None).stdout, 30, "the feature is named")
+        self.expect([])
 
     def test_retry_and_downstream_job(self):
         self.node.add("next", "--after", "job", "--shell", f"echo next >> {self.seen}")
