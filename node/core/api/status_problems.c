@@ -21,6 +21,7 @@
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/net.h"
 #include "node/core/triggers/interval_fill_in.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -335,6 +336,20 @@ static void report_key(const struct api *api, const struct share_table *table, c
     problem_add(found, problem_about(CONTROL_OF_OPERATOR, name), share_explain(table, "key", name));
 }
 
+static void find_full_inboxes(const struct deliveries *deliveries, struct problem_list *found)
+{
+    static const struct share_table DISK = {
+        .name = "the disk for waiting requests",
+        .remedy = "let the job catch up, `katydid cancel` them, or raise `agent --store-size`"};
+    for (size_t i = 0; i < deliveries->count; i++) {
+        const struct inbox *inbox = deliveries->items[i];
+        if (inbox->id.source != INBOX_STREAM && inbox->held.count && inbox_job(inbox) &&
+            inbox_used_bytes(inbox) >= inbox_share_bytes(inbox))
+            problem_add(found, problem_about(CONTROL_OF_JOB, inbox->id.job),
+                        share_explain(&DISK, "webhook", name_short_job(inbox->id.job)));
+    }
+}
+
 static void find_full_keys(const struct api *api, struct problem_list *found)
 {
     const struct table_shares *jobs = &api->self->table.shares;
@@ -363,6 +378,7 @@ static void find_full_shares(const struct api *api, struct problem_list *found)
 {
     const struct event_set *events = &api->self->events;
     find_full_keys(api, found);
+    find_full_inboxes(&api->ingest->sources->deliveries, found);
     for (size_t i = 0; i < events->shares.count; i++) {
         const struct share_owner *owner = &events->shares.items[i].owner;
         if (!event_set_is_used_up(events, owner))

@@ -11,7 +11,6 @@
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/run_version.h"
 #include "node/core/run/local_runs.h"
-#include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -390,7 +389,7 @@ static bool examine(struct schedule *schedule, struct inbox *inbox, struct job *
     return true;
 }
 
-void delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox)
+bool delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox)
 {
     CLEANUP(range_set_deinit) struct range_set finished = {0};
     struct inbox_runs *runs = &inbox->runs;
@@ -400,11 +399,11 @@ void delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox)
     bool needs_recovery = runs->is_recovering, needs_rewind = false;
     if (!job || !runs->count) {
         delivery_runs_deinit(inbox);
-        return;
+        return false;
     }
     inbox_wake_lazy(inbox, now_ms < runs->sweep_ms ? runs->sweep_ms : now_ms + SWEEP_MS);
     if (now_ms < runs->sweep_ms)
-        return;
+        return false;
     runs->sweep_ms = now_ms + SWEEP_MS;
     for (size_t i = 0; i < runs->count; i++) {
         struct delivery_run *run = &runs->items[i];
@@ -424,10 +423,5 @@ void delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox)
     if (needs_rewind)
         backlog_note_stored(&schedule->backlogs, job, inbox_lane(inbox));
     runs->is_recovering &= !needs_recovery;
-    if (!needs_recovery || job->ownership.role != OWNER_STATE_OWNER)
-        return;
-    for (size_t i = 0; i < job->attempts.count; i++)
-        recovery_of_due(schedule, job, &job->attempts.items[i]);
-    schedule_job(schedule, job);
-    backlog_wake(&schedule->backlogs, job, 0);
+    return needs_recovery;
 }

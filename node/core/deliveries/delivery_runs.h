@@ -27,8 +27,9 @@ void delivery_runs_send(struct schedule *schedule, const struct job *job, const 
 void delivery_runs_receive(struct inbox *inbox, const struct node_id *from,
                            struct bytes records); // INBOX_CAUSE
 
-// Finishes and unpins the deliveries whose runs have ended.
-void delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox);
+// Finishes and unpins the deliveries whose runs have ended. Returns true if runs that waited for theirs can
+// be recovered now.
+bool delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox);
 void delivery_runs_deinit(struct inbox *inbox);
 
 #endif

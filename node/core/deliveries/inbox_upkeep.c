@@ -9,6 +9,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -184,6 +185,14 @@ static void update_lane(struct inbox *inbox, struct job *job)
         backlog_wake(backlogs, job, 1);
 }
 
+static void recover_runs(struct schedule *schedule, struct job *job)
+{
+    for (size_t i = 0; i < job->attempts.count; i++)
+        recovery_of_due(schedule, job, &job->attempts.items[i]);
+    schedule_job(schedule, job);
+    backlog_wake(&schedule->backlogs, job, 0);
+}
+
 static void maintain(void *schedule, struct timeout *timer)
 {
     struct inbox *inbox = CONTAINER_OF(timer, struct inbox, timer);
@@ -195,7 +204,8 @@ static void maintain(void *schedule, struct timeout *timer)
     }
     inbox->runs.is_listed = job != NULL;
     inbox_arrivals_advance(inbox);
-    delivery_runs_sweep(schedule, inbox);
+    if (delivery_runs_sweep(schedule, inbox) && job && job->ownership.role == OWNER_STATE_OWNER)
+        recover_runs(schedule, job);
     const bool is_abandoned = abandon_orphans(inbox);
     inbox->runs.was_wanted &= !is_abandoned;
     if (!job && is_abandoned && !inbox->arrivals.count && !inbox->read_count) {

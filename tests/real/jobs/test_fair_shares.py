@@ -30,9 +30,10 @@ class Shares(fleet_case.FleetCase):
         self.apply([f"note: x, env: {{A: x{os.urandom(10000).hex()}}}" for _ in range(20)])
         flooded, = self.node.run("hook", "add", "lab/j0", *self.guest).stdout.split()
         calm, = self.node.run("hook", "add", "audit").stdout.split()
-        answers = [post(flooded, "x" * 4096) for _ in range(18)]
+        self.node.run("pause", "lab/j0")  # a request takes space only until its run has ended
+        answers = [post(flooded, "x" * 4096) for _ in range(30)]
         self.assertEqual([answers[0], answers[-1]], [(202, "accepted"), (429, "too_many_events")])
-        self.expect("webhook lab/j0", "unexpired events")
+        self.expect("webhook lab/j0", "the disk")
         self.assertEqual(len(self.node.ended("audit", "ok")), 1)
         self.assertEqual(post(calm, "x"), (202, "accepted"))
         self.node.run("rm", "lab/j0")

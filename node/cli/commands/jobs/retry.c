@@ -195,8 +195,8 @@ static int copy_event(struct repeat *repeat, struct bytes record)
     repeat->request.payload_bytes = event.payload.size_bytes;
     repeat->request.data = event.payload.size_bytes ? bytes_of(&repeat->payload, HASH_SIZE) : event.data;
     if (!hash_is_zero(&event.seal)) {
-        repeat->targets[0] = envelope.signer;
-        repeat->target_count = 1;
+        repeat->target_count = 0;
+        *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = envelope.signer;
     }
     return COMMAND_DONE;
 }
