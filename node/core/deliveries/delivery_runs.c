@@ -329,6 +329,17 @@ bool delivery_runs_await(struct schedule *schedule, struct job *job, const struc
     return inbox->runs.is_recovering; // all wait for the last, which keeps their order
 }
 
+bool delivery_runs_are_awaited(const struct schedule *schedule, const struct job *job)
+{
+    const struct deliveries *deliveries = &schedule->sources->deliveries;
+    for (enum inbox_source source = 0; deliveries->count && source < INBOX_SOURCE_COUNT; source++) {
+        const struct inbox *inbox = inbox_find(deliveries, inbox_id_of(job, source));
+        if (inbox && inbox->runs.is_recovering)
+            return true;
+    }
+    return false;
+}
+
 void delivery_runs_load(struct deliveries *deliveries, struct bytes encoded)
 {
     struct backlog_row row;
@@ -399,7 +410,7 @@ bool delivery_runs_sweep(struct schedule *schedule, struct inbox *inbox)
     bool needs_recovery = runs->is_recovering, needs_rewind = false;
     if (!job || !runs->count) {
         delivery_runs_deinit(inbox);
-        return false;
+        return needs_recovery;
     }
     inbox_wake_lazy(inbox, now_ms < runs->sweep_ms ? runs->sweep_ms : now_ms + SWEEP_MS);
     if (now_ms < runs->sweep_ms)

@@ -18,6 +18,8 @@ extern const struct backlog_source DELIVERY_RUNS_SOURCE;
 // recovery_of_due() is called when that has ended.
 bool delivery_runs_await(struct schedule *schedule, struct job *job, const struct attempts_row *row);
 
+// Returns true while some run of the job waits for that. Its place among the others is then unknown.
+bool delivery_runs_are_awaited(const struct schedule *schedule, const struct job *job);
 // Pins the value of DELIVERY_CLAIMED_META, for the result of a run that this process inherits.
 void delivery_runs_load(struct deliveries *deliveries, struct bytes encoded);
 

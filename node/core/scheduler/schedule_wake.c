@@ -2,6 +2,7 @@
 
 #include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/deliveries/delivery_runs.h"
 #include "node/core/event.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/fixed_delay.h"
@@ -197,6 +198,8 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
         return !run_version_init(&version, schedule->jobs, job, &pending->key, pending->attempt) ||
                job->run_count + job->pending.queued_count < local_run_limit(version.definition);
     }
+    if (pending->progress.caused_ms && delivery_runs_are_awaited(schedule, job))
+        return false;
     const uint32_t limit = MAX_OF(jobs_definition(schedule->jobs, job)->max_parallel, 1u);
     return (attempt_awaits_votes(&pending->progress) || !is_preceded(schedule, job, pending)) &&
            !follows_vote(job, pending) &&

@@ -25,13 +25,13 @@ static bool denies_success(const struct sim *sim, const struct event_row *row, c
 }
 
 // Looks at each record as it is written, because a wrong one would be pruned too.
-static void on_write(struct sim_witness *witness, const struct sim_node *node,
-                     const struct effect_write *write)
+void aging_on_write(struct sim_witness *witness, const struct sim_node *node,
+                    const struct effect_write *write)
 {
     (void)witness;
     struct sim *sim = node->sim;
     struct buffer copy = {0};
-    if (write->kind != EFFECT_WRITE_LEDGER)
+    if (write->kind != EFFECT_WRITE_LEDGER || !aging_applies(sim))
         return;
     buffer_add(&copy, write->envelope.data, write->envelope.size);
     struct decoded_record *record = decoded_record_new(&copy, &write->record);
@@ -66,7 +66,6 @@ void aging_begin(struct sim *sim)
         return;
     for (size_t i = 0; i < sim->node_count; i++)
         sim->nodes[i]->disk.prunes = true;
-    sim->witness->on_write = on_write;
 }
 
 // Only the boots and member changes that aging_play() causes may start a run.

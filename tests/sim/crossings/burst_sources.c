@@ -1,6 +1,7 @@
 // burst_sources.c - makes the causes of a burst run, and recognizes them in the commands that start.
 #include "node/core/core_state.h"
 #include "node/ledger/boot_cause.h"
+#include "tests/sim/crossings/aging.h"
 #include "tests/sim/crossings/burst_world.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_client.h"
@@ -106,6 +107,7 @@ static void on_write(struct sim_witness *witness, const struct sim_node *node,
 {
     struct burst_world *world = CONTAINER_OF(witness, struct burst_world, witness);
     struct backlog_row row;
+    aging_on_write(witness, node, write);
     if (world->trigger == BY_WEBHOOK && node->index == BURST_SOURCE_NODE &&
         write->kind == EFFECT_WRITE_BACKLOG && backlog_row_decode(write->value, &row) &&
         row.kind == BACKLOG_DELIVERY && !find_source(world, &row.key.cause))

@@ -290,6 +290,7 @@ struct sim_world_result crossing_run(uint64_t seed)
     world->has_brief_events = seed % LASTING_EVENT_SEEDS != 0;
     crossing_witness_init(world);
     aging_begin(world->sim);
+    world->sim->witness->on_write = aging_on_write;
     play(world);
     if (!world->sim->failure[0])
         crossing_check(world, pick_node(world));
