@@ -5,6 +5,7 @@
 #include "node/core/clock/clock_trust.h"
 #include "node/core/clone/clone_detection.h"
 #include "node/core/clone/clone_state.h"
+#include "node/core/content/content_clients.h"
 #include "node/core/core_state.h"
 #include "node/core/deliveries/delivery_runs.h"
 #include "node/core/deliveries/inbox_arrivals.h"
@@ -365,6 +366,7 @@ static void handle_stored(struct core *core, uint64_t ticket)
     api_settled(&core->api);
     runs_settled(&core->runs);
     content_settled(&core->ledger.contents);
+    content_clients_settled(&core->ledger.contents);
     replication_settled(&core->ledger);
     takeover_settled(&core->takeovers);
     inbox_arrivals_on_stored(&core->sources.deliveries);
@@ -465,6 +467,7 @@ static void handle_event(struct core *core, const struct event *event)
         return;
     case EVENT_CONTROL_CLOSED:
         answer_drop_client(&core->answers, event->is.control.client);
+        content_clients_on_closed(&core->ledger.contents, event->is.control.client);
         return;
     case EVENT_DATAGRAM:
         if (core->self.is_loaded)

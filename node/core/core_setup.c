@@ -5,6 +5,8 @@
 #include "crdt/event_set.h"
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
+#include "node/core/content/content_clients.h"
+#include "node/core/content/swarm.h"
 #include "node/core/core_state.h"
 #include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/handlers/membership_change.h"
@@ -94,6 +96,8 @@ void core_free(struct core *core)
     replication_deinit(&core->ledger.replication);
     anti_entropy_deinit(&core->ledger.anti_entropy);
     catch_up_deinit(&core->ledger.catch_up);
+    content_clients_deinit(&core->ledger.contents);
+    swarm_deinit(&core->ledger.contents);
     content_deinit(&core->ledger.contents);
     provisional_deinit(&core->ledger.provisional);
     peer_query_deinit(&core->ingest);

@@ -51,6 +51,10 @@ enum effect_write_kind {
     EFFECT_WRITE_TOMBSTONE,  // store the tombstone in `value` (ledger/join_tombstone.h)
     EFFECT_WRITE_DELIVERIES, // gives the span in `value` its new state (ledger/delivery_row.h)
     EFFECT_WRITE_CHUNK,      // store `value`, whose hash is `record`, as a part of `content` of `job`
+    // Gives `content` of `job`, which has `size_bytes`, a share of the budget for files, if it fits. `signer`
+    // is the key that has attached it, or zero.
+    EFFECT_WRITE_CONTENT,
+    EFFECT_WRITE_CONTENT_COMPLETE, // notes that all chunks of `content` of `job` are stored
 };
 
 // What happens to a write when the disk is full: EFFECT_WRITE_MAY is refused immediately, while
@@ -75,6 +79,7 @@ struct effect_write {
     bool can_wait;       // peers also have the record, so the write may be batched for seconds
     struct event_log_entry log_entry;
     struct hash content;
+    uint64_t size_bytes;
     struct effect_extent { // set by the store, in place of `value`, once a chunk is in a file
         uint32_t pack, offset, size;
     } extent;
@@ -134,10 +139,16 @@ enum effect_query_kind {
     // delivery id `ids` and the Unix time `until_ms`. It goes by the runs of `target`, or with `failed` by
     // the worst task.
     EFFECT_QUERY_DELIVERY_ID,
-    // Returns one list: the chunk of `job` whose hash is `cause`, not verified. It is empty only if no such
-    // chunk was stored.
+    // Returns one list: the packed chunk of `job` whose hash is `cause`, not verified. It is empty only if no
+    // such chunk was stored. `ids` is the hash of its content. The chunks that the key `target` has attached
+    // to other jobs count too.
     EFFECT_QUERY_CHUNK,
+    // Returns one list: the enum effect_content_state of the content `cause` of `job` as a byte, and for each
+    // hash in `ids` a byte that says whether that chunk is stored for it.
+    EFFECT_QUERY_CONTENT,
 };
+
+enum effect_content_state { EFFECT_CONTENT_ABSENT, EFFECT_CONTENT_RESERVED, EFFECT_CONTENT_COMPLETE };
 
 struct effect_query {
     uint64_t query; // nonzero query id chosen by the caller

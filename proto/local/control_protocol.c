@@ -8,7 +8,12 @@
 #include "proto/record/task_list.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_DATA),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_CONTENT),
+    CODEC_NUMBER(800, struct control_request, action, 0, CONTROL_CONTENT_READ),
+    CODEC_ID_OR_ZERO(801, struct control_request, content.hash),
+    CODEC_NUMBER(802, struct control_request, content.size_bytes, 0, CONTENT_SIZE_MAX),
+    CODEC_ID_OR_ZERO(803, struct control_request, part.hash),
+    CODEC_NUMBER(804, struct control_request, part.size_bytes, 0, CONTENT_SIZE_MAX),
     CODEC_JOB_TEXT(2, struct control_request, job),
     CODEC_TEXT(3, struct control_request, run, LIMIT_TEXT_SIZE_MAX),
     CODEC_BLOBS(4, struct control_request, records, record_count, CONTROL_RECORD_COUNT_MAX,
@@ -202,6 +207,8 @@ static const struct codec_field JOB_FIELDS[] = {
 };
 
 static const struct codec_field RUN_FIELDS[] = {
+    CODEC_ID_OR_ZERO(800, struct control_run, files.hash),
+    CODEC_NUMBER(801, struct control_run, files.size_bytes, 0, CONTENT_SIZE_MAX),
     CODEC_JOB_TEXT(1, struct control_run, job),
     CODEC_ID_OR_ZERO(2, struct control_run, run),
     CODEC_ANY(3, struct control_run, due_ms),
@@ -616,6 +623,7 @@ bool control_is_unprivileged(enum control_request_kind kind)
     case CONTROL_RUNS:
     case CONTROL_LOGS:
     case CONTROL_DATA:
+    case CONTROL_CONTENT:
     case CONTROL_WHY:
     case CONTROL_OWNER:
     case CONTROL_WAIT:

@@ -98,6 +98,28 @@ enum control_request_kind {
     // Returns the data of the event or run request of a run of `job`, in pieces (reply.log). `run` is the
     // run's cause.
     CONTROL_DATA,
+    CONTROL_CONTENT, // does `action` with the `content` of `job`; ends with an enum control_content_status
+};
+
+enum control_content_action {
+    CONTROL_CONTENT_RESERVE, // reserves space, and lets this connection write
+    CONTROL_CONTENT_WRITE,   // stores the chunks in `records`; a manifest must follow all that it lists
+    // Completes this node's copy, asking the node named `node` first. Reports the bytes that it has as
+    // reply.log.offset.
+    CONTROL_CONTENT_FETCH,
+    CONTROL_CONTENT_REPLICATE, // like a fetch, and then waits for the online replicas, of which it reports
+                               // the slowest
+    CONTROL_CONTENT_READ, // returns `part` (reply.log): the bytes of a piece, or the manifest of anything
+                          // larger
+};
+
+enum control_content_status {
+    CONTROL_CONTENT_OK,
+    CONTROL_CONTENT_INTERRUPTED, // the agent has restarted; begin again
+    CONTROL_CONTENT_INVALID,
+    CONTROL_CONTENT_MISSING, // no node has an intact copy
+    CONTROL_CONTENT_NO_SPACE,
+    CONTROL_CONTENT_UNREACHABLE,
 };
 
 // Returns true if users in the Unix group given by the agent's --group option may make this request. They may
@@ -126,6 +148,8 @@ struct control_request {
     // CONTROL_STATUS omits the table digest. CONTROL_JOBS may omit all jobs but the unhealthy, the retrying
     // and the CONTROL_OVERVIEW_NEXT_COUNT that are due next.
     bool overview;
+    enum control_content_action action;
+    struct content_ref content, part;
     bool tasks, chunks;
     uint32_t task;
     uint32_t submission, first_task, last_task; // for CONTROL_BATCHES: count and list only these; 0 for any
@@ -316,6 +340,8 @@ struct control_job {
 
 // One row of a job's history: a run, a due time without a run, or several consecutive due times.
 struct control_run {
+    struct content_ref files; // what the run has collected
+
     const char *job;
     struct run_id run;
     bool has_run;

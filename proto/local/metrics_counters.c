@@ -89,6 +89,7 @@ enum metrics_class metrics_class_of(uint8_t message_type)
     case MESSAGE_INBOX:
     case MESSAGE_CHUNK_WANT:
     case MESSAGE_CHUNK:
+    case MESSAGE_CHUNK_MAP:
         return METRICS_LEDGER;
     case MESSAGE_OFFER:
     case MESSAGE_MISSING:

@@ -10,9 +10,13 @@ static void head_layout(struct wire *wire, struct chunk_message *message)
 {
     WIRE_NUMBER(wire, message->number, 8);
     wire_full_name(wire, message->job);
+    WIRE_BYTES(wire, message->content.b);
     WIRE_BYTES(wire, message->hash.b);
+    WIRE_NUMBER(wire, message->offset, 2);
+    WIRE_NUMBER(wire, message->size, 2);
+    WIRE_NUMBER(wire, message->disk_ms, 2);
     WIRE_NUMBER(wire, message->data.size, 2);
-    wire_check(wire, message->data.size <= CONTENT_CHUNK_SIZE_MAX);
+    wire_check(wire, message->data.size <= message->size && message->size <= CONTENT_PACKED_SIZE_MAX);
 }
 
 bool chunk_message_decode(struct bytes body, struct chunk_message *ret)
@@ -30,4 +34,39 @@ void chunk_message_encode(const struct chunk_message *message, struct buffer *ou
     struct chunk_message copy = *message;
     head_layout(&wire, &copy);
     buffer_add(out, message->data.data, message->data.size);
+}
+
+static void map_layout(struct wire *wire, struct chunk_map *map)
+{
+    WIRE_NUMBER(wire, map->kind, 1);
+    WIRE_NUMBER(wire, map->state, 1);
+    wire_full_name(wire, map->job);
+    WIRE_BYTES(wire, map->content.hash.b);
+    WIRE_NUMBER(wire, map->content.size_bytes, 8);
+    WIRE_NUMBER(wire, map->held_bytes, 8);
+    WIRE_NUMBER(wire, map->pending_count, 1);
+    for (size_t i = 0; i < map->pending_count && i < COUNT_OF(map->pending); i++)
+        WIRE_NUMBER(wire, map->pending[i], 4);
+    WIRE_NUMBER(wire, map->bitmap.size, 2);
+    wire_check(wire, map->kind <= CHUNK_MAP_OFFER && map->state <= CHUNK_MAP_FAILED &&
+                         map->pending_count <= COUNT_OF(map->pending));
+    wire_check(wire, map->content.size_bytes && map->content.size_bytes <= CONTENT_SIZE_MAX &&
+                         map->held_bytes <= map->content.size_bytes);
+}
+
+bool chunk_map_decode(struct bytes body, struct chunk_map *ret)
+{
+    struct wire wire = wire_reading(body);
+    *ret = (struct chunk_map){0};
+    map_layout(&wire, ret);
+    ret->bitmap = reader_bytes(&wire.reader, ret->bitmap.size);
+    return wire_is_valid(&wire);
+}
+
+void chunk_map_encode(const struct chunk_map *map, struct buffer *out)
+{
+    struct wire wire = wire_writing(out);
+    struct chunk_map copy = *map;
+    map_layout(&wire, &copy);
+    buffer_add(out, map->bitmap.data, map->bitmap.size);
 }

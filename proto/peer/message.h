@@ -99,6 +99,7 @@ enum message_type {
     MESSAGE_INBOX,      // since 1.1 (proto/peer/inbox_message.h)
     MESSAGE_CHUNK_WANT, // since 1.1, like its reply (proto/peer/chunk_message.h)
     MESSAGE_CHUNK,
+    MESSAGE_CHUNK_MAP,
     MESSAGE_TYPE_COUNT,
 };
 

@@ -255,21 +255,44 @@ bool definition_needs_deliveries(const struct definition *definition)
            webhook->allows_get || (stream && (stream->quiet_ms || stream->throttle_ms));
 }
 
+bool definition_has_files(const struct definition *definition)
+{
+    const struct definition_files *files = &definition->files;
+    return files->attached.size_bytes || files->collect_count || files->takes_upstream;
+}
+
+static const struct {
+    char name[NAME_SIZE];
+    bool (*applies)(const struct definition *definition);
+} DERIVED_NEEDS[] = {{FEATURES_DELIVERIES, definition_needs_deliveries},
+                     {FEATURES_FILES, definition_has_files}};
+
+// Returns the bit of the feature's index in DERIVED_NEEDS, or 0.
+static unsigned derived_bit(const char *feature)
+{
+    for (size_t i = 0; i < COUNT_OF(DERIVED_NEEDS); i++)
+        if (strcmp(feature, DERIVED_NEEDS[i].name) == 0)
+            return 1U << i;
+    return 0;
+}
+
 // Writes the settings that 1.0 would reject or ignore in such a way that it stores the job but does not run
 // it.
 static void definition_write_needs(const void *in, struct arena *scratch, void *message)
 {
-    static uint8_t feature[] = FEATURES_DELIVERIES;
     const struct definition *definition = in;
     Katydid__Definition__Definition *out = message;
 
-    ProtobufCBinaryData *needs = arena_alloc(scratch, definition->need_count + 1, sizeof *needs);
+    ProtobufCBinaryData *needs =
+        arena_alloc(scratch, definition->need_count + COUNT_OF(DERIVED_NEEDS), sizeof *needs);
     out->n_needs = 0;
     for (size_t i = 0; i < definition->need_count; i++)
-        if (strcmp(definition->needs[i], FEATURES_DELIVERIES) != 0)
+        if (!derived_bit(definition->needs[i]))
             needs[out->n_needs++] = out->needs[i];
-    if (definition_needs_deliveries(definition))
-        needs[out->n_needs++] = (ProtobufCBinaryData){sizeof feature - 1, feature};
+    for (size_t i = 0; i < COUNT_OF(DERIVED_NEEDS); i++)
+        if (DERIVED_NEEDS[i].applies(definition)) // dropping const is safe, because packing only reads
+            needs[out->n_needs++] = (ProtobufCBinaryData){strlen(DERIVED_NEEDS[i].name),
+                                                          (uint8_t *)(uintptr_t)DERIVED_NEEDS[i].name};
     out->needs = needs;
     if (definition->rate > LIMIT_RATE_MAX) {
         out->high_rate = definition->rate;
@@ -280,15 +303,16 @@ static void definition_write_needs(const void *in, struct arena *scratch, void *
 static void definition_read_needs(struct codec *codec, struct definition *definition)
 {
     const Katydid__Definition__Definition *message = codec->message;
-    bool is_listed = false;
+    unsigned listed = 0;
     codec_check(codec, definition->rate <= LIMIT_RATE_MAX);
     if (message->high_rate > LIMIT_RATE_MAX)
         definition->rate = message->high_rate;
     for (size_t i = 0; i < definition->need_count; i++) {
         codec_check(codec, name_is_valid(bytes_of_text(definition->needs[i])));
-        is_listed |= strcmp(definition->needs[i], FEATURES_DELIVERIES) == 0;
+        listed |= derived_bit(definition->needs[i]);
     }
-    codec_check(codec, is_listed || !definition_needs_deliveries(definition));
+    for (size_t i = 0; i < COUNT_OF(DERIVED_NEEDS); i++)
+        codec_check(codec, (listed >> i & 1) || !DERIVED_NEEDS[i].applies(definition));
 }
 
 static void definition_check(struct codec *codec, void *out)
@@ -377,6 +401,13 @@ static const struct codec_field FIELDS[] = {
     CODEC_TEXT_OR_NULL(35, struct definition, standard_input, LIMIT_DEFINITION_SIZE_MAX),
     CODEC_ANY(39, struct definition, event_input),
     CODEC_BYTES(680, struct definition, binary_input, LIMIT_DEFINITION_SIZE_MAX),
+    CODEC_ID_OR_ZERO(800, struct definition, files.attached.hash),
+    CODEC_NUMBER(801, struct definition, files.attached.size_bytes, 0, CONTENT_SIZE_MAX),
+    CODEC_TEXTS(802, struct definition, files.sources, files.source_count, DEFINITION_PATH_COUNT_MAX,
+                LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXTS(803, struct definition, files.collect, files.collect_count, DEFINITION_PATH_COUNT_MAX,
+                LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(804, struct definition, files.takes_upstream),
 
     CODEC_PARTS(40, struct definition, blackouts, blackout_count, LIMIT_BLACKOUT_COUNT_MAX,
                 struct definition_blackout, &BLACKOUT),

@@ -8,6 +8,7 @@
 
 #include "proto/record/authority_records.h"
 #include "proto/record/conditions_format.h"
+#include "proto/record/content_ref.h"
 #include "proto/record/definition_options.h"
 #include "proto/record/resources.h"
 #include "proto/record/spread_settings.h"
@@ -189,6 +190,17 @@ struct definition_replaced { // an earlier version of a job
     int64_t until_ms; // wall time of the edit that replaced it
 };
 
+enum { DEFINITION_PATH_COUNT_MAX = 64 };
+
+struct definition_files {        // a job with any of these needs FEATURES_FILES, which the encoder lists
+    struct content_ref attached; // an archive, which is unpacked in $KATYDID_FILES
+    const char *const *sources;  // the paths that it was made of, for people and job files
+    size_t source_count;
+    const char *const *collect; // glob patterns of the files to keep after each run
+    size_t collect_count;
+    bool takes_upstream; // the files collected by the upstream runs are unpacked too
+};
+
 struct definition {
     char namespace_name[NAME_SIZE];
     char name[NAME_SIZE];
@@ -245,6 +257,7 @@ struct definition {
     // Data for stdin that is not text, instead of the two above. Only a transient job can have it, since job
     // files cannot express it. `needs` then lists FEATURES_BINARY_STDIN.
     struct bytes binary_input;
+    struct definition_files files;
 
     struct conditions when;
     struct labels where;
@@ -284,6 +297,7 @@ const char *definition_find_unmet_need(const struct definition *definition);
 // Returns true if the job has a setting that came with FEATURES_DELIVERIES. The encoder lists that feature in
 // `needs` exactly then.
 bool definition_needs_deliveries(const struct definition *definition);
+bool definition_has_files(const struct definition *definition); // the same for FEATURES_FILES
 // Returns true if the job has `restart: always` (node/core/job/services.h).
 bool definition_is_service(const struct definition *definition);
 // Returns the job's stream trigger, of which it has at most one, or NULL.

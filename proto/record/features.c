@@ -14,6 +14,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_SECRET_PAGES,
                                         FEATURES_VIEWS,
                                         FEATURES_DELIVERIES,
+                                        FEATURES_FILES,
 #ifdef KATYDID_TESTING
                                         "test-feature",
 #endif

@@ -319,6 +319,8 @@ static const struct codec_field RESULT_FIELDS[] = {
     CODEC_ID_OR_ZERO(510, struct ledger_result, root.request),
     CODEC_ANY(511, struct ledger_result, root.lineage),
     CODEC_BYTES(212, struct ledger_result, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
+    CODEC_ID_OR_ZERO(800, struct ledger_result, files.hash),
+    CODEC_NUMBER(801, struct ledger_result, files.size_bytes, 0, CONTENT_SIZE_MAX),
     CODEC_BYTES(220, struct ledger_result, values, LIMIT_VALUES_SIZE_MAX),
     CODEC_PART_OR_NONE(18, struct ledger_result, usage, &ledger_usage_record),
 };

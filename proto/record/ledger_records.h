@@ -8,6 +8,7 @@
 #define PROTO_RECORD_LEDGER_RECORDS_H
 
 #include "proto/record/authority_records.h"
+#include "proto/record/content_ref.h"
 
 enum {
     LEDGER_MALFORMED = 1,
@@ -130,9 +131,10 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     const char *reason;        // packed reason (proto/reason/reason.h), or ""
     int64_t started_ms;        // 0 if the command never started
     int64_t ended_ms;
-    int32_t exit_code;   // -1 if the command did not exit normally
-    int32_t signal;      // signal that ended the command, or 0
-    struct bytes values; // for downstream jobs (step_values.h); empty if the result covers several runs
+    int32_t exit_code;        // -1 if the command did not exit normally
+    int32_t signal;           // signal that ended the command, or 0
+    struct bytes values;      // for downstream jobs (step_values.h); empty if the result covers several runs
+    struct content_ref files; // the archive of what the run has collected
     // A copy of the event, run request or membership change that triggered the run, if that has data or did
     // not
     // succeed. The original expires, and `katydid why` and `retry` need it.

@@ -2,6 +2,7 @@
 
 #include "node/core/alerts/worker_health.h"
 #include "node/core/api/run_counter.h"
+#include "node/core/content/content_clients.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/ledger_apply.h"
@@ -12,6 +13,7 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/query/query_targets.h"
+#include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/webhooks.h"
 #include "node/ledger/history_page.h"
@@ -27,6 +29,11 @@ enum {
 };
 
 typedef void api_continue(struct api *api, struct answer *answer);
+
+static void start_content(struct api *api, uint64_t client, const struct control_request *request)
+{
+    content_clients_on_request(&api->ledger->contents, client, request);
+}
 
 // Handlers by request kind. If `start` sends a query, `finish` is called once all nodes have replied; without
 // a `finish` handler the request simply ends.
@@ -57,6 +64,7 @@ static const struct {
     [CONTROL_BATCHES] = {api_batches, api_batches_done},
     [CONTROL_METRICS] = {api_metrics, NULL},
     [CONTROL_DATA] = {api_data, api_data_done},
+    [CONTROL_CONTENT] = {start_content, NULL},
     [CONTROL_BACKUP] = {api_backup, NULL},
     [CONTROL_PREFLIGHT] = {api_preflight, NULL},
     [CONTROL_WATCH] = {api_watch, NULL},

@@ -71,14 +71,14 @@ static void reply_data(struct answers *answers, struct answer *answer, struct by
     answer_close(answers, answer, 0, "%s", "");
 }
 
-static void on_loaded(void *answers, uint64_t id, enum content_outcome outcome, struct bytes data)
+static void on_loaded(void *answers, const struct content_result *loaded)
 {
-    struct answer *answer = answer_find(answers, id);
+    struct answer *answer = answer_find(answers, loaded->id);
     if (!answer)
         return;
-    if (outcome == CONTENT_FOUND)
-        reply_data(answers, answer, data);
-    else if (outcome == CONTENT_MISSING)
+    if (loaded->outcome == CONTENT_FOUND)
+        reply_data(answers, answer, loaded->data);
+    else if (loaded->outcome == CONTENT_MISSING)
         answer_close(answers, answer, 1, "no node has the data of this run any more; send it again");
     else
         answer_close(answers, answer, 5,
@@ -89,8 +89,9 @@ void api_data_done(struct api *api, struct answer *answer)
 {
     CLEANUP(cause_data_deinit) struct cause_data cause = cause_data_of(buffer_view(&answer->cause_record));
     const struct content_request request = {
-        answer->job, cause.payload,
-        directory_find(&api->self->directory, &cause.signer) ? cause.signer : answer->executor};
+        .job = answer->job,
+        .ref = cause.payload,
+        .hint = directory_find(&api->self->directory, &cause.signer) ? cause.signer : answer->executor};
     if (cause.payload.size_bytes)
         answer->query = content_load(&api->ledger->contents, &request, on_loaded, api->answers);
     else

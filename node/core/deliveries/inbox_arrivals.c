@@ -154,8 +154,7 @@ static void sign(struct inbox *inbox, const struct job *job, struct inbox_arriva
     event->incarnation = job->incarnation;
     event->data = buffer_view(&data);
     if (data.size > LIMIT_EVENT_DATA_SIZE_MAX) {
-        content_put(&inbox->deliveries->ledger->contents, job, event->data);
-        event->payload = content_ref_of(event->data);
+        event->payload = content_put(&inbox->deliveries->ledger->contents, job, event->data);
         event->data = (struct bytes){0};
     }
     if (event->is_webhook)
@@ -171,15 +170,15 @@ static void sign(struct inbox *inbox, const struct job *job, struct inbox_arriva
 
 // --- from other nodes ---
 
-static void on_fetched(void *context, const struct content_ref *ref, bool is_stored)
+static void on_fetched(void *context, const struct content_result *result)
 {
     struct inbox *inbox = context;
     struct inbox_arrival *arrival = inbox->arrivals.items;
     while (arrival->state != ARRIVAL_FETCH ||
-           !hash_equal(&arrival->submission.event.payload.hash, &ref->hash))
+           !hash_equal(&arrival->submission.event.payload.hash, &result->ref.hash))
         arrival++;
     arrival->state = ARRIVAL_READY;
-    if (!is_stored)
+    if (result->outcome != CONTENT_FOUND)
         discard(inbox, arrival, DELIVERY_UNAVAILABLE); // it is pulled again
     inbox_wake(inbox, 0);
 }
@@ -196,7 +195,8 @@ void inbox_arrivals_add_copy(struct inbox *inbox, const struct node_id *from, st
         return;
     arrival->state = ARRIVAL_FETCH;
     content_fetch(&inbox->deliveries->ledger->contents,
-                  &(struct content_request){inbox->id.job, copy.event.payload, *from}, on_fetched, inbox);
+                  &(struct content_request){.job = inbox->id.job, .ref = copy.event.payload, .hint = *from},
+                  on_fetched, inbox);
 }
 
 bool inbox_arrivals_precede(const struct inbox *inbox, struct range range)

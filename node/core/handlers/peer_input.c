@@ -11,6 +11,9 @@
 #include "node/core/api/run_counter.h"
 #include "node/core/api/watch_tree.h"
 #include "node/core/clone/clone_detection.h"
+#include "node/core/content/chunk_lookup.h"
+#include "node/core/content/chunk_server.h"
+#include "node/core/content/swarm.h"
 #include "node/core/core_state.h"
 #include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/handlers/address_change.h"
@@ -190,9 +193,11 @@ static bool route_query(struct core *core, const struct node_id *from, uint8_t t
     case MESSAGE_CAUSE_CHANGED:
         return api_wait_on_change(&core->api, body);
     case MESSAGE_CHUNK_WANT:
-        return content_on_want(&core->ledger.contents, from, body);
+        return chunk_server_on_want(&core->ledger.contents, from, body);
     case MESSAGE_CHUNK:
-        return content_on_chunk(&core->ledger.contents, from, body);
+        return chunk_lookup_on_reply(&core->ledger.contents, from, body);
+    case MESSAGE_CHUNK_MAP:
+        return swarm_on_map(&core->ledger.contents, from, body);
     case MESSAGE_QUERY_COUNTS:
         return run_counter_on_query(&core->api, from, body);
     default:

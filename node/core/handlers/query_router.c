@@ -43,7 +43,7 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         inbox_on_row(&core->sources.deliveries, query, row->is.list);
         return;
     case QUERY_CONTENT:
-        content_on_row(&core->ledger.contents, query, row->is.list);
+        content_state_on_row(&core->ledger.contents, query, &row->is.list);
         return;
     case QUERY_BACKLOG:
         backlog_on_row(&core->schedule.backlogs, query, row->is.list);
@@ -105,7 +105,7 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         inbox_on_rows_done(&core->sources.deliveries, query, failed);
         return;
     case QUERY_CONTENT:
-        content_on_rows_done(&core->ledger.contents, query);
+        content_state_on_row(&core->ledger.contents, query, NULL);
         return;
     case QUERY_BACKLOG:
         backlog_on_rows_done(&core->schedule.backlogs, query, failed);

@@ -43,6 +43,7 @@ static const struct row RULES[WORKER_SIGNED_RECORD + 1][ENVELOPE_EVENT + 1] = {
     // Content. A worker gets that of the jobs that run on it. A chunk counts only if it was asked for.
     MESSAGE(MESSAGE_CHUNK_WANT, OWN, OWN),
     MESSAGE(MESSAGE_CHUNK, ALLOWED, OWN),
+    MESSAGE(MESSAGE_CHUNK_MAP, OWN, OWN),
 
     // Scheduling. A worker owns only the jobs that are pinned to it, and neither dispatches nor grants.
     MESSAGE(MESSAGE_TAKEOVER, OWN, OWN),

@@ -16,17 +16,17 @@ enum {
     WAIT_MS_MAX = 3600 * 1000,
 };
 
-static void on_loaded(void *context, uint64_t id, enum content_outcome outcome, struct bytes data)
+static void on_loaded(void *context, const struct content_result *loaded)
 {
     struct runs *runs = context;
     for (size_t i = 0; i < runs->count; i++) {
         struct run_payload *payload = &runs->items[i]->payload;
-        if (payload->transfer != id)
+        if (payload->transfer != loaded->id)
             continue;
-        payload->state = outcome == CONTENT_FOUND     ? RUN_PAYLOAD_LOADED
-                         : outcome == CONTENT_MISSING ? RUN_PAYLOAD_MISSING
-                                                      : RUN_PAYLOAD_UNREACHABLE;
-        buffer_add(&payload->data, data.data, data.size);
+        payload->state = loaded->outcome == CONTENT_FOUND     ? RUN_PAYLOAD_LOADED
+                         : loaded->outcome == CONTENT_MISSING ? RUN_PAYLOAD_MISSING
+                                                              : RUN_PAYLOAD_UNREACHABLE;
+        buffer_add(&payload->data, loaded->data.data, loaded->data.size);
         runs_check_now(runs, runs->items[i]);
     }
 }
@@ -38,9 +38,10 @@ static void load(struct schedule *schedule, struct run *run)
     if (!cause.payload.size_bytes)
         return;
     run->payload.state = RUN_PAYLOAD_LOADING;
-    run->payload.transfer = content_load(&schedule->ledger->contents,
-                                         &(struct content_request){run->job, cause.payload, cause.signer},
-                                         on_loaded, schedule->runs);
+    run->payload.transfer =
+        content_load(&schedule->ledger->contents,
+                     &(struct content_request){.job = run->job, .ref = cause.payload, .hint = cause.signer},
+                     on_loaded, schedule->runs);
 }
 
 static bool is_runner_behind(const struct runs *runs)

@@ -51,6 +51,7 @@ static uint64_t reply_delay_ms(const struct link *link, enum message_type type)
     case MESSAGE_STORED:
     case MESSAGE_REPLY:
     case MESSAGE_CHUNK:
+    case MESSAGE_CHUNK_MAP:
     case MESSAGE_PROVISIONAL:
     case MESSAGE_LIVE_RUN:
     case MESSAGE_INBOX:

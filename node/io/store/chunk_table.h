@@ -1,7 +1,7 @@
 // chunk_table.h - the index of the content store (node/core/content/content.h), and its garbage collection.
 //
-// A row says that a chunk is part of some content of a job, and where its bytes are (pack_files.h). Rows of
-// one job with the same hash share the bytes. A database without packs, such as one in memory, has the bytes
+// A row says that a chunk is part of some content of a job, and where its bytes are (pack_files.h). Rows
+// with the same hash share the bytes. A database without packs, such as one in memory, has the bytes
 // in the row.
 //
 // Content that a row of the backlog names is never deleted. Of the rest, half of the budget keeps the newest,
@@ -16,6 +16,10 @@
 int chunk_table_place(struct database *database, struct effect_write *write) WARN_UNUSED;
 int chunk_table_write(struct database *database, const struct effect_write *write) WARN_UNUSED;
 int chunk_table_read(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
+// These keep a row for each attached or collected content of a job. Jobs to which one key has attached the
+// same content, such as those of a batch, use the chunk rows of the first, their `home`.
+int chunk_table_write_content(struct database *database, const struct effect_write *write) WARN_UNUSED;
+int chunk_table_read_content(struct result_set *set, const struct effect_query *query) WARN_UNUSED;
 // Notes that the run for `cause_record` (see struct ledger_result) did not succeed.
 int chunk_table_mark_failed(struct database *database, const char *job,
                             struct bytes cause_record) WARN_UNUSED;

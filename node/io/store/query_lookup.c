@@ -630,6 +630,8 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         return delivery_table_find_id(set, query);
     case EFFECT_QUERY_CHUNK:
         return chunk_table_read(set, query);
+    case EFFECT_QUERY_CONTENT:
+        return chunk_table_read_content(set, query);
     case EFFECT_QUERY_BACKLOG:
         return backlog_table_read(set, query);
     case EFFECT_QUERY_SPACE: // handled in store.c

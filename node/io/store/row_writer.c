@@ -458,6 +458,9 @@ int writer_perform(struct database *database, const struct effect_write *write)
         return delivery_table_change(database, write->value);
     case EFFECT_WRITE_CHUNK:
         return chunk_table_write(database, write);
+    case EFFECT_WRITE_CONTENT:
+    case EFFECT_WRITE_CONTENT_COMPLETE:
+        return chunk_table_write_content(database, write);
     case EFFECT_WRITE_TOMBSTONE:
         return tombstone_table_write(database, write->value);
     case EFFECT_WRITE_RETAIN:

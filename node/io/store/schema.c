@@ -127,7 +127,10 @@ static const char *const STEPS[] = {
     // content.
     ("CREATE TABLE chunk (row INTEGER PRIMARY KEY, hash BLOB NOT NULL, job TEXT NOT NULL,"
      " content BLOB NOT NULL, pack INTEGER NOT NULL, start INTEGER NOT NULL, size INTEGER NOT NULL,"
-     " has_failed INTEGER NOT NULL, data BLOB NOT NULL, UNIQUE (job, hash, content));"
+     " has_failed INTEGER NOT NULL, data BLOB NOT NULL, UNIQUE (hash, job, content));"
+     "CREATE TABLE content (row INTEGER PRIMARY KEY, hash BLOB NOT NULL, job TEXT NOT NULL, home TEXT NOT "
+     "NULL,"
+     " size INTEGER NOT NULL, owner BLOB, is_complete INTEGER NOT NULL, UNIQUE (hash, job));"
      "CREATE INDEX chunk_pack ON chunk (pack, start, size);"),
 };
 

@@ -27,14 +27,14 @@ static struct content_request put(struct sim_node *node, size_t size)
     content_put(&node->core->ledger.contents, jobs_find(&node->core->jobs, "main/deploy"),
                 bytes_of(noise, size));
     step(node);
-    return (struct content_request){"main/deploy", content_ref_of(bytes_of(noise, size)), node->identity->id};
+    return (struct content_request){
+        .job = "main/deploy", .ref = content_ref_of(bytes_of(noise, size)), .hint = node->identity->id};
 }
 
-static void on_loaded(void *result, uint64_t id, enum content_outcome outcome, struct bytes data)
+static void on_loaded(void *result, const struct content_result *loaded)
 {
-    (void)id;
-    assert_true(outcome != CONTENT_FOUND || memcmp(data.data, noise, data.size) == 0);
-    *(int *)result = (int)outcome;
+    assert_true(loaded->outcome != CONTENT_FOUND || memcmp(loaded->data.data, noise, loaded->data.size) == 0);
+    *(int *)result = (int)loaded->outcome;
 }
 
 static int load(struct sim_node *node, const struct content_request *request)
@@ -47,10 +47,9 @@ static int load(struct sim_node *node, const struct content_request *request)
     return outcome;
 }
 
-static void on_stored(void *count, const struct content_ref *ref, bool is_stored)
+static void on_stored(void *count, const struct content_result *result)
 {
-    (void)ref;
-    *(size_t *)count += is_stored;
+    *(size_t *)count += result->outcome == CONTENT_FOUND;
 }
 
 static size_t fetch(struct sim_node *node, const struct content_request *requests, size_t count)

@@ -17,6 +17,19 @@ static struct bytes noise(void)
     return bytes_of(data, sizeof data);
 }
 
+static void keep_last(void *out, struct bytes chunk)
+{
+    buffer_clear(out);
+    buffer_add(out, chunk.data, chunk.size);
+}
+
+static void build_manifest(struct bytes input, struct buffer *out)
+{
+    struct content_builder builder = {.on_chunk = keep_last, .context = out};
+    content_builder_add(&builder, input);
+    (void)content_builder_finish(&builder);
+}
+
 static void names_never_change(void **state)
 {
     (void)state;
@@ -31,8 +44,8 @@ static void a_shift_changes_only_the_first_chunk(void **state)
     (void)state;
     CLEANUP(buffer_deinit) struct buffer whole = {0}, shifted = {0};
     const size_t entry_size = HASH_SIZE + 8;
-    content_manifest_encode(noise(), &whole);
-    content_manifest_encode(bytes_of(data + 7, sizeof data - 7), &shifted);
+    build_manifest(noise(), &whole);
+    build_manifest(bytes_of(data + 7, sizeof data - 7), &shifted);
     assert_in_range(whole.size / entry_size, 24, 34);
     assert_int_equal(whole.size, shifted.size);
     assert_memory_equal(whole.data + entry_size, shifted.data + entry_size, whole.size - entry_size);
@@ -43,7 +56,7 @@ static void a_manifest_cannot_pass_for_its_content(void **state)
     (void)state;
     CLEANUP(buffer_deinit) struct buffer manifest = {0};
     const struct content_ref ref = content_ref_of(noise());
-    content_manifest_encode(noise(), &manifest);
+    build_manifest(noise(), &manifest);
     assert_false(content_ref_matches(&ref, buffer_view(&manifest)));
     assert_true(content_manifest_is_valid(buffer_view(&manifest), sizeof data));
     assert_false(content_manifest_is_valid(buffer_view(&manifest), sizeof data - 1));

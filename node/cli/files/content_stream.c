@@ -1,0 +1,186 @@
+#include "node/cli/files/content_stream.h"
+
+#include <string.h>
+#include <unistd.h>
+
+enum { TRY_COUNT = 8, PAUSE_US = 100 * 1000, BATCH_SIZE_MAX = LIMIT_CONTROL_FRAME_SIZE_MAX - 4096 };
+
+static void report(const struct content_stream *stream, uint64_t done_bytes)
+{
+    if (stream->on_progress)
+        stream->on_progress(stream->progress_context, done_bytes, stream->ref.size_bytes);
+}
+
+// Sends one request. The data of its replies goes to `out`; without that, they are reports of progress.
+static int exchange(const struct content_stream *stream, struct control_request request, struct buffer *out)
+{
+    struct client *client = stream->client;
+    struct control_reply reply;
+    request.kind = CONTROL_CONTENT;
+    request.job = stream->job;
+    request.content = stream->ref;
+    request.node = stream->node;
+    client_send(client, &request);
+    while (client_next(client, CONTROL_REPLY_LOG, &reply))
+        if (!out)
+            report(stream, reply.is.log.offset);
+        else if (out->size <= CONTENT_PIECE_SIZE_MAX)
+            buffer_add(out, reply.is.log.data.data, reply.is.log.data.size);
+    return (int)client->end.exit_status; // a lost connection has that of CONTROL_CONTENT_INTERRUPTED
+}
+
+// Returns true, after a pause, if an operation should be repeated.
+static bool should_repeat(int outcome, unsigned *try_count)
+{
+    if (outcome != CONTROL_CONTENT_INTERRUPTED || ++*try_count == TRY_COUNT)
+        return false;
+    usleep(PAUSE_US * *try_count);
+    return true;
+}
+
+int content_stream_await(const struct content_stream *stream, enum control_content_action action)
+{
+    unsigned try_count = 0;
+    int outcome;
+    do
+        outcome = exchange(stream, (struct control_request){.action = action}, NULL);
+    while (should_repeat(outcome, &try_count));
+    return outcome;
+}
+
+// --- uploads ---
+
+struct upload {
+    const struct content_stream *stream; // NULL if the bytes are only hashed
+    struct content_builder builder;
+    int outcome;
+    uint8_t *memory; // of BATCH_SIZE_MAX bytes, for `chunks`
+    struct bytes chunks[32];
+    size_t chunk_count, size;
+};
+
+static void flush(struct upload *upload)
+{
+    if (!upload->outcome)
+        upload->outcome = exchange(upload->stream,
+                                   (struct control_request){.action = CONTROL_CONTENT_WRITE,
+                                                            .records = upload->chunks,
+                                                            .record_count = upload->chunk_count},
+                                   NULL);
+    upload->chunk_count = upload->size = 0;
+    report(upload->stream, upload->builder.size_bytes);
+}
+
+static void on_chunk(void *context, struct bytes chunk)
+{
+    struct upload *upload = context;
+    if (upload->chunk_count == COUNT_OF(upload->chunks) || upload->size + chunk.size > BATCH_SIZE_MAX)
+        flush(upload);
+    upload->chunks[upload->chunk_count++] =
+        bytes_of(memcpy(upload->memory + upload->size, chunk.data, chunk.size), chunk.size);
+    upload->size += chunk.size;
+}
+
+static bool add(void *context, struct bytes data)
+{
+    struct upload *upload = context;
+    if (upload->builder.size_bytes + data.size >
+        (upload->stream ? upload->stream->ref.size_bytes : CONTENT_SIZE_MAX))
+        upload->outcome = upload->stream ? CONTENT_STREAM_CHANGED : CONTENT_STREAM_TOO_LARGE;
+    else
+        content_builder_add(&upload->builder, data);
+    return !upload->outcome;
+}
+
+static struct content_ref build(struct upload *upload, content_stream_producer *produce, void *context)
+{
+    if (!upload->outcome && !produce(context, add, upload) && !upload->outcome)
+        upload->outcome = CONTENT_STREAM_STOPPED;
+    return content_builder_finish(&upload->builder);
+}
+
+int content_stream_hash(content_stream_producer *produce, void *context, struct content_ref *ret_ref)
+{
+    struct upload upload = {0};
+    const struct content_ref ref = build(&upload, produce, context);
+    if (!upload.outcome)
+        *ret_ref = ref;
+    return upload.outcome;
+}
+
+static int upload_once(const struct content_stream *stream, content_stream_producer *produce, void *context)
+{
+    AUTO_FREE uint8_t *memory = base_alloc(BATCH_SIZE_MAX, 1);
+    struct upload upload = {
+        .stream = stream, .builder = {.on_chunk = on_chunk, .context = &upload}, .memory = memory};
+    upload.outcome = exchange(stream, (struct control_request){.action = CONTROL_CONTENT_RESERVE}, NULL);
+    const struct content_ref ref = build(&upload, produce, context);
+    if (!upload.outcome && !content_ref_equal(&ref, &stream->ref))
+        return CONTENT_STREAM_CHANGED;
+    flush(&upload);
+    if (upload.outcome)
+        return upload.outcome;
+    // The fetch finds all pieces on the disk, unless a restart has lost the last writes.
+    const int outcome = exchange(stream, (struct control_request){.action = CONTROL_CONTENT_FETCH}, NULL);
+    return outcome == CONTROL_CONTENT_MISSING || outcome == CONTROL_CONTENT_UNREACHABLE
+               ? CONTROL_CONTENT_INTERRUPTED
+               : outcome;
+}
+
+int content_stream_upload(const struct content_stream *stream, content_stream_producer *produce,
+                          void *context)
+{
+    unsigned try_count = 0;
+    int outcome;
+    do
+        outcome = upload_once(stream, produce, context);
+    while (should_repeat(outcome, &try_count));
+    return outcome;
+}
+
+// --- downloads ---
+
+struct download {
+    const struct content_stream *stream;
+    content_stream_consumer *consume;
+    void *context;
+    uint64_t done_bytes;
+    struct buffer levels[CONTENT_DEPTH];
+};
+
+static int read_part(struct download *download, struct content_ref part, size_t depth)
+{
+    struct buffer *data = &download->levels[depth];
+    unsigned try_count = 0;
+    int outcome;
+    do {
+        buffer_clear(data);
+        outcome = exchange(download->stream,
+                           (struct control_request){.action = CONTROL_CONTENT_READ, .part = part}, data);
+    } while (should_repeat(outcome, &try_count));
+    if (outcome)
+        return outcome;
+    if (part.size_bytes <= CONTENT_PIECE_SIZE_MAX) {
+        if (!content_ref_matches(&part, buffer_view(data)))
+            return CONTENT_STREAM_CORRUPT;
+        report(download->stream, download->done_bytes += data->size);
+        return download->consume(download->context, buffer_view(data)) ? 0 : CONTENT_STREAM_STOPPED;
+    }
+    const struct hash hash = content_chunk_hash(buffer_view(data));
+    if (!hash_equal(&hash, &part.hash) || !content_manifest_is_valid(buffer_view(data), part.size_bytes) ||
+        depth + 1 == CONTENT_DEPTH)
+        return CONTENT_STREAM_CORRUPT;
+    for (struct reader list = reader_of(buffer_view(data)); !outcome && list.rest.size;)
+        outcome = read_part(download, content_manifest_next(&list), depth + 1);
+    return outcome;
+}
+
+int content_stream_download(const struct content_stream *stream, content_stream_consumer *consume,
+                            void *context)
+{
+    struct download download = {.stream = stream, .consume = consume, .context = context};
+    const int outcome = read_part(&download, stream->ref, 0);
+    for (size_t i = 0; i < CONTENT_DEPTH; i++)
+        buffer_deinit(&download.levels[i]);
+    return outcome;
+}

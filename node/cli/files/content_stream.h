@@ -1,0 +1,46 @@
+// content_stream.h - moves a stream of bytes into and out of the agent's content store, in constant memory.
+//
+// The agent is not trusted: a download passes on only bytes that are verified against the reference.
+// Functions print nothing, and return an enum control_content_status or one of the outcomes below. After the
+// former, `client->end` has the agent's message, and names a replica that has failed in `unreachable`.
+#ifndef NODE_CLI_FILES_CONTENT_STREAM_H
+#define NODE_CLI_FILES_CONTENT_STREAM_H
+
+#include "node/cli/client/client.h"
+
+enum {
+    CONTENT_STREAM_STOPPED = 100, // the producer or consumer has returned false
+    CONTENT_STREAM_CHANGED,       // the producer's bytes are not those of `ref`
+    CONTENT_STREAM_CORRUPT,       // nor are the agent's
+    CONTENT_STREAM_TOO_LARGE,     // above CONTENT_SIZE_MAX
+
+};
+
+// Takes the next bytes of a stream. Returns false to stop it.
+typedef bool content_stream_consumer(void *context, struct bytes data);
+// Passes a whole stream, which is not empty, to `consume`. Returns false if it or `consume` has failed.
+typedef bool content_stream_producer(void *context, content_stream_consumer *consume, void *sink);
+
+struct content_stream {
+    struct client *client;
+    const char *job; // namespace/name
+    struct content_ref ref;
+    const char *node; // name of the node to ask first, or NULL
+    void (*on_progress)(void *context, uint64_t done_bytes, uint64_t size_bytes); // may be NULL
+    void *progress_context;
+};
+
+int content_stream_hash(content_stream_producer *produce, void *context,
+                        struct content_ref *ret_ref) WARN_UNUSED;
+// Stores the stream durably on this node. The job need not exist yet. If the agent restarts, the producer is
+// run again.
+int content_stream_upload(const struct content_stream *stream, content_stream_producer *produce,
+                          void *context) WARN_UNUSED;
+// Does CONTROL_CONTENT_FETCH or _REPLICATE.
+int content_stream_await(const struct content_stream *stream, enum control_content_action action) WARN_UNUSED;
+// Reads the stream. What this node lacks comes from other nodes without being stored, which is slower than a
+// fetch.
+int content_stream_download(const struct content_stream *stream, content_stream_consumer *consume,
+                            void *context) WARN_UNUSED;
+
+#endif
