@@ -1,0 +1,61 @@
+// archive.h - packs files into one stream and unpacks them, without holding their contents in memory.
+//
+// Equal trees give equal bytes, as with Nix's NAR (Dolstra, "The Purely Functional Software Deployment
+// Model", 2006): names are sorted, and times and owners are left out. The format is protocol:
+//
+//   archive = version u8 (1) | entries
+//   entries = entry ... | 12 zero bytes
+//   entry   = type u8 | mode u16 | name size u8 | data size u64 | name | data
+//
+// The data of a file ('f') is its contents, and that of a link ('l') its target. A folder ('d') has none, and
+// its entries follow. A target is relative and has ".." only at its start, so no chain of links leads out of
+// the tree.
+#ifndef NODE_CLI_FILES_ARCHIVE_H
+#define NODE_CLI_FILES_ARCHIVE_H
+
+#include "node/cli/files/content_stream.h"
+
+enum { ARCHIVE_DEPTH_MAX = 64, ARCHIVE_ERROR_SIZE = 512 };
+
+// A path is stored under its last component; if that is "." or "..", the folder's contents are stored. A
+// match of a relative glob keeps its path. That of an absolute glob loses the folders before the first
+// wildcard. Links that are named are followed; links that are found are stored, and must stay in their
+// folder.
+struct archive_source {
+    const char *const *paths; // relative to the working directory
+    size_t path_count;
+    bool is_globs;      // a pattern without matches is not an error
+    bool allows_growth; // takes the start of a file that is being appended to
+    // Results
+    size_t entry_count;             // 0 if nothing has matched
+    char error[ARCHIVE_ERROR_SIZE]; // "PATH: cause"; empty if the consumer has failed
+};
+
+content_stream_producer archive_pack; // the context is a struct archive_source
+
+enum archive_policy {
+    ARCHIVE_CREATE, // for a folder that is discarded after a failure: writes in place, and an existing file
+                    // is an error
+    // With these, each file appears atomically and durably.
+    ARCHIVE_KEEP,    // an existing file is an error unless it is equal
+    ARCHIVE_REPLACE, // an existing file passes on its mode and, if permitted, its owner
+};
+
+// Existing folders are merged, links are never followed, and the umask applies.
+struct archive_target {
+    // The caller sets these and zeroes the rest.
+    int directory; // borrowed
+    enum archive_policy policy;
+    const char *rename; // NULL, or the name for the archive's top entry, which must be the only one
+    // Results
+    size_t file_count;
+    char error[ARCHIVE_ERROR_SIZE]; // "PATH: cause"
+    struct archive_unpacker *unpacker;
+};
+
+content_stream_consumer archive_unpack; // the context is a struct archive_target
+// Releases the target; call it also after a failure. Returns true if a whole archive was unpacked, and
+// otherwise sets `error`.
+bool archive_finish(struct archive_target *target);
+
+#endif
