@@ -7,13 +7,13 @@
 #include "node/cli/client/batch_view.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/progress_bar.h"
 #include "node/cli/output/table_grid.h"
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 
 enum {
-    BAR_WIDTH = 20,
     POLL_MS_MIN = 50,
     POLL_MS_MAX = 2000,
     REST_FACTOR = 40,    // the pause after a query is this many times its duration, unless the end is near
@@ -157,20 +157,12 @@ int commands_batches(const struct command_line *line)
 
 // --- wait ---
 
-// Draws the progress bar over the current line of a terminal, or erases it if `batch` is NULL.
 static void draw_bar(const struct control_batch *batch)
 {
-    char bar[BAR_WIDTH + 1] = "";
-    struct print_text text = {""};
-    if (!isatty(STDERR_FILENO))
-        return;
-    if (batch) {
-        for (uint64_t i = 0; i < BAR_WIDTH; i++)
-            bar[i] = (i + 1) * batch->task_count <= (uint64_t)count_ended(batch) * BAR_WIDTH ? '#' : '-';
-        text = print_format("[%s] %u/%u, %u failed, %u running%s", bar, count_ended(batch), batch->task_count,
-                            batch->failed_count, batch->running_count, describe_end(batch).text);
-    }
-    fprintf(stderr, "\r\033[K%.*s\r", (int)MIN_OF(terminal_columns(stderr) - 1, sizeof text), text.text);
+    progress_bar_draw(count_ended(batch), batch->task_count,
+                      print_format("%u/%u, %u failed, %u running%s", count_ended(batch), batch->task_count,
+                                   batch->failed_count, batch->running_count, describe_end(batch).text)
+                          .text);
 }
 
 static int explain_stall(struct client *client, const struct batch_ref *ref)
@@ -182,7 +174,7 @@ static int explain_stall(struct client *client, const struct batch_ref *ref)
     for (size_t i = 0; !reason[0] && i < view.task_count; i++)
         if (view.tasks[i].status == LEDGER_OPEN && !view.tasks[i].attempt)
             reason = view.tasks[i].reason;
-    draw_bar(NULL);
+    progress_bar_erase();
     print_notice("no task of %s is running: %s", batch_ref_text(ref).text,
                  view.batches->paused_count ? "paused tasks wait for `katydid resume`"
                  : reason[0]                ? reason_text(reason).text
@@ -231,7 +223,7 @@ int batches_wait(const struct command_line *line, struct client *client, const s
     fflush(stdout);
     do { // tasks may be added or retried between the two queries
         RETURN_IF_ERROR(await_end(client, ref));
-        draw_bar(NULL);
+        progress_bar_erase();
         RETURN_IF_ERROR(
             batch_view_fetch(client, batch_ref_select(ref, (struct control_request){.failed = true}), &view));
     } while (view.batches->running_count || view.batches->waiting_count);
