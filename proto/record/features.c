@@ -81,5 +81,7 @@ const char *features_find_missing(const struct features *features, const struct 
     for (size_t i = 0; i < definition->need_count; i++)
         if (!features_has(features, definition->needs[i]))
             return definition->needs[i];
-    return NULL;
+    // A definition that has not been encoded yet does not list this one.
+    return definition_has_files(definition) && !features_has(features, FEATURES_FILES) ? FEATURES_FILES
+                                                                                       : NULL;
 }

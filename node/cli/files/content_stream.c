@@ -184,3 +184,19 @@ int content_stream_download(const struct content_stream *stream, content_stream_
         buffer_deinit(&download.levels[i]);
     return outcome;
 }
+
+const char *content_stream_explain(const struct client *client, int outcome)
+{
+    switch (outcome) {
+    case CONTENT_STREAM_STOPPED:
+        return "the transfer was interrupted; try again";
+    case CONTENT_STREAM_CHANGED:
+        return "a file changed while it was read; try again";
+    case CONTENT_STREAM_CORRUPT:
+        return "the agent's data does not match its hash";
+    case CONTENT_STREAM_TOO_LARGE:
+        return "the files are larger than 64 GiB";
+    default:
+        return client->end.text;
+    }
+}

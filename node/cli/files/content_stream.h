@@ -43,4 +43,7 @@ int content_stream_await(const struct content_stream *stream, enum control_conte
 int content_stream_download(const struct content_stream *stream, content_stream_consumer *consume,
                             void *context) WARN_UNUSED;
 
+// Returns the cause of a failure, for people.
+const char *content_stream_explain(const struct client *client, int outcome);
+
 #endif

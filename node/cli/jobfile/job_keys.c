@@ -3,6 +3,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "node/cli/jobfile/job_files_syntax.h"
 #include "node/cli/jobfile/job_input_syntax.h"
 #include "node/cli/jobfile/job_script_syntax.h"
 #include "node/cli/jobfile/job_spread_syntax.h"
@@ -404,6 +405,22 @@ const struct job_key job_keys[] = {
     {"ionice", NULL, PLAIN(ionice),
      OPTION("ionice", "normal|low|idle", "disk I/O priority", .default_text = "normal")},
     {"cpus", NULL, PLAIN(cpus), OPTION("cpus", "LIST", "run only on these CPUs, like 0-1,3")},
+
+    {"attach", "paths", TYPE(TEXT, 0),
+     OPTION("attach", "PATH", "send this file or folder with the job; each run finds a copy in $KATYDID_FILES",
+            REPEATABLE, .heading = "Files"),
+     JOB_KEY_REQUIRED | JOB_KEY_SHORT | JOB_KEY_REPLACES, .read = job_files_read_paths,
+     .print = job_files_print_paths, .check = job_files_check_attach},
+    {"attach", "content", TYPE(TEXT, 0),
+     NO_OPTION("the hash and size of files that the job already has; the paths are then not read"),
+     .read = job_files_read_content, .print = job_files_print_content},
+    {"collect", NULL, TYPE(TEXT, 0),
+     OPTION("collect", "GLOB", "after each run, keep the matching files and folders for `katydid fetch`",
+            REPEATABLE),
+     .read = job_files_read_collect, .print = job_files_print_collect},
+    {"upstream_files", NULL, TYPE(TEXT, 0),
+     OPTION("upstream-files", NULL, "put the files that the upstream runs have collected in $KATYDID_FILES"),
+     JOB_KEY_PER_JOB, .read = job_files_read_upstream, .print = job_files_print_upstream},
 
     {"busy", NULL, PLAIN(busy),
      OPTION("busy", "queue|replace|allow|skip", "what to do with a new run while the previous one is still "

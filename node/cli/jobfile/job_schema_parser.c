@@ -153,9 +153,9 @@ static bool read_key(struct job_reading *reading, const struct job_key *key, con
 static bool lacks_trigger(const struct job_reading *reading, const struct job_key *key,
                           const struct job_file_node *map)
 {
-    const char *name = strcmp(key->name, "expires") == 0 ? "at"
-                       : strcmp(key->name, "input") == 0 ? "after"
-                                                         : NULL;
+    const char *name = strcmp(key->name, "expires") == 0                   ? "at"
+                       : name_is_listed(key->name, "input,upstream_files") ? "after"
+                                                                           : NULL;
     return name && job_file_find(map, name) &&
            !due_count_kind(reading->definition, job_keys_find(name)->trigger);
 }

@@ -25,6 +25,8 @@ struct job_schema_job {
     // The jobs, events and patterns that were written without a namespace, with the one that they were given
     const char *const *short_names;
     size_t short_name_count;
+    // What precedes the relative paths of `attach`: "" or "FOLDER/". NULL if they must not be read.
+    const char *attach_prefix;
     bool is_join_pending, is_join_undecided; // see validate/join_key.h
 };
 

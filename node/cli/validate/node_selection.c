@@ -73,7 +73,7 @@ static int check_features(const struct signer *signer, const struct definition *
 int node_selection_check(struct session *session, const struct definition *definition,
                          struct demand_nodes *nodes)
 {
-    if (!definition_chooses_nodes(definition) && !definition->need_count)
+    if (!definition_chooses_nodes(definition) && !definition->need_count && !definition_has_files(definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));
     if (definition->node[0])

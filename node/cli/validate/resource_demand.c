@@ -210,13 +210,28 @@ static void warn_workers(const struct session *session, const struct definition 
                      name_short_job(job));
 }
 
+static void warn_old_nodes(const struct session *session, const struct definition *definition,
+                           const struct demand_nodes *nodes)
+{
+    CLEANUP(buffer_deinit) struct buffer names = {0};
+    for (const struct control_member *node = nodes->members; node < nodes->members + nodes->count; node++)
+        if (!node->has_unknown_features && features_find_missing(&node->features, definition) &&
+            demand_may_run(&session->signer, definition, node))
+            buffer_add_format(&names, " %s", node->name);
+    if (names.size)
+        print_notice("%s will not run on these nodes until they are upgraded:%.*s", definition->name,
+                     (int)names.size, (const char *)names.data);
+}
+
 int demand_check_among(struct session *session, const struct definition *definition,
                        struct demand_nodes *nodes)
 {
-    if (!definition->demand.count && !definition->fanout.kind && !definition_chooses_nodes(definition))
+    if (!definition->demand.count && !definition->fanout.kind && !definition_chooses_nodes(definition) &&
+        !definition_has_files(definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));
     warn_unknown_nodes(definition, nodes);
+    warn_old_nodes(session, definition, nodes);
     if (!nodes->omits_worker_advice)
         warn_workers(session, definition, nodes);
     if (definition->demand.count)

@@ -95,7 +95,7 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
                                     .has_event_file = check_has_event_data(check),
                                     .forwarding.keeps_background =
                                         run->keeps_background && run->kind != PROCESSES_SERVICE,
-                                    .gets_own_program = is_channel,
+                                    .gets_own_program = is_channel || strcmp(argv[0], SPAWN_OWN_PROGRAM) == 0,
                                     .reports_set_id = true};
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);

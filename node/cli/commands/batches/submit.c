@@ -12,6 +12,7 @@
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/batches/task_input.h"
 #include "node/cli/commands/jobs/transient_run.h"
+#include "node/cli/files/attachments.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/options/option.h"
@@ -37,6 +38,7 @@ struct submission {
     struct arena arena;
     struct session session;
     struct demand_nodes nodes;
+    struct attachments attachments;
     struct batch_view view; // what the batch holds so far
     struct batch_ref ref;
     uint64_t within_ms;
@@ -47,6 +49,7 @@ static void submission_deinit(struct submission *submission)
 {
     batch_view_deinit(&submission->view);
     demand_nodes_deinit(&submission->nodes);
+    attachments_deinit(&submission->attachments);
     session_close(&submission->session);
     arena_deinit(&submission->arena);
 }
@@ -81,8 +84,10 @@ static int check_nodes(struct submission *submission, const struct definition *c
 }
 
 // Checks and signs a chunk whose task list is set. It will not expire before `expires_ms`.
-static int sign_chunk(struct submission *submission, struct definition *chunk, int64_t expires_ms)
+static int sign_chunk(struct submission *submission, struct definition *chunk, int64_t expires_ms,
+                      struct attachments_origin origin)
 {
+    char job[NAME_JOB_SIZE];
     uint32_t priority = 0;
     for (size_t i = 0; i < chunk->batch.count; i++)
         priority = MAX_OF(priority, chunk->batch.items[i].priority);
@@ -98,13 +103,17 @@ static int sign_chunk(struct submission *submission, struct definition *chunk, i
     // The expiry is rounded up to a full hour, so any time in the hour before `expires_ms` will do.
     const int64_t needed_ms = expires_ms - 1800 * INT64_C(1000) - TRANSIENT_KEEP_MS - clock_wall_ms() -
                               (int64_t)submission->within_ms;
-    transient_run_sign(&submission->session, chunk, chunk->batch.name,
-                       (struct transient_span){submission->within_ms, (uint64_t)MAX_OF(run_ms, needed_ms)});
+    transient_run_define(&submission->session, chunk, chunk->batch.name,
+                         (struct transient_span){submission->within_ms, (uint64_t)MAX_OF(run_ms, needed_ms)});
+    RETURN_IF_ERROR(attachments_upload(&submission->attachments, &submission->session, chunk, origin));
+    name_join_job(chunk->namespace_name, chunk->name, job);
+    transient_run_request(&submission->session, job, (struct run_request){.action = RUN_REQUEST_RUN},
+                          submission->within_ms);
     return COMMAND_DONE;
 }
 
 // `first` is the number of the first new task, or 0 for a retry.
-static int report_submitted(struct submission *submission, size_t task_count, uint32_t first)
+static int print_submitted(struct submission *submission, size_t task_count, uint32_t first)
 {
     const struct command_line *line = submission->line;
     const char *name = name_short_job(submission->ref.batch);
@@ -129,6 +138,13 @@ static int report_submitted(struct submission *submission, size_t task_count, ui
     else
         print_line("wait: katydid wait %s", id.text);
     return COMMAND_DONE;
+}
+
+static int report_submitted(struct submission *submission, size_t task_count, uint32_t first)
+{
+    const int status = attachments_replicate(&submission->attachments, &submission->session.client);
+    RETURN_IF_ERROR(print_submitted(submission, task_count, first));
+    return command_line_has(submission->line, "wait") ? COMMAND_DONE : status;
 }
 
 // --- submit ---
@@ -201,7 +217,7 @@ static int sign_part(struct submission *submission, const struct definition *com
                 "batch %s would have more than %d chunks, one for each submission and each different demand; "
                 "use --each-line, or round the demands",
                 common->batch.name, TASK_LIST_CHUNK_COUNT_MAX);
-        RETURN_IF_ERROR(sign_chunk(submission, &chunk, 0));
+        RETURN_IF_ERROR(sign_chunk(submission, &chunk, 0, (struct attachments_origin){.prefix = ""}));
         rest = (struct input_tasks){rest.items + chunk.batch.count, rest.count - chunk.batch.count};
     }
     return COMMAND_DONE;
@@ -228,11 +244,12 @@ static int sign_tasks(struct submission *submission, const struct definition *co
     return COMMAND_DONE;
 }
 
-// Adds --directory as an absolute path, by default the current one. For `~`, leaves it to the node.
+// Adds --directory as an absolute path, by default the current one. For `~` or attached files, leaves it to
+// the node.
 static int add_directory(struct submission *submission, struct command_line *line)
 {
     const char *path = command_line_find(submission->line, "directory");
-    if (path && strcmp(path, "~") == 0)
+    if (path ? strcmp(path, "~") == 0 : command_line_has(line, "attach"))
         return COMMAND_DONE;
     if (!path || path[0] != '/') {
         AUTO_FREE char *current = get_current_dir_name();
@@ -408,7 +425,11 @@ static int retry_submission(struct submission *submission, struct trust_definiti
                                  name_short_job(submission->ref.batch));
         chunk->batch.round = round;
         chunk->batch.total_count = (uint32_t)task_count;
-        RETURN_IF_ERROR(sign_chunk(submission, chunk, expires_ms));
+        char old[NAME_JOB_SIZE];
+        name_join_job(chunk->namespace_name, chunk->name, old);
+        const struct attachments_origin origin = {
+            .job = old, .is_foreign = !node_id_equal(author, &submission->session.signer.operator_->id)};
+        RETURN_IF_ERROR(sign_chunk(submission, chunk, expires_ms, origin));
     }
     return COMMAND_DONE;
 }
@@ -531,5 +552,6 @@ int batches_adopt(const struct command_line *line, const char *batch, struct bat
             return print_failure("batch %s is not adopted: the key's reduced permissions had stopped it",
                                  name_short_job(batch));
     }
-    return resubmit(&submission, &orphans->key);
+    RETURN_IF_ERROR(resubmit(&submission, &orphans->key));
+    return attachments_replicate(&submission.attachments, &submission.session.client);
 }

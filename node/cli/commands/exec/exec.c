@@ -3,8 +3,10 @@
 #include <unistd.h>
 
 #include "node/cli/commands.h"
+#include "node/cli/commands/exec/exec.h"
 #include "node/cli/commands/exec/exec_report.h"
 #include "node/cli/commands/jobs/transient_run.h"
+#include "node/cli/files/attachments.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/options/option.h"
@@ -167,7 +169,7 @@ static void notice_slow(const struct exec_nodes *nodes)
                  name_short_job(nodes->job));
 }
 
-static int follow(struct session *session, struct exec_report *report)
+static int follow(struct session *session, struct exec_report *report, struct attachments *attachments)
 {
     struct exec_nodes *nodes = report->nodes;
     const uint64_t began_ms = clock_now_ms();
@@ -177,6 +179,7 @@ static int follow(struct session *session, struct exec_report *report)
         if (waited_ms >= SLOW_MS && !is_noticed && !(nodes->style == EXEC_PLAIN && nodes->items->offset))
             notice_slow(nodes);
         is_noticed = waited_ms >= SLOW_MS;
+        attachments_replicate_in_background(attachments, &session->client);
         RETURN_IF_ERROR(exec_nodes_update(
             nodes,
             (uint32_t)(wait_ms + MIN_OF(PROGRESS_NODE_MS * nodes->count, (size_t)PROGRESS_NODES_MS_MAX))));
@@ -213,8 +216,10 @@ static int select_nodes(const struct command_line *line, struct session *session
     return COMMAND_DONE;
 }
 
-int commands_exec(const struct command_line *line)
+int exec_run(const struct command_line *line, exec_callback *on_ended, void *context)
 {
+    CLEANUP(attachments_deinit) struct attachments attachments = {0};
+
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     CLEANUP(session_close) struct session session = {0};
     const struct command_line options = node_selection_strip(line, &arena);
@@ -238,12 +243,32 @@ int commands_exec(const struct command_line *line)
     transient_run_define(&session, &definition, nodes.is_listed ? TRANSIENT_EXEC_LISTED : TRANSIENT_EXEC,
                          span);
     name_join_job(definition.namespace_name, definition.name, nodes.job);
+    RETURN_IF_ERROR(
+        attachments_upload(&attachments, &session, &definition, (struct attachments_origin){.prefix = ""}));
     handle_signals(&nodes, on_signal);
     RETURN_IF_ERROR(request_run(&session, &report, span.within_ms));
-    if (follow(&session, &report) != COMMAND_DONE)
+    if (follow(&session, &report, &attachments) != COMMAND_DONE)
         return print_failure("the command may still be running; see `katydid logs %s`",
                              name_short_job(nodes.job));
-    const int status = close_run(&session, &report, definition.fanout.kind);
+    int status = close_run(&session, &report, definition.fanout.kind);
+    if (definition_has_files(&definition)) // Ctrl-C ends the transfers below
+        handle_signals(&nodes, SIG_DFL);
+    if (status == COMMAND_DONE && report.awaits_offline && exec_nodes_count(&nodes, EXEC_OFFLINE))
+        (void)!attachments_replicate(&attachments, &session.client); // the outcome is partial anyway
+    if (status == COMMAND_DONE && on_ended)
+        status = on_ended(context, &nodes);
     const int outcome = exec_report_finish(&report);
     return status == COMMAND_DONE ? outcome : status;
+}
+
+void exec_add_option(struct command_line *line, const char *option, const char *text, struct arena *arena)
+{
+    const struct command_value value = {command_find_option(command_find(line->table, "exec"), option), text};
+    assert(value.option);
+    line->values = job_file_extend(arena, line->values, &line->value_count, &value, sizeof value);
+}
+
+int commands_exec(const struct command_line *line)
+{
+    return exec_run(line, NULL, NULL);
 }

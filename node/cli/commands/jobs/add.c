@@ -11,6 +11,7 @@
 #include "node/cli/client/trigger_view.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
+#include "node/cli/files/attachments.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_change.h"
@@ -128,6 +129,9 @@ static void print_added(const struct command_line *line, const struct job_schema
     if (definition->script)
         print_line("runs  a copy of the script (%zu bytes); `katydid set %s --script FILE` updates it",
                    strlen(definition->script), name);
+    if (definition->files.attached.size_bytes)
+        print_line("files a copy (%s); `katydid set %s --attach PATH` replaces it",
+                   print_size(definition->files.attached.size_bytes).text, name);
     print_joins(definition);
     if (is_once(definition) && definition->triggers[0].instants_ms[0] == stamp_wall_ms(definition->since) + 1)
         print_line("once  now");
@@ -139,19 +143,15 @@ static void print_added(const struct command_line *line, const struct job_schema
         print_line("note  to run it every day: katydid set %s --daily %s", name, at);
 }
 
-static int put_job(const struct command_line *line, struct session *session, struct job_schema_job *job,
-                   const struct preview *preview)
+static void print_job(const struct command_line *line, const struct job_schema_job *job,
+                      const struct preview *preview, const char *name, struct record_id id)
 {
-    const char *name = name_short_job(session->view.job);
-    struct record_id id = sign_definition(&session->signer, &job->definition, session_add(session));
-    RETURN_IF_ERROR(session_put(session));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o, s:o, s:o}", "name", name, "incarnation",
                                  document_number(job->definition.incarnation), "record",
                                  document_hex(&id, sizeof id), "next", next_document(preview)));
     else
         print_added(line, job, preview, name);
-    return COMMAND_DONE;
 }
 
 // Warns if the new job cannot run yet. This is not an error, because its node or script may be installed
@@ -173,6 +173,7 @@ static void warn_preflight(const struct command_line *line, struct session *sess
 static int add_to_fleet(const struct command_line *line, struct job_schema_job *job,
                         const struct preview *preview, struct arena *arena)
 {
+    CLEANUP(attachments_deinit) struct attachments attachments = {0};
     CLEANUP(session_close) struct session session = {0};
     char name[NAME_JOB_SIZE];
     const struct definition *definition = &job->definition;
@@ -190,14 +191,20 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     RETURN_IF_ERROR(cycle_check(&session, definition));
     RETURN_IF_ERROR(voter_advice_check_job(&session, definition));
     RETURN_IF_ERROR(demand_check(&session, definition));
+    RETURN_IF_ERROR(attachments_hash(job));
+    RETURN_IF_ERROR(attachments_upload(&attachments, &session, definition,
+                                       (struct attachments_origin){.prefix = job->attach_prefix}));
     const struct active_runs active =
         session.view.dead_incarnation ? active_runs_fetch(&session.client, name) : (struct active_runs){0};
     job_change_set_first(&job->definition, session.view.dead_incarnation + 1, sign_stamp(&session.signer));
     add_options_keep_due(line, &job->definition, arena);
-    RETURN_IF_ERROR(put_job(line, &session, job, preview));
+    const struct record_id id = sign_definition(&session.signer, &job->definition, session_add(&session));
+    RETURN_IF_ERROR(session_put(&session));
+    const int status = attachments_replicate(&attachments, &session.client);
+    print_job(line, job, preview, name_short_job(name), id);
     active_runs_notice(&active, name, ACTIVE_RUNS_RECREATED);
     warn_preflight(line, &session, definition, name);
-    return COMMAND_DONE;
+    return status;
 }
 
 int commands_add(const struct command_line *line)

@@ -11,6 +11,7 @@
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
+#include "node/cli/files/attachments.h"
 #include "node/cli/jobfile/diff.h"
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_change.h"
@@ -49,6 +50,7 @@ struct step { // the planned change to one job
     bool was_service; // the change stops its run
     struct active_runs active;
     struct active_join join;
+    struct content_ref attached; // to the present version
 };
 
 struct work { // hash of an added job's command and schedule, used to detect renames
@@ -60,6 +62,7 @@ struct plan {
     struct job_set set;
     const char *replaces; // value of --replaces, or NULL to replace any version
     struct session session;
+    struct attachments attachments;
     struct step *steps; // owned; one step per job in `set`, in order, then one per job to be deleted
     size_t count, capacity;
     size_t totals[COUNT_OF(STEP_WORDS)];
@@ -78,6 +81,7 @@ static void plan_deinit(struct plan *plan)
     }
     free(plan->steps);
     free(plan->works);
+    attachments_deinit(&plan->attachments);
     session_close(&plan->session);
     job_set_deinit(&plan->set);
 }
@@ -186,6 +190,7 @@ static int plan_job(void *context, const struct job_view *view)
     RETURN_IF_ERROR(job_webhook_keep(job, view, &plan->set.arena));
     RETURN_IF_ERROR(check_replaced(plan, view));
     RETURN_IF_ERROR(check_short_names(job, base));
+    RETURN_IF_ERROR(attachments_check_kept(job, base));
     // An identical job is still signed again if its signer is no longer authorized, or if --replaces was
     // given to resolve its conflicts.
     const bool may_stay = base && !(plan->replaces && view->row->conflict_count) &&
@@ -199,6 +204,8 @@ static int plan_job(void *context, const struct job_view *view)
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
     struct step *step = add_step(plan, kind, view->job);
     step->wanted = job;
+    if (base)
+        step->attached = base->files.attached;
     if (kind == STEP_CHANGED)
         step->join = active_runs_find_join(&plan->session.client, base, definition);
     step->was_service = base && definition_is_service(base);
@@ -447,6 +454,10 @@ static void warn_never_due(const struct plan *plan)
 
 static int put_plan(struct plan *plan)
 {
+    for (const struct step *step = plan->steps; step < plan->steps + plan->set.job_count; step++)
+        RETURN_IF_ERROR(attachments_upload(
+            &plan->attachments, &plan->session, &step->wanted->definition,
+            (struct attachments_origin){.prefix = step->wanted->attach_prefix, .present = step->attached}));
     struct envelope_draft *drafts = base_alloc(plan->count + 1, sizeof *drafts);
     struct bytes *records = base_alloc(plan->count + 1, sizeof *records);
     size_t count = 0;
@@ -520,13 +531,14 @@ static int execute_plan(const struct command_line *line, struct plan *plan)
     int status = is_dry ? COMMAND_DONE : put_plan(plan);
     if (status != COMMAND_DONE || plan->session.is_printing)
         return status;
+    status = attachments_replicate(&plan->attachments, &plan->session.client);
     print_plan(line, plan, is_dry ? "--dry-run" : "");
     notice_active(plan, unchecked_count);
     warn_never_due(plan);
     if (!is_dry)
         warn_other_nodes(plan);
     return command_line_has(line, "exit-code") && plan->totals[STEP_UNCHANGED] < plan->count ? COMMAND_DRIFT
-                                                                                             : COMMAND_DONE;
+                                                                                             : status;
 }
 
 static int read_files(const struct command_line *line, struct job_set *set)
@@ -546,6 +558,8 @@ static int read_files(const struct command_line *line, struct job_set *set)
             "with --url, specify the job's user: put `user: NAME` in the file, or pass --user NAME";
     }
     RETURN_IF_ERROR(job_set_add_files(set, line->arguments, line->argument_count, &context));
+    for (size_t i = 0; i < set->job_count; i++)
+        RETURN_IF_ERROR(attachments_hash(&set->jobs[i]));
     job_set_warn_of_groups(set);
     return COMMAND_DONE;
 }

@@ -14,6 +14,7 @@
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
+#include "node/cli/files/attachments.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/diff.h"
 #include "node/cli/jobfile/due_time_preview.h"
@@ -38,6 +39,7 @@ struct editing {
     struct job_view *view; // the version being edited
     char path[64];         // temporary file; kept on failure so that the user's edits are not lost
     struct job_change_base base;
+    struct attachments attachments;
     struct buffer before; // owned: the job's YAML before the change
     struct job_set set;   // owned: the job as parsed after the change
 };
@@ -176,6 +178,18 @@ static int check_fleet(struct session *session, const struct definition *definit
     return demand_check(session, definition);
 }
 
+// Relative paths start at the working directory, also in the editor's temporary file.
+static int upload_files(struct editing *editing, struct job_schema_job *job)
+{
+    const struct definition *before = &editing->view->signed_.definition;
+    job->attach_prefix = job->attach_prefix ? "" : NULL;
+    const struct attachments_origin origin = {.prefix = job->attach_prefix,
+                                              .present = before->files.attached};
+    RETURN_IF_ERROR(attachments_check_kept(job, before));
+    RETURN_IF_ERROR(attachments_hash(job));
+    return attachments_upload(&editing->attachments, editing->session, &job->definition, origin);
+}
+
 static int apply_edits(struct editing *editing)
 {
     int status = read_back(editing);
@@ -191,6 +205,8 @@ static int apply_edits(struct editing *editing)
         status = join_key_choose(job, 1, editing->session, &editing->set.arena);
     if (status == COMMAND_DONE)
         status = upstream_warnings_print(job, 1, editing->session);
+    if (status == COMMAND_DONE)
+        status = upload_files(editing, job);
     if (status != COMMAND_DONE) {
         print_notice("your text is in %s", editing->path);
         return status;
@@ -239,6 +255,7 @@ static int set(const struct command_line *line, struct editing *editing)
     if (!hash_equal(&wanted, &present))
         RETURN_IF_ERROR(join_key_choose(&job, 1, editing->session, &editing->set.arena));
     RETURN_IF_ERROR(upstream_warnings_print(&job, 1, editing->session));
+    RETURN_IF_ERROR(upload_files(editing, &job));
     if (is_unchanged(editing, &job.definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(check_future(line, &job.definition, before));
@@ -259,6 +276,9 @@ static int change(const struct command_line *line, int (*how)(const struct comma
         job_yaml_print(&session.view.signed_.definition, name_short_job(session.view.job), &editing.before);
         status = how(line, &editing);
     }
+    if (status == COMMAND_DONE)
+        status = attachments_replicate(&editing.attachments, &session.client);
+    attachments_deinit(&editing.attachments);
     buffer_deinit(&editing.before);
     job_set_deinit(&editing.set);
     return status;

@@ -5,6 +5,7 @@
 #include "crdt/scope_match.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/verified_nodes.h"
+#include "node/cli/files/attachments.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/output/print.h"
@@ -35,6 +36,7 @@ int transient_run_read(const struct command_line *line, const char *namespace_na
     snprintf(job.definition.name, NAME_SIZE, "%0*d", LIMIT_NAME_SIZE_MAX, 0);
     if (!job_schema_read(map, &context, arena, &job, &error))
         return add_options_print_error(&error);
+    RETURN_IF_ERROR(attachments_hash(&job));
     *ret_definition = job.definition;
     snprintf(ret_definition->name, NAME_SIZE, "%s", line->command->name); // for messages
     return COMMAND_DONE;
@@ -94,16 +96,6 @@ struct record_id transient_run_request(struct session *session, const char *job,
     request.stamp = sign_stamp(&session->signer);
     clock_entropy(request.random, sizeof request.random);
     return sign_run_request(&session->signer, &request, session_add(session));
-}
-
-struct record_id transient_run_sign(struct session *session, struct definition *definition,
-                                    const char *prefix, struct transient_span span)
-{
-    char job[NAME_JOB_SIZE];
-    transient_run_define(session, definition, prefix, span);
-    name_join_job(definition->namespace_name, definition->name, job);
-    return transient_run_request(session, job, (struct run_request){.action = RUN_REQUEST_RUN},
-                                 span.within_ms);
 }
 
 void transient_run_cancel(struct session *session, const char *job)

@@ -25,13 +25,10 @@ int transient_run_read_input(const struct command_line *line, struct definition 
 // of the operator's key into it.
 int transient_run_fit(struct session *session, struct definition *definition,
                       struct arena *arena) WARN_UNUSED;
-// Gives the definition a new name with this prefix, and signs it and a run request. Returns the request's id.
-struct record_id transient_run_sign(struct session *session, struct definition *definition,
-                                    const char *prefix, struct transient_span span);
-// The two halves of transient_run_sign(), for a request that names nodes. `request` has its action and
-// targets set.
+// Gives the definition a new name with this prefix, and signs it.
 void transient_run_define(struct session *session, struct definition *definition, const char *prefix,
                           struct transient_span span);
+// Signs `request`, which has its action and targets set.
 struct record_id transient_run_request(struct session *session, const char *job, struct run_request request,
                                        uint64_t within_ms);
 // Signs a request that cancels the run of `job` ("namespace/name"), also on nodes that return later.

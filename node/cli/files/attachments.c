@@ -1,0 +1,182 @@
+#include "node/cli/files/attachments.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "node/cli/files/archive.h"
+#include "node/cli/output/arena_text.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/progress_bar.h"
+
+void attachments_deinit(struct attachments *attachments)
+{
+    free(attachments->items);
+    client_close(&attachments->background);
+}
+
+static struct archive_source source_of(const struct definition_files *files, const char *prefix,
+                                       struct arena *arena)
+{
+    const char **paths = arena_alloc(arena, files->source_count, sizeof *paths);
+    for (size_t i = 0; i < files->source_count; i++)
+        paths[i] =
+            arena_text_format(arena, "%s%s", files->sources[i][0] == '/' ? "" : prefix, files->sources[i]);
+    return (struct archive_source){.paths = paths, .path_count = files->source_count};
+}
+
+static struct content_stream stream_of(const struct attachment *attachment, struct client *client,
+                                       struct progress_transfer *transfer)
+{
+    return (struct content_stream){.client = client,
+                                   .job = attachment->job,
+                                   .ref = attachment->ref,
+                                   .on_progress = progress_bar_on_bytes,
+                                   .progress_context = transfer};
+}
+
+static int refuse(const struct definition_files *files, const char *cause)
+{
+    return print_failure("cannot send %s%s: %s", files->source_count ? files->sources[0] : "the files",
+                         files->source_count > 1 ? " and the other paths" : "", cause);
+}
+
+static int report(int outcome, const struct definition_files *files, const struct archive_source *source,
+                  const struct client *client)
+{
+    progress_bar_erase();
+    if (source->error[0])
+        return print_failure("cannot send %s", source->error);
+    return outcome ? refuse(files, content_stream_explain(client, outcome)) : COMMAND_DONE;
+}
+
+int attachments_hash(struct job_schema_job *job)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    struct definition_files *files = &job->definition.files;
+    if (!job->attach_prefix)
+        return COMMAND_DONE;
+    struct archive_source source = source_of(files, job->attach_prefix, &arena);
+    return report(content_stream_hash(archive_pack, &source, &files->attached), files, &source, NULL);
+}
+
+int attachments_check_kept(const struct job_schema_job *job, const struct definition *base)
+{
+    const struct definition_files *files = &job->definition.files;
+    if (job->attach_prefix || !base || !content_ref_equal(&files->attached, &base->files.attached))
+        return COMMAND_DONE;
+    bool is_same = files->source_count == base->files.source_count;
+    for (size_t i = 0; is_same && i < files->source_count; i++)
+        is_same = strcmp(files->sources[i], base->files.sources[i]) == 0;
+    return is_same
+               ? COMMAND_DONE
+               : refuse(files, "`content` names the old files; remove it from `attach` to read the paths");
+}
+
+// Returns why the session cannot upload, or NULL.
+static const char *find_obstacle(struct session *session)
+{
+    bool is_worker = false;
+    if (session->client.remote || session->is_printing)
+        return "--url and --print-records carry no files; run the command on a peer without them";
+    client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    for (struct control_reply reply; client_next(&session->client, CONTROL_REPLY_MEMBER, &reply);)
+        is_worker |= reply.is.member.self && reply.is.member.is_worker;
+    return is_worker ? "this node is a worker; use a peer from `katydid members`" : NULL;
+}
+
+static bool produce_stored(void *stream, content_stream_consumer *consume, void *sink)
+{
+    return content_stream_download(stream, consume, sink) == 0;
+}
+
+// Takes the files from the fleet. Only the jobs of one key share content, so that of another is copied.
+static int reuse(const struct content_stream *stream, struct attachments_origin origin)
+{
+    CLEANUP(client_close) struct client reader = {0};
+    struct content_stream stored = *stream;
+    stored.job = origin.job ? origin.job : stream->job;
+    const int outcome = content_stream_await(&stored, CONTROL_CONTENT_FETCH);
+    if (outcome || !origin.is_foreign)
+        return outcome;
+    stored.client = &reader;
+    return client_open_again(stream->client, &reader) ? content_stream_upload(stream, produce_stored, &stored)
+                                                      : CONTENT_STREAM_STOPPED;
+}
+
+static int store(const struct attachment *attachment, struct client *client,
+                 const struct definition_files *files, struct attachments_origin origin)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    struct progress_transfer transfer = {.activity = "storing"};
+    const struct content_stream stream = stream_of(attachment, client, &transfer);
+    struct archive_source source =
+        origin.prefix ? source_of(files, origin.prefix, &arena) : (struct archive_source){0};
+    const int outcome =
+        origin.prefix ? content_stream_upload(&stream, archive_pack, &source) : reuse(&stream, origin);
+    const int status = report(outcome, files, &source, client);
+    if (outcome && !origin.prefix && !origin.job)
+        print_notice("%s: remove `content` from `attach` to read the paths", name_short_job(attachment->job));
+    return status;
+}
+
+int attachments_upload(struct attachments *attachments, struct session *session,
+                       const struct definition *definition, struct attachments_origin origin)
+{
+    struct attachment attachment = {.ref = definition->files.attached};
+    const bool is_unchanged = content_ref_equal(&attachment.ref, &origin.present);
+    if (!attachment.ref.size_bytes || (is_unchanged && !origin.prefix))
+        return COMMAND_DONE;
+    name_join_job(definition->namespace_name, definition->name, attachment.job);
+    // The jobs of a batch share one upload. Others may have different signers.
+    if (!definition->batch.count || !FIND_BY(attachments->items, attachments->count, ref, &attachment.ref)) {
+        const char *obstacle = find_obstacle(session);
+        if (obstacle)
+            return is_unchanged ? COMMAND_DONE : refuse(&definition->files, obstacle);
+        RETURN_IF_ERROR(store(&attachment, &session->client, &definition->files, origin));
+    }
+    *APPEND(attachments->items, attachments->count, attachments->capacity) = attachment;
+    return COMMAND_DONE;
+}
+
+static int await_all(struct attachments *attachments, struct client *client,
+                     enum control_content_action action)
+{
+    struct progress_transfer transfer = {.activity = "copying to the replicas"};
+    int status = COMMAND_DONE;
+    for (size_t i = 0; i < attachments->count; i++) {
+        const struct content_stream stream = stream_of(&attachments->items[i], client, &transfer);
+        const int outcome = content_stream_await(&stream, action);
+        progress_bar_erase();
+        if (outcome)
+            status = print_status(COMMAND_PARTIAL, "%s is accepted, but its files have not reached %s: %s",
+                                  name_short_job(stream.job),
+                                  client->end.unreachable_count ? client->end.unreachable[0] : "its replicas",
+                                  content_stream_explain(client, outcome));
+    }
+    return status;
+}
+
+int attachments_replicate(struct attachments *attachments, struct client *client)
+{
+    // This links all jobs to a shared upload at once, so that Ctrl-C leaves none without files.
+    RETURN_IF_ERROR(await_all(attachments, client, CONTROL_CONTENT_FETCH));
+    return await_all(attachments, client, CONTROL_CONTENT_REPLICATE);
+}
+
+void attachments_replicate_in_background(struct attachments *attachments, const struct client *client)
+{
+    struct client *background = &attachments->background;
+    char progress[4096];
+    if (!attachments->count ||
+        (background->directory && recv(background->socket, progress, sizeof progress, MSG_DONTWAIT) != 0))
+        return;
+    client_close(background); // if the agent has restarted
+    if (client_open_again(client, background))
+        client_send(background, &(struct control_request){.kind = CONTROL_CONTENT,
+                                                          .action = CONTROL_CONTENT_REPLICATE,
+                                                          .job = attachments->items->job,
+                                                          .content = attachments->items->ref});
+    else
+        client_close(background);
+}

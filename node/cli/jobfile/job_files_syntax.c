@@ -1,0 +1,108 @@
+#include "node/cli/jobfile/job_files_syntax.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/calendar/due_times.h"
+#include "node/cli/jobfile/yaml_writer.h"
+#include "node/cli/output/arena_text.h"
+#include "node/cli/output/print.h"
+
+static bool read_list(struct job_reading *reading, const struct job_file_node *node, const char *const **list,
+                      size_t *count)
+{
+    for (const char *text; job_file_item(node, *count);) {
+        if (*count == DEFINITION_PATH_COUNT_MAX)
+            return job_reading_fail(reading, node, "more than %d paths; name their folder instead",
+                                    DEFINITION_PATH_COUNT_MAX);
+        if (!job_value_text(&reading->value, job_file_item(node, *count), LIMIT_TEXT_SIZE_MAX, &text))
+            return false;
+        *list = job_file_extend(reading->value.arena, *list, count, &text, sizeof text);
+    }
+    return *count || job_reading_fail(reading, node, "the list is empty");
+}
+
+bool job_files_read_paths(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct definition_files *files = &reading->definition->files;
+    return read_list(reading, node, &files->sources, &files->source_count);
+}
+
+bool job_files_read_content(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct content_ref *ref = &reading->definition->files.attached;
+    const char *dash = node->text ? strchr(node->text, '-') : NULL;
+    char *end = NULL;
+    if (dash &&
+        hex_decode(print_format("%.*s", (int)(dash - node->text), node->text).text, &ref->hash, HASH_SIZE))
+        ref->size_bytes = strtoull(dash + 1, &end, 10);
+    return (end && !*end && ref->size_bytes && ref->size_bytes <= CONTENT_SIZE_MAX) ||
+           job_reading_fail(
+               reading, node,
+               "expected HASH-SIZE as `katydid show` prints it; without `content`, the paths are read");
+}
+
+bool job_files_check_attach(struct job_reading *reading, const struct job_file_node *node)
+{
+    const char *file = reading->context->file, *slash = file ? strrchr(file, '/') : NULL;
+    if (reading->definition->files.attached.size_bytes)
+        return true;
+    if (!file && node->place.line) // standard input may come from the web page
+        return job_reading_fail(reading, node,
+                                "only a job file on disk can attach files; keep `content`, or use `katydid "
+                                "set JOB --attach PATH`");
+    reading->job->attach_prefix =
+        slash ? arena_text_format(reading->value.arena, "%.*s/", (int)(slash - file), file) : "";
+    return true;
+}
+
+bool job_files_read_collect(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct definition_files *files = &reading->definition->files;
+    if (!read_list(reading, node, &files->collect, &files->collect_count))
+        return false;
+    for (size_t i = 0; i < files->collect_count; i++)
+        if (strstr(arena_text_format(reading->value.arena, "/%s/", files->collect[i]), "/../"))
+            return job_reading_fail(reading, job_file_item(node, i),
+                                    "%.200s leads out of its folder; use an absolute path",
+                                    files->collect[i]);
+    return true;
+}
+
+bool job_files_read_upstream(struct job_reading *reading, const struct job_file_node *node)
+{
+    const char *text = node->text ? node->text : "";
+    reading->definition->files.takes_upstream = name_is_listed(text, "yes,true");
+    if (!reading->definition->files.takes_upstream)
+        return name_is_listed(text, "no,false") || job_reading_fail(reading, node, "expected yes or no");
+    return due_count_kind(reading->definition, DEFINITION_AFTER) ||
+           job_reading_fail(reading, node, "the job has no upstream job; add `after`");
+}
+
+void job_files_print_paths(struct buffer *out, const void *record)
+{
+    const struct definition_files *files = &((const struct definition *)record)->files;
+    yaml_writer_values(out, files->sources, files->source_count);
+    if (files->attached.size_bytes && !files->source_count) // or the whole key would be hidden
+        buffer_add_text(out, "[]");
+}
+
+void job_files_print_content(struct buffer *out, const void *record)
+{
+    const struct content_ref *ref = &((const struct definition *)record)->files.attached;
+    if (ref->size_bytes)
+        buffer_add_format(out, "%s-%llu", print_hex(&ref->hash, HASH_SIZE).text,
+                          (unsigned long long)ref->size_bytes);
+}
+
+void job_files_print_collect(struct buffer *out, const void *record)
+{
+    const struct definition_files *files = &((const struct definition *)record)->files;
+    yaml_writer_values(out, files->collect, files->collect_count);
+}
+
+void job_files_print_upstream(struct buffer *out, const void *record)
+{
+    if (((const struct definition *)record)->files.takes_upstream)
+        buffer_add_text(out, "yes");
+}

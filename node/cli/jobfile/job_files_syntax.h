@@ -1,0 +1,14 @@
+// job_files_syntax.h - the keys `attach` and `collect`. No file is read here (files/attachments.h).
+#ifndef NODE_CLI_JOBFILE_JOB_FILES_SYNTAX_H
+#define NODE_CLI_JOBFILE_JOB_FILES_SYNTAX_H
+
+#include "node/cli/jobfile/job_reading_state.h"
+
+job_reading_key job_files_read_paths, job_files_read_content, job_files_check_attach, job_files_read_collect,
+    job_files_read_upstream;
+void job_files_print_paths(struct buffer *out, const void *record);
+void job_files_print_content(struct buffer *out, const void *record);
+void job_files_print_collect(struct buffer *out, const void *record);
+void job_files_print_upstream(struct buffer *out, const void *record);
+
+#endif
