@@ -1,5 +1,6 @@
 #include "node/os/file.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -149,4 +150,32 @@ int file_write_zeroes(int fd, uint64_t from, uint64_t to)
         from += size;
     }
     return error;
+}
+
+static int remove_tree(int parent, const char *name, unsigned depth)
+{
+    if (unlinkat(parent, name, 0) == 0 || unlinkat(parent, name, AT_REMOVEDIR) == 0 || errno == ENOENT)
+        return 0;
+    if (!depth || (errno != ENOTEMPTY && errno != EEXIST && errno != EACCES))
+        return -errno;
+    if (geteuid() != 0)
+        (void)!fchmodat(parent, name, 0700, AT_SYMLINK_NOFOLLOW);
+    const int descriptor = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    DIR *folder = descriptor < 0 ? NULL : fdopendir(descriptor);
+    if (!folder)
+        return -errno;
+    int error = 0;
+    for (const struct dirent *entry; (entry = readdir(folder));) {
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+            continue;
+        const int outcome = remove_tree(descriptor, entry->d_name, depth - 1);
+        error = error ? error : outcome;
+    }
+    closedir(folder);
+    return !error && unlinkat(parent, name, AT_REMOVEDIR) != 0 ? -errno : error;
+}
+
+int file_remove_tree(int parent, const char *name)
+{
+    return remove_tree(parent, name, 512); // each level takes a descriptor
 }

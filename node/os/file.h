@@ -37,4 +37,7 @@ int file_open_memfd(struct bytes content, bool survives_exec) WARN_UNUSED;
 // Creates the missing parent directories of `path`.
 int file_make_parents(const char *path, mode_t mode) WARN_UNUSED;
 
+// Removes a file or a tree. Follows no symlink, even if another user swaps one in, and enters no mount point.
+int file_remove_tree(int parent, const char *name);
+
 #endif

@@ -1,7 +1,6 @@
 // the `drain` and `leave` commands: hand this node's jobs over to other nodes, temporarily or permanently.
 #include "node/cli/commands/fleet/leave.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -17,11 +16,12 @@
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
+#include "node/os/file.h"
 #include "node/runner/disk/agent_dir.h"
 
 enum {
     ERASE_WAIT_MS = 30000, // how long to wait for the agent to exit
-    FOLDER_DEPTH_MAX = 16,
+
 };
 
 // ---- drain ----
@@ -101,41 +101,14 @@ int commands_drain(const struct command_line *line)
 
 // ---- leave ----
 
-static int remove_folder(int parent, const char *name, int depth);
-
-// Removes a file, a symlink (not its target) or a directory tree. Returns 0 or -errno.
-static int remove_entry(int parent, const char *name, int depth)
-{
-    if (unlinkat(parent, name, 0) == 0 || errno == ENOENT)
-        return 0;
-    if (errno != EISDIR && errno != EPERM)
-        return -errno;
-    return depth < FOLDER_DEPTH_MAX ? remove_folder(parent, name, depth) : -ELOOP;
-}
-
-// Removes a directory tree. Opens each directory by descriptor and never follows symlinks, because the
-// network process owns part of the tree and could swap in a symlink while root is erasing it.
-static int remove_folder(int parent, const char *name, int depth)
-{
-    int error = 0, descriptor = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    DIR *folder = descriptor < 0 ? NULL : fdopendir(descriptor);
-    if (!folder)
-        return -errno;
-    for (struct dirent *entry; !error && (entry = readdir(folder));)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            error = remove_entry(dirfd(folder), entry->d_name, depth + 1);
-    closedir(folder);
-    return !error && unlinkat(parent, name, AT_REMOVEDIR) != 0 ? -errno : error;
-}
-
 // Erases a data directory. Removes only entries that an agent creates, so a wrong --dir destroys nothing
 // else.
 static int erase(const char *directory)
 {
-    static const char *const ENTRIES[] = {"net", "runner", "control", "pin", "lock"};
+    static const char *const ENTRIES[] = {"net", "runner", "scripts", "files", "control", "pin", "lock"};
     int descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = descriptor < 0 ? -errno : 0;
     for (size_t i = 0; i < COUNT_OF(ENTRIES) && !error; i++) {
-        error = remove_entry(descriptor, ENTRIES[i], 0);
+        error = file_remove_tree(descriptor, ENTRIES[i]);
         if (error)
             print_notice("%s/%s: %s", directory, ENTRIES[i], strerror(-error));
     }
