@@ -29,6 +29,7 @@
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/ledger_flush.h"
+#include "node/core/scheduler/files_wait.h"
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/run_events.h"
 #include "node/core/scheduler/vote_wait.h"
@@ -297,6 +298,9 @@ static void runner_frame(struct core *core, const struct frame *frame)
         return;
     case FRAME_WATCH:
         triggers_on_watch(&core->schedule, frame);
+        return;
+    case FRAME_FILES_READY:
+        files_wait_on_ready(&core->schedule);
         return;
     case FRAME_STREAM:
         stream_trigger_on_report(&core->schedule, frame);

@@ -1,6 +1,7 @@
 #include "node/io/control_server.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -23,6 +24,7 @@ struct control_client {
     struct buffer writing; // frames passed to uv_write
     // Frames queued while a write is in progress; they are sent together in the next write
     struct buffer output;
+    struct buffer grants; // of a helper of the runner, otherwise empty
     bool is_guest, is_watching;
     bool is_busy;          // the core is processing a request from this client
     bool has_request;      // the core has received at least one request from this client
@@ -34,6 +36,7 @@ static void client_free(uv_handle_t *idle)
 {
     struct control_client *client = idle->data;
     buffer_deinit(&client->input);
+    buffer_deinit(&client->grants);
     buffer_deinit(&client->writing);
     buffer_deinit(&client->output);
     free(client);
@@ -60,7 +63,7 @@ static void drop(struct control_client *client)
     while (*link != client)
         link = &(*link)->next;
     *link = client->next;
-    client->server->client_count--;
+    client->server->client_count -= !client->grants.size;
     uv_idle_stop(&client->idle);
     uv_close((uv_handle_t *)&client->pipe, pipe_closed);
 }
@@ -95,11 +98,25 @@ static void refuse_guest(struct control_client *client)
     control_server_reply(client->server, client->id, buffer_view(&encoded), true);
 }
 
+static bool is_granted(const struct control_client *client, const struct control_request *request)
+{
+    if (request->kind != CONTROL_CONTENT || request->action == CONTROL_CONTENT_REPLICATE)
+        return false;
+    const struct hash reading = frame_grant(request->job, &request->content),
+                      adding = frame_grant(request->job, NULL);
+    const bool may_read = memmem(client->grants.data, client->grants.size, &reading, HASH_SIZE);
+    const bool may_add = memmem(client->grants.data, client->grants.size, &adding, HASH_SIZE);
+    if (request->action == CONTROL_CONTENT_FETCH)
+        return may_read || may_add;
+    return request->action == CONTROL_CONTENT_READ ? may_read : may_add;
+}
+
 static void submit_request(struct control_client *client, struct bytes message)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct event event = {.kind = EVENT_CONTROL, .is.control.client = client->id};
-    if (control_request_decode(message, &arena, &event.is.control.request)) {
+    if (control_request_decode(message, &arena, &event.is.control.request) ||
+        (client->grants.size && !is_granted(client, &event.is.control.request))) {
         disconnect(client);
     } else if (client->is_guest && !control_is_unprivileged(event.is.control.request.kind)) {
         refuse_guest(client);
@@ -245,6 +262,25 @@ void control_server_adopt(struct control_server *server, int socket)
         drop(client);
 }
 
+void control_server_adopt_helper(struct control_server *server, int socket, struct bytes grants)
+{
+    if (!server->is_open) {
+        close(socket);
+        return;
+    }
+    assert(grants.size);
+    struct control_client *client = client_new(server);
+    server->client_count--;
+    buffer_add(&client->grants, grants.data, grants.size);
+    if (uv_pipe_open(&client->pipe, socket) == 0) {
+        if (server->is_started)
+            start_reading(client);
+    } else {
+        close(socket);
+        drop(client);
+    }
+}
+
 int control_server_open(struct control_server *server, uv_loop_t *loop, struct feed *feed, int descriptor,
                         uid_t owner)
 {
@@ -266,6 +302,8 @@ int control_server_open(struct control_server *server, uv_loop_t *loop, struct f
 void control_server_start(struct control_server *server)
 {
     server->is_started = true;
+    for (struct control_client *client = server->clients; client; client = client->next)
+        start_reading(client);
     if (server->is_waiting)
         on_connection((uv_stream_t *)&server->listener, 0);
 }

@@ -48,6 +48,9 @@ int control_server_open(struct control_server *server, uv_loop_t *loop, struct f
 void control_server_start(struct control_server *server);
 // Adds an already connected socket as a guest (unprivileged) client.
 void control_server_adopt(struct control_server *server, int socket);
+// Adds a helper of the runner, which may do only what `grants` lists (FRAME_FILES_CLIENT). The runner bounds
+// their number.
+void control_server_adopt_helper(struct control_server *server, int socket, struct bytes grants);
 // Sends an encoded control_reply. `last` completes the request. Does nothing if the client has disconnected.
 void control_server_reply(struct control_server *server, uint64_t client, struct bytes message, bool last);
 bool control_server_is_flushed(const struct control_server *server); // true if all replies have been written

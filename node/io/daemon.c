@@ -466,6 +466,7 @@ static bool open_modules(struct daemon *daemon)
     if (!result)
         result = control_server_open(&daemon->control, &daemon->loop, &daemon->feed, CHILD_CONTROL_FD,
                                      owner_of_control());
+    daemon->runner.control = &daemon->control;
     daemon->control.has_guests = daemon->options.has_guests;
     if (result)
         process_log(EFFECT_ERROR, "the network process cannot use the descriptors passed by the runner: %s",

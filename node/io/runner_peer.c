@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "node/io/control_server.h"
 #include "node/os/clock.h"
 
 // Limits on reading frames in one loop iteration, so that the runner cannot starve other I/O. A count is not
@@ -28,6 +29,8 @@ static void deliver(struct runner_peer *peer, const struct link_delivery *delive
         output_add(peer->output, &delivery->frame.run, delivery->descriptors, delivery->frame.consumed);
     if (delivery->frame.kind == FRAME_DRAINED)
         output_consumed(peer->output, &delivery->frame.run, delivery->frame.consumed);
+    else if (delivery->descriptor_count == 1)
+        control_server_adopt_helper(peer->control, delivery->descriptors[0], delivery->frame.data);
     else
         feed_event(peer->feed, &event);
 }

@@ -22,6 +22,7 @@ enum {
 struct runner_peer {
     struct feed *feed;
     struct output *output; // takes the jobs' output pipes, which arrive with STARTED and RUNNING frames
+    struct control_server *control; // takes the sockets of FRAME_FILES_CLIENT; set by the caller
     // Called once, from the event loop, when the connection to the runner is lost
     void (*lost)(struct runner_peer *peer, const char *why);
     struct link link;

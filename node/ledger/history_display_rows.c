@@ -120,6 +120,7 @@ static void apply_result(struct history_run *run, const struct event_row *row, u
     run->exit_code = result->exit_code;
     run->signal = result->signal;
     run->output_bytes = result->output_bytes;
+    run->files = result->files;
     run->log = result->log;
     free(run->reason);
     run->reason = base_copy_text(result->reason);

@@ -30,6 +30,7 @@ struct history_run {
     char *reason;              // owned, or NULL
     int32_t exit_code, signal;
     uint64_t output_bytes;
+    struct content_ref files;
     struct hash log; // hash of the last output segment, or zero
     struct ledger_usage usage;
     uint64_t generation; // the executor's generation, from the claim

@@ -26,10 +26,12 @@ struct signer_statement signer_statement_of(const struct event_row *row)
         .is_for_task = run_target_of(&of->target) != RUN_ANY_NODE,
         .is_attempt_result = is_attempt_result,
         .is_attempt_success =
-            is_attempt_result && (row_status(row) == LEDGER_OK || row->is.result.values.size),
-        .is_open_to_all = row->kind == EVENT_ROW_SKIP ? reason_code(row->is.skip.reason) != REASON_SELF_PAUSED
-                                                      : row_is_summary(row) && row_status(row) != LEDGER_OK &&
-                                                            !row->is.result.values.size};
+            is_attempt_result &&
+            (row_status(row) == LEDGER_OK || row->is.result.values.size || row->is.result.files.size_bytes),
+        .is_open_to_all = row->kind == EVENT_ROW_SKIP
+                              ? reason_code(row->is.skip.reason) != REASON_SELF_PAUSED
+                              : row_is_summary(row) && row_status(row) != LEDGER_OK &&
+                                    !row->is.result.values.size && !row->is.result.files.size_bytes};
 }
 
 struct subject { // a statement, and the version of the job by which it is judged

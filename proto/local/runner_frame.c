@@ -226,16 +226,23 @@ static void data(struct wire *wire, struct frame *frame)
     wire_rest(wire, &frame->data);
 }
 
-// The highest bit of the size says that a receipt precedes the values.
+// The highest bits of the size say that a receipt and collected files precede the values.
 static void values(struct wire *wire, struct frame *frame)
 {
-    enum { HAS_RECEIPT = 0x8000 };
-    uint16_t size = (uint16_t)(frame->data.size | (hash_is_zero(&frame->receipt) ? 0U : HAS_RECEIPT));
+    enum { HAS_RECEIPT = 0x8000, HAS_FILES = 0x4000 };
+    uint16_t size = (uint16_t)(frame->data.size | (hash_is_zero(&frame->receipt) ? 0U : HAS_RECEIPT) |
+                               (frame->files.size_bytes ? HAS_FILES : 0U));
     WIRE_NUMBER(wire, size, 2);
     if (size & HAS_RECEIPT) {
         WIRE_BYTES(wire, frame->receipt.b);
         wire_check(wire, !hash_is_zero(&frame->receipt));
         size ^= HAS_RECEIPT;
+    }
+    if (size & HAS_FILES) {
+        WIRE_BYTES(wire, frame->files.hash.b);
+        WIRE_NUMBER(wire, frame->files.size_bytes, 8);
+        wire_check(wire, frame->files.size_bytes && frame->files.size_bytes <= CONTENT_SIZE_MAX);
+        size ^= HAS_FILES;
     }
     data(wire, frame);
     wire_check(wire, frame->data.size == size && size <= LIMIT_VALUES_SIZE_MAX &&
@@ -282,6 +289,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_LINE_PART] = {data},
     [FRAME_LINE_ACK] = {stamp, ok, reason},
     [FRAME_BOOT_TIME] = {due},
+    [FRAME_FILES_CLIENT] = {data},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)
@@ -316,4 +324,16 @@ const struct run_id *frame_acknowledged(const struct frame *frame, size_t *ret_c
 {
     *ret_count = frame->data.size / sizeof(struct run_id);
     return (const struct run_id *)frame->data.data;
+}
+
+struct hash frame_grant(const char *job, const struct content_ref *content)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-files-grant");
+    hasher_add_text(&hasher, job);
+    if (content) {
+        hasher_add(&hasher, &content->hash, HASH_SIZE);
+        hasher_add_u64(&hasher, content->size_bytes);
+    }
+    return hasher_finish(&hasher);
 }

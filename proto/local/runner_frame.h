@@ -84,6 +84,10 @@ enum frame_kind {
     FRAME_LINE_PART, // `data` is the next piece of the payload of the FRAME_LINE that follows
     FRAME_LINE_ACK,  // the line with `stamp` is durable, or without `ok`, was refused for `reason`
     FRAME_BOOT_TIME, // `start.due_ms` is the time of this boot by the network process's corrected clock
+    // From the runner, with a socket whose client may make the CONTROL_CONTENT requests that `data` lists
+    // (frame_grant)
+    FRAME_FILES_CLIENT,
+    FRAME_FILES_READY, // from the runner: a START that waits for files may get another answer now
     FRAME_KIND_COUNT,
 };
 
@@ -222,6 +226,7 @@ struct frame {
     uint64_t user_ms, system_ms, memory_bytes; // in an ENDED frame: CPU times and peak memory use
     uint64_t written_bytes, frozen_ms;         // in an ENDED frame: bytes written and time spent frozen
     struct hash receipt;                       // in an ENDED frame: allows a retry (ballot.h), or zero
+    struct content_ref files;                  // in an ENDED frame: what the run has collected
     enum frame_signal action;                  // in a SIGNAL frame: what to do to the run
     union {                          // a frame carries at most one of these texts, depending on its kind
         char zone[FRAME_NAME_SIZE];  // in ZONE and ZONE_REQUEST frames: name of the time zone
@@ -244,6 +249,8 @@ struct frame {
 
 int frame_decode(struct bytes input, struct frame *ret_frame) WARN_UNUSED;
 void frame_encode(const struct frame *frame, struct buffer *out);
+// Names the right to read `content` of a job, or if that is NULL, to add content to it.
+struct hash frame_grant(const char *job, const struct content_ref *content);
 // Returns the run ids in an ENDED_ACK.
 const struct run_id *frame_acknowledged(const struct frame *frame, size_t *ret_count);
 

@@ -110,6 +110,7 @@
     ROW(OVERDUE_QUEUED, OTHER, "a run is waiting for a slot or other resources") \
     ROW(OVERDUE_GROUP, OTHER, "a run is waiting for group {group}") \
     ROW(OVERDUE_CONDITIONS, OTHER, "a run is waiting for its conditions") \
+    ROW(OVERDUE_FILES, OTHER, "a run is waiting for its files") \
     ROW(OVERDUE_PAYLOAD, OTHER, "a run is waiting for the event's data from another node") \
     ROW(OVERDUE_PREVIOUS_RUN, OTHER, "a run is waiting for the previous one to end") \
     ROW(OVERDUE_JOIN, OTHER, "it is waiting for {upstream:job}") \
@@ -173,6 +174,7 @@
     ROW(WAITS_FOR_CONDITIONS, OTHER, "its start conditions") \
     ROW(WAITS_FOR_NODE, OTHER, "a node that can run the job") \
     ROW(WAITS_FOR_RECORDS, OTHER, "records from other nodes") \
+    ROW(WAITS_FOR_FILES, OTHER, "its files[ ({percent:number}% received)]") \
     ROW(WAITS_FOR_PAYLOAD, OTHER, "the event's data from another node") \
     ROW(WAITS_FOR_RESUME, OTHER, "the end of the pause") \
     ROW(WAITS_FOR_RETURN, OTHER, "the node's return") \
@@ -223,6 +225,7 @@
     /* Waiting */ \
     ROW(WAIT_LIMIT_QUEUE, WAIT_LIMIT, "wait limit: waited {limit:duration} in the queue") \
     ROW(WAIT_LIMIT_GROUP, WAIT_LIMIT, "wait limit: waited {limit:duration} for group {group}") \
+    ROW(WAIT_LIMIT_FILES, WAIT_LIMIT, "wait limit: waited {limit:duration} for its files") \
     ROW(WAIT_LIMIT_CONDITIONS, WAIT_LIMIT, "wait limit: waited {limit:duration} for its conditions") \
     ROW(WAIT_LIMIT_PREVIOUS_RUN, WAIT_LIMIT, "wait limit: waited {limit:duration} for the previous run") \
     ROW(REQUEST_EXPIRED_IN_QUEUE, OTHER, "still queued when the run request expired (`--within`)") \

@@ -282,6 +282,16 @@
     /* How a command ended */ \
     ROW(EXIT, OTHER, "exit {exit_code:number}[: {cause:reason}]") \
     ROW(SIGNAL, SIGNAL, "signal {signal:number} ({name})") \
+    ROW(FILES_UNREACHABLE, OTHER, "no reachable node has all of the files") \
+    ROW(FILES_MISSING, OTHER, "no node has the files any more|; attach or collect them again") \
+    ROW(FILES_NO_SPACE, OTHER, "no space for the files on this node|; free some on the agent's disk") \
+    ROW(FILES_NOT_UNPACKED, OTHER, "cannot unpack the files: {error}") \
+    ROW(FILES_WITHOUT_UPSTREAM, OTHER, "the job takes the files of an upstream run, but none has started it|; run the upstream job") \
+    ROW(FILES_CHANGED, OTHER, "$KATYDID_FILES was changed|, so it is unpacked again for the next run") \
+    ROW(COLLECT_NO_MATCH, OTHER, "no file to collect matches {pattern}") \
+    ROW(COLLECT_FAILED, OTHER, "cannot collect the files: {error}") \
+    ROW(COLLECT_NO_SPACE, OTHER, "no space for the collected files on this node") \
+    ROW(COLLECT_INTERRUPTED, OTHER, "interrupted while its files were being collected") \
     ROW(VALUES_TOO_LARGE, OTHER, \
         "wrote {size:number} bytes to $KATYDID_OUTPUT, but the limit is {limit:number}; pass a path instead") \
     ROW(VALUES_MALFORMED, OTHER, "line {line:number} of $KATYDID_OUTPUT is not KEY=value in UTF-8") \

@@ -112,6 +112,8 @@ static struct reason explain_wait(const struct jobs_pending *pending)
         return reason_make(REASON_OVERDUE_GROUP, permits_group_name(permits_of(pending->entry)));
     if (pending->entry)
         return reason_make(REASON_OVERDUE_QUEUED);
+    if (pending->progress.hold == ATTEMPT_HOLD_FILES)
+        return reason_make(REASON_OVERDUE_FILES);
     if (pending->progress.hold == ATTEMPT_HOLD_PAYLOAD)
         return reason_make(REASON_OVERDUE_PAYLOAD);
     return reason_make(pending->progress.hold           ? REASON_OVERDUE_CONDITIONS

@@ -256,6 +256,7 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
     row.exit_code = run->exit_code;
     row.signal = run->signal;
     row.output_bytes = run->output_bytes;
+    row.files = run->files;
     row.usage = run->usage;
     const struct run_task task = api_task_of(api, due);
     row.is_retrying = task.is_retrying && !due->task_count;

@@ -160,7 +160,8 @@ struct job_spec {
     // A trigger fires on the results of any job, not of specific ones (sources/upstream_fan_in.h)
     bool is_hook;
     bool is_at_most_once;
-    bool is_service;        // `restart: always` (services.h)
+    bool is_service; // `restart: always` (services.h)
+    bool takes_upstream_files;
     bool is_denied;         // must not run: the signer lacks permission, or a feature is unsupported
     bool is_invalid;        // denied and not compiled (ledger/definition_validator.h)
     bool is_quarantined;    // not compiled or scheduled on this node (state/quarantine.h)

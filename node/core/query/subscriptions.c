@@ -96,6 +96,7 @@ void subscriptions_result(struct subscriptions *watch, const struct job *job,
                                  .exit_code = result->exit_code,
                                  .signal = result->signal,
                                  .output_bytes = result->output_bytes,
+                                 .files = result->files,
                                  .root = ledger_root_of(&result->root, result->occurrence.due_ms),
                                  .usage = result->usage});
 }

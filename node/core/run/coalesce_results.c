@@ -61,7 +61,7 @@ static bool is_uneventful(const struct ledger_result *result)
 {
     return result->status == LEDGER_OK && result->attempt == 1 && result->exit_code == 0 &&
            result->signal == 0 && result->output_bytes == 0 && hash_is_zero(&result->log) &&
-           !result->reason[0] && !result->values.size &&
+           !result->reason[0] && !result->values.size && !result->files.size_bytes &&
            fits_distance(result->occurrence.due_ms, result->started_ms) &&
            fits_distance(result->started_ms, result->ended_ms);
 }

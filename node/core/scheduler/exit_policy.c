@@ -113,17 +113,33 @@ void exit_policy_enforce(struct schedule *schedule, struct run *run)
     run->is_overdue = true;
 }
 
-static void set_result(struct run *run, enum ledger_status status, const char *reason)
+// Returns the runner's clause about a failed collection, or NULL.
+static const char *find_collect_failure(const struct run *run)
 {
+    static const enum reason_code CODES[] = {REASON_COLLECT_FAILED, REASON_COLLECT_NO_SPACE,
+                                             REASON_COLLECT_INTERRUPTED};
+    const char *clause = NULL;
+    for (size_t i = 0; !clause && i < COUNT_OF(CODES); i++)
+        clause = reason_find(run->ended.reason, CODES[i]);
+    return clause;
+}
+
+static void set_result(struct run *run, enum ledger_status status, const char *why)
+{
+    const char *failure = find_collect_failure(run),
+               *note = failure ? failure : reason_find(run->ended.reason, REASON_COLLECT_NO_MATCH);
+    struct reason reason = {0};
+    reason_append(&reason, why);
+    reason_append(&reason, note ? note : "");
     run->ended.status = status;
-    reason_copy(run->ended.reason, sizeof run->ended.reason, reason);
+    reason_copy(run->ended.reason, sizeof run->ended.reason, reason.packed);
 }
 
 static void check_output(struct run *run)
 {
     bool is_ok = run->ended.status == LEDGER_OK;
     const enum reason_code code = reason_code(run->ended.reason);
-    if (code == REASON_VALUES_TOO_LARGE || code == REASON_VALUES_MALFORMED)
+    if (code == REASON_VALUES_TOO_LARGE || code == REASON_VALUES_MALFORMED || find_collect_failure(run))
         return;
     if (log_has_match(&run->log, LOG_FAILURE))
         set_result(run, LEDGER_FAILED, REASON_CONST(FAILURE_PATTERN_FOUND));

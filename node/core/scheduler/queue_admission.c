@@ -111,6 +111,8 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
         return MAX_OF(event->expires_ms, pending->start_ms + DEFINITION_WAIT_LIMIT_MS_MAX);
     if (!limit_ms)
         limit_ms = DEFINITION_WAIT_LIMIT_MS_MAX;
+    if (pending->progress.hold == ATTEMPT_HOLD_FILES) // the transfer does not count
+        return pending->start_ms + limit_ms;
     if (pending->progress.hold)
         return MAX_OF(pending->progress.ready_ms + limit_ms, pending->start_ms + CONDITION_LATE_MS);
     if (job->spec.fanout_kind == SPREAD_TASKS && request_expiry_ms(schedule, pending) != INT64_MAX)

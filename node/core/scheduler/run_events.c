@@ -13,6 +13,7 @@
 #include "node/core/run/output_log.h"
 #include "node/core/scheduler/condition_wait.h"
 #include "node/core/scheduler/exit_policy.h"
+#include "node/core/scheduler/files_wait.h"
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/scheduler/live_run_reports.h"
 #include "node/core/scheduler/orphan_runs.h"
@@ -186,6 +187,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
     result.exit_code = ended->kind == FRAME_DENIED ? -1 : ended->exit_code;
     result.signal = ended->signal;
     result.values = buffer_view(&values);
+    result.files = ended->files;
     if (status != LEDGER_OK || shows_data(run, buffer_view(&cause_record)))
         result.cause_record = buffer_view(&cause_record);
     result.output_bytes = run->log.offset;
@@ -338,13 +340,19 @@ static void handle_held(struct schedule *schedule, struct run *run, const struct
     struct job *job = job_of(schedule, run);
     if (run->is_cancelled || !job || !job->row)
         return;
-    if (reason_code(frame->reason) != REASON_SHARE_USED_UP)
+    const enum reason_code code = reason_code(frame->reason);
+    // A run that has asked for votes keeps its slot, because it would lose them.
+    const bool lacks_files =
+        (code == REASON_WAITS_FOR_FILES || code == REASON_FILES_UNREACHABLE) && !run->round;
+    if (code != REASON_SHARE_USED_UP)
         run->share_wait_ms = 0;
     else if (!run->share_wait_ms)
         run->share_wait_ms = schedule->self->wall_ms;
     if (frame->rule == FRAME_RULE_NOT_NOW && owner_state_may_start(job))
         condition_hold(schedule, job, run, frame->reason);
-    else if (reason_code(frame->reason) != REASON_USER_UNKNOWN || !missing_accounts_move(schedule, job, run))
+    else if (lacks_files && owner_state_may_start(job))
+        files_wait_hold(schedule, job, run, code == REASON_FILES_UNREACHABLE);
+    else if (code != REASON_USER_UNKNOWN || !missing_accounts_move(schedule, job, run))
         return;
     discard_run(schedule, run, job);
 }

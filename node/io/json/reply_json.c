@@ -184,6 +184,7 @@ static void describe_run(struct object out, const void *item)
     object_integer_if(out, "signal", run->signal, run->signal);
     object_count(out, "copies", run->copies);
     object_count(out, "output_bytes", run->output_bytes);
+    object_count(out, "files_bytes", run->files.size_bytes);
     describe_trigger(out, true, run->trigger, run->trigger_text);
     object_bool(out, "manual", run->trigger == UINT16_MAX);
     object_bool(out, "manual_retry", control_run_is_retry(run));

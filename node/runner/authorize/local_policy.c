@@ -18,10 +18,11 @@ enum subject {
     SUBJECT_ENV,
     SUBJECT_DIRECTORY,
     SUBJECT_STDIN,
+    SUBJECT_FILES,
 };
 
-static const char *const SUBJECT_NAMES[] = {"user",       "namespace", "command",   "privileges",
-                                            "background", "env",       "directory", "stdin"};
+static const char *const SUBJECT_NAMES[] = {"user", "namespace", "command", "privileges", "background",
+                                            "env",  "directory", "stdin",   "files"};
 
 struct policy_line {
     bool allows;
@@ -273,6 +274,9 @@ static bool allows(const struct policy *policy, const struct definition *definit
     evaluate(&evaluation, SUBJECT_STDIN,
              definition->standard_input || definition->binary_input.size ? "text" : NULL);
     evaluate(&evaluation, SUBJECT_STDIN, definition->event_input ? "event" : NULL);
+    evaluate(&evaluation, SUBJECT_FILES, definition->files.attached.size_bytes ? "attach" : NULL);
+    evaluate(&evaluation, SUBJECT_FILES, definition->files.collect_count ? "collect" : NULL);
+    evaluate(&evaluation, SUBJECT_FILES, definition->files.takes_upstream ? "upstream" : NULL);
     if (evaluation.denial.packed[0])
         *ret_reason = evaluation.denial;
     return !evaluation.denial.packed[0];

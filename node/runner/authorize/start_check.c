@@ -78,6 +78,12 @@ static struct hash hash_command(const struct definition *definition)
     }
     if (definition->binary_input.size)
         hasher_add(&hasher, definition->binary_input.data, definition->binary_input.size);
+    if (definition->files.attached.size_bytes)
+        hasher_add(&hasher, &definition->files.attached.hash, HASH_SIZE);
+    if (definition->files.takes_upstream)
+        hasher_add_text(&hasher, "upstream files");
+    for (size_t i = 0; i < definition->files.collect_count; i++)
+        add_optional_text(&hasher, definition->files.collect[i]);
     return hasher_finish(&hasher);
 }
 

@@ -25,6 +25,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/runner/authorize/local_policy.h"
 #include "node/runner/authorize/start_rate_limit.h"
+#include "node/runner/exec/files_helper.h"
 #include "node/runner/exec/replay_guard.h"
 #include "node/runner/exec/supervised_processes.h"
 #include "node/runner/exec/user_account_lookup.h"
@@ -109,6 +110,9 @@ struct check {
     // What the job's commands get besides their environment; set by check_secrets()
     struct opened_secrets secrets;
     struct env_file env_file;
+    // Set by start_files_check()
+    struct run_id copies[FILES_FOLDER_COUNT];
+    struct reason files_failure;
     struct hash needed; // hash of the missing record, after CHECK_NEED
     uint8_t rule;       // number of the rule that failed, after CHECK_DENIED
     struct reason reason;

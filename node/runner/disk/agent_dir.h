@@ -7,6 +7,7 @@
 //       runner/ 0700  runner only: pin authority node floors journal leaving left restart key ballast
 //                     watch-* *.spare
 //       scripts/ 0711 the scripts of runs in progress (exec/script_file.h)
+//       files/  0711  unpacked files of jobs (exec/staged_files.h)
 //       net/    0700  network process only: katydid.db katydid.db-redo mirror keys keys.spare ballast
 //
 // When root starts the agent, the network process runs as the user `katydid` if that user exists and can

@@ -1,5 +1,6 @@
 #include "node/runner/exec/environment.h"
 
+#include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +8,7 @@
 
 #include "node/calendar/instant.h"
 #include "node/os/zone_source.h"
+#include "proto/base/text.h"
 
 static char **find_entry(const struct environment *environment, const char *name)
 {
@@ -90,4 +92,48 @@ const char *environment_find(const struct environment *environment, const char *
 {
     char **entry = find_entry(environment, name);
     return entry ? *entry + strlen(name) + 1 : NULL;
+}
+
+// Returns the size of the reference to a variable of ours at the start of `text`, or 0.
+static size_t read_reference(const char *text, char ret_name[NAME_SIZE])
+{
+    const bool has_braces = text_starts_with(text, "${" ENVIRONMENT_PREFIX);
+    if (!has_braces && !text_starts_with(text, "$" ENVIRONMENT_PREFIX))
+        return 0;
+    const char *name = text + 1 + has_braces;
+    const size_t size = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_");
+    if (has_braces && name[size] != '}')
+        return 0;
+    snprintf(ret_name, NAME_SIZE, "%.*s", (int)size, name);
+    return size + (has_braces ? 3 : 1);
+}
+
+bool environment_is_in_files(const struct definition *definition, const char *path)
+{
+    char name[NAME_SIZE];
+    if (!path || !read_reference(path, name))
+        return false;
+    return strcmp(name, ENVIRONMENT_FILES) == 0
+               ? definition->files.attached.size_bytes > 0
+               : strcmp(name, ENVIRONMENT_UPSTREAM_FILES) == 0 && definition->files.takes_upstream;
+}
+
+const char *environment_expand(const struct environment *environment, const char *text, bool is_glob,
+                               struct arena *arena)
+{
+    CLEANUP(buffer_deinit) struct buffer out = {0};
+    while (*text) {
+        char name[NAME_SIZE];
+        const size_t size = is_glob || !out.size ? read_reference(text, name) : 0;
+        const char *value = size ? environment_find(environment, name) : NULL;
+        if (!value || out.size + strlen(value) >= PATH_MAX) {
+            buffer_add(&out, text++, 1);
+            continue;
+        }
+        for (text += size; *value; value++) {
+            buffer_add_text(&out, is_glob && strchr("*?[{~\\", *value) ? "\\" : "");
+            buffer_add(&out, value, 1);
+        }
+    }
+    return arena_text(arena, buffer_view(&out));
 }

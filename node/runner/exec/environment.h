@@ -16,6 +16,9 @@
 // Environment variable that holds the run id; used to find the processes of a run
 #define ENVIRONMENT_RUN "KATYDID_RUN"
 
+#define ENVIRONMENT_FILES          "KATYDID_FILES"
+#define ENVIRONMENT_UPSTREAM_FILES "KATYDID_UPSTREAM_FILES"
+
 struct environment_run {
     const char *job; // "namespace/name"
     struct run_id run;
@@ -38,5 +41,12 @@ void environment_deinit(struct environment *environment);                       
 void environment_set(struct environment *environment, const char *name, const char *value);
 // Returns the value of a variable, or NULL if it is not set.
 const char *environment_find(const struct environment *environment, const char *name);
+
+// Returns true if `path`, which may be NULL, begins with the variable of a folder of files that the job has.
+bool environment_is_in_files(const struct definition *definition, const char *path);
+// Replaces $KATYDID_NAME or ${KATYDID_NAME}, if it is set, at the start of `text`. In a glob it does so
+// everywhere, and the values match only themselves.
+const char *environment_expand(const struct environment *environment, const char *text, bool is_glob,
+                               struct arena *arena);
 
 #endif

@@ -43,9 +43,7 @@ static bool allow_reading(int file, uid_t user)
     return user == geteuid() || fsetxattr(file, "system.posix_acl_access", &acl, sizeof acl, 0) == 0;
 }
 
-// Returns true if only root and the runner's user can rename the directories above `path`. Any other user
-// could put another script there before the interpreter opens it.
-static bool has_trusted_parents(const char *path)
+bool script_file_has_trusted_parents(const char *path)
 {
     AUTO_FREE char *parent = base_copy_text(path);
     for (char *slash; (slash = strrchr(parent, '/'));) {
@@ -68,7 +66,7 @@ char *script_file_create(int directory, const struct run_id *run, const char *sc
     int file = openat(directory, name_of(run).text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0500);
     snprintf(link, sizeof link, "/proc/self/fd/%d", file);
     if (file >= 0 && file_write(file, bytes_of_text(script)) == 0 && allow_reading(file, user) &&
-        readlink(link, path, sizeof path - 1) > 0 && has_trusted_parents(path))
+        readlink(link, path, sizeof path - 1) > 0 && script_file_has_trusted_parents(path))
         return base_copy_text(path);
     script_file_remove(directory, run);
     return NULL;

@@ -21,13 +21,18 @@ static void close_pipes(struct processes_run *run)
 
 bool processes_has_result(const struct processes_run *run)
 {
-    return run->state == PROCESSES_ENDED && !run->child;
+    return run->state == PROCESSES_ENDED && !run->child && !processes_is_finishing(run);
+}
+
+bool processes_is_finishing(const struct processes_run *run)
+{
+    return run->state == PROCESSES_ENDED && run->files.task.words.size;
 }
 
 bool processes_is_busy(const struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++)
-        if (processes->items[i]->child)
+        if (processes->items[i]->child || processes_is_finishing(processes->items[i]))
             return true;
     return false;
 }
@@ -42,6 +47,8 @@ static void close_values_file(struct processes_run *run)
 static void run_free(struct processes_run *run)
 {
     children_abandon(&run->child);
+    files_helper_close(&run->files.helper);
+    files_task_deinit(&run->files.task);
     masker_free(run->masker);
     close_pipes(run);
     close_values_file(run);

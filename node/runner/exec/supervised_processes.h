@@ -29,6 +29,7 @@
 #include <sys/types.h>
 
 #include "node/runner/exec/children.h"
+#include "node/runner/exec/files_helper.h"
 #include "node/runner/exec/resource_limits_and_freeze.h"
 #include "node/runner/masking/masker.h"
 #include "proto/base/number_list.h"
@@ -63,6 +64,14 @@ enum processes_kind {
     PROCESSES_SERVICE,
 };
 
+struct processes_files { // what must follow the command before the run has a result (loop/start_files.c);
+                         // then zero
+    struct run_id copies[FILES_FOLDER_COUNT]; // that the run uses (staged_files.h), or zero
+    char user[NAME_SIZE];
+    struct files_task task; // owned; it has a grant if the run collects
+    struct files_helper helper;
+};
+
 struct processes_run {
     struct run_id id;
     struct hash job; // hash that identifies the job; used to count the job's runs
@@ -92,6 +101,7 @@ struct processes_run {
     bool has_output_patterns; // the network process decides whether the command has succeeded
     bool keeps_background;    // the job has `background: keep`
     enum processes_kind kind;
+    struct processes_files files;
     // Private to supervised_processes.c and time_limit_kill_and_signals.c:
     bool is_frozen;        // the run is suspended, or will be as soon as its process exists
     uint64_t frozen_at_ms; // monotonic
@@ -124,6 +134,8 @@ void processes_remove(struct processes *processes, struct processes_run *run);
 bool processes_is_busy(const struct processes *processes);
 // Returns true if the run has ended and all of its output is available to the network process.
 bool processes_has_result(const struct processes_run *run);
+// Returns true if the command has ended, and its files are still to be checked or collected.
+bool processes_is_finishing(const struct processes_run *run);
 // Closes the run's pipes if it produced no output and no writer remains. Returns true if they were closed.
 bool processes_close_silent(struct processes_run *run);
 // Discards data from the stdout and stderr pipes up to the stream offsets in `until`, as far as it is

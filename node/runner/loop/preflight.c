@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/os/clock.h"
+#include "node/runner/exec/environment.h"
 #include "proto/reason/reason.h"
 
 static void send_reply(struct preflight *preflight, const struct frame_preflight *query,
@@ -54,6 +55,8 @@ static bool start_dry_run(struct preflight *preflight, const struct check *check
     if (!item || !spawn_open_null(&pipes))
         return false;
     request.subject.is_as_user = true;
+    if (environment_is_in_files(&check->definition, request.directory))
+        request.directory = "/";
     *item = (struct preflight_item){.query = *query, .until_ms = clock_now_ms() + PREFLIGHT_LIMIT_MS};
     memcpy(item->node, request.subject.node, sizeof item->node);
     item->dry_run = children_submit(children_prepare(preflight->children, NULL, &request, &pipes,

@@ -187,6 +187,12 @@ static int open_all(struct runner *runner)
     r = children_open(&runner->children);
     if (r != 0)
         return fail("cannot supervise child processes", strerror(-r));
+    runner->staged =
+        (struct staged_files){.launcher = {.children = &runner->children, .network = &runner->child},
+                              .processes = &runner->processes,
+                              .jobs = &runner->verified.rollback,
+                              .directory = runner->dir.directory};
+    staged_open(&runner->staged);
     status = open_state(runner);
     return status != 0 ? status : open_sockets(runner, is_upgrade);
 }
@@ -243,6 +249,7 @@ static void close_all(struct runner *runner)
     file_close_fd(&runner->signals);
     streams_deinit(&runner->streams);
     condition_commands_deinit(&runner->conditions);
+    staged_close(&runner->staged);
     sensor_cache_free(runner->sensors);
     children_close(&runner->children);
     background_sync_close(runner->durable.sync);
@@ -298,7 +305,8 @@ static void extend_stop_timeout(uint64_t wait_ms)
 static bool has_finite_run(const struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++)
-        if (processes->items[i]->state != PROCESSES_ENDED && processes->items[i]->kind != PROCESSES_SERVICE)
+        if ((processes->items[i]->state != PROCESSES_ENDED || processes_is_finishing(processes->items[i])) &&
+            processes->items[i]->kind != PROCESSES_SERVICE)
             return true;
     return false;
 }
@@ -527,6 +535,8 @@ static void tick(struct runner *runner)
         runner_update_streams(runner, now_ms);
         condition_commands_tick(&runner->conditions, now_ms);
         preflight_tick(&runner->preflight, now_ms);
+        staged_tick(&runner->staged);
+        finish_files_tick(runner);
         if (resolver_has_changed(runner->resolver))
             update_addresses(runner);
         children_keep_spare(&runner->children, now_ms);

@@ -51,6 +51,8 @@ static void try_start(struct runner *runner, const struct frame_start *start)
     const struct check_context context = runner_context(runner);
     int outcome = check_start(&check, &context, start);
     if (outcome == 0)
+        outcome = start_files_check(runner, &check);
+    if (outcome == 0)
         outcome = start_check_votes(runner, &check);
     if (outcome == 0)
         start_run(runner, &check);
@@ -146,7 +148,9 @@ static void on_preflight(struct runner *runner, const struct frame *frame)
 static void on_signal(struct runner *runner, const struct frame *frame)
 {
     struct processes_run *run = processes_find(&runner->processes, &frame->run);
-    if (run)
+    if (run && processes_is_finishing(run) && frame->action <= FRAME_KILL)
+        finish_files_cancel(runner, run);
+    else if (run)
         processes_signal(&runner->processes, run, frame->action, PROCESSES_CANCELLED, clock_now_ms());
 }
 
@@ -156,7 +160,7 @@ static void on_ended_ack(struct runner *runner, const struct frame *frame)
     const struct run_id *ids = frame_acknowledged(frame, &count);
     for (size_t i = 0; i < count; i++) {
         struct processes_run *run = processes_find(&runner->processes, &ids[i]);
-        if (!run || run->state != PROCESSES_ENDED)
+        if (!run || run->state != PROCESSES_ENDED || processes_is_finishing(run))
             continue;
         processes_remove(&runner->processes, run);
         journal_acknowledge(&runner->journal, &ids[i]);

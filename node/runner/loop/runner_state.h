@@ -13,6 +13,7 @@
 #include "node/runner/conditions/sensor_cache.h"
 #include "node/runner/disk/background_sync.h"
 #include "node/runner/exec/environment.h"
+#include "node/runner/exec/staged_files.h"
 #include "node/runner/exec/start_journal.h"
 #include "node/runner/loop/preflight.h"
 #include "node/runner/loop/runner.h"
@@ -72,6 +73,7 @@ struct runner {
     struct sensor_cache *sensors; // owned; NULL until a job needs a sensor
     struct condition_commands conditions;
     struct preflight preflight;
+    struct staged_files staged;
     struct account_cache accounts;
     struct policy policies[2];
     struct child child;
@@ -169,6 +171,22 @@ int start_check_conditions(struct runner *runner, struct check *check) WARN_UNUS
 // Like start_check_conditions(), but an at-most-once job also needs votes, which this function asks for or
 // uses up (start_votes.c).
 int start_check_votes(struct runner *runner, struct check *check) WARN_UNUSED;
+// Has the run's files staged (start_files.c). Returns as start_check_conditions() does; a run whose files
+// cannot be had may start, and then fails.
+int start_files_check(struct runner *runner, struct check *check) WARN_UNUSED;
+void start_files_describe(const struct runner *runner, const struct check *check,
+                          struct environment *environment);
+// Returns `path`, or if it begins with the variable of a staged folder, its expansion.
+const char *start_files_resolve(const struct check *check, const struct environment *environment,
+                                const char *path, struct arena *arena);
+// Returns what must follow the command.
+struct processes_files start_files_plan(const struct runner *runner, const struct check *check,
+                                        const struct environment *environment);
+
+// Does that for a run that has ended, and then calls start_ended() (finish_files.c).
+void finish_files_begin(struct runner *runner, struct processes_run *run);
+void finish_files_cancel(struct runner *runner, struct processes_run *run);
+void finish_files_tick(struct runner *runner); // call once a second
 // Builds the environment variables that tell a command why it runs (start_cause_variables.c). The caller must
 // deinit `environment`.
 void start_cause_describe(const struct check *check, struct environment *environment);

@@ -64,6 +64,8 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     const struct definition *definition = &check->definition;
     struct environment environment;
     start_cause_describe(check, &environment);
+    start_files_describe(runner, check, &environment);
+    run->files = start_files_plan(runner, check, &environment);
     run->gpus = gpu_assign(&runner->processes, &definition->demand, &environment);
     environment_set(&environment, "KATYDID_OUTPUT", SPAWN_VALUES_PATH);
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE) {
@@ -80,23 +82,26 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
             ? script_file_create(runner->dir.directory, &run->id, definition->script, check->user.user)
             : NULL;
     AUTO_FREE const char **argv = new_arguments(definition, script_path, &shebang);
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    for (size_t i = definition->shell ? 3 : 0; argv[i]; i++)
+        argv[i] = start_files_resolve(check, &environment, argv[i], &arena);
     // The cast is safe, because exec does not modify the strings.
-    struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
-                                    .environment = environment.entries,
-                                    .path = environment_find(&environment, "PATH"),
-                                    .account = &check->user,
-                                    .directory = definition->directory,
-                                    .standard_input = input_of(check),
-                                    .script = definition->script,
-                                    .script_index = shebang.argument[0] ? 2 : 1,
-                                    .env_file = check->env_file,
-                                    .secrets = check->secrets,
-                                    .event_data = check_event_data(check),
-                                    .has_event_file = check_has_event_data(check),
-                                    .forwarding.keeps_background =
-                                        run->keeps_background && run->kind != PROCESSES_SERVICE,
-                                    .gets_own_program = is_channel || strcmp(argv[0], SPAWN_OWN_PROGRAM) == 0,
-                                    .reports_set_id = true};
+    struct spawn_request request = {
+        .argv = (char *const *)(uintptr_t)argv,
+        .environment = environment.entries,
+        .path = environment_find(&environment, "PATH"),
+        .account = &check->user,
+        .directory = start_files_resolve(check, &environment, definition->directory, &arena),
+        .standard_input = input_of(check),
+        .script = definition->script,
+        .script_index = shebang.argument[0] ? 2 : 1,
+        .env_file = check->env_file,
+        .secrets = check->secrets,
+        .event_data = check_event_data(check),
+        .has_event_file = check_has_event_data(check),
+        .forwarding.keeps_background = run->keeps_background && run->kind != PROCESSES_SERVICE,
+        .gets_own_program = is_channel || strcmp(argv[0], SPAWN_OWN_PROGRAM) == 0,
+        .reports_set_id = true};
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);
     run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
@@ -193,6 +198,8 @@ static void spawn_run(struct runner *runner, const struct check *check, struct p
     struct spawn_pipes pipes;
     if (check->user_error) {
         fail_run(runner, run, reason_make(check->user_error, check->user.name).packed);
+    } else if (check->files_failure.packed[0]) {
+        fail_run(runner, run, check->files_failure.packed);
     } else if (!open_values_file(run) || !spawn_open_pipes(&pipes)) {
         fail_run(runner, run, reason_make(REASON_START_ERROR, strerror(errno)).packed);
     } else {
@@ -210,13 +217,13 @@ void start_on_change(void *context, const struct children_entry *child)
     struct processes_run *run = processes_find(&runner->processes, &child->run);
     const bool is_over = processes_update(&runner->processes, run, clock_now_ms());
     // Report the start first, because that message carries the output pipes.
-    if (is_over && child->report.pid && !processes_close_silent(run))
+    if (is_over && child->report.pid && (run->files.task.words.size || !processes_close_silent(run)))
         runner_report_started(runner, run);
     if (is_over)
         processes_end(&runner->processes, run, clock_wall_ms(), clock_now_ms());
     processes_end_output(run);
     if (is_over)
-        start_ended(runner, run);
+        finish_files_begin(runner, run);
     else
         runner_report_result(runner, run);
 }

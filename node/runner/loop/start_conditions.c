@@ -19,18 +19,20 @@ static void start_command(struct runner *runner, const struct check *check, cons
     const char *argv[] = {"/bin/sh", "-c", conditions_command(&check->definition.when), NULL};
     struct environment environment;
     start_cause_describe(check, &environment);
+    start_files_describe(runner, check, &environment);
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     // The cast is safe, because exec does not modify the strings.
-    const struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
-                                          .environment = environment.entries,
-                                          .path = environment_find(&environment, "PATH"),
-                                          .account = &check->user,
-                                          .directory = check->definition.directory,
-                                          .env_file = check->env_file,
-                                          .secrets = check->secrets,
-                                          .event_data = check_event_data(check),
-                                          .has_event_file = check_has_event_data(check),
-                                          .limits.may_gain =
-                                              check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
+    const struct spawn_request request = {
+        .argv = (char *const *)(uintptr_t)argv,
+        .environment = environment.entries,
+        .path = environment_find(&environment, "PATH"),
+        .account = &check->user,
+        .directory = start_files_resolve(check, &environment, check->definition.directory, &arena),
+        .env_file = check->env_file,
+        .secrets = check->secrets,
+        .event_data = check_event_data(check),
+        .has_event_file = check_has_event_data(check),
+        .limits.may_gain = check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
     condition_commands_start(&runner->conditions, &runner->children, id, &request, check_share_owner(check));
     environment_deinit(&environment);
 }
@@ -55,8 +57,8 @@ static uint8_t check_conditions(struct runner *runner, struct check *check)
         check->reason = reason_make(check->user_error, check->user.name);
         return FRAME_RULE_PENDING;
     }
-    // If the user is unknown, skip the conditions: the run will fail at its start anyway.
-    if (!check->definition.when.count || check->user_error)
+    // Without its user or files, skip the conditions: the run will fail at its start anyway.
+    if (!check->definition.when.count || check->user_error || check->files_failure.packed[0])
         return 0;
     uint8_t rule = check_sensors(runner, check);
     return !rule && conditions_command(&check->definition.when) ? check_command(runner, check) : rule;

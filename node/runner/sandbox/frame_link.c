@@ -163,7 +163,8 @@ static size_t take_descriptors(struct msghdr *message, int out[RECEIVED_COUNT_MA
 static bool may_carry(const struct frame *frame, size_t count)
 {
     bool has_pipes = frame->kind == FRAME_STARTED || frame->kind == FRAME_RUNNING;
-    return count == 0 || (has_pipes && count == LINK_DESCRIPTOR_COUNT_MAX);
+    return count == 0 || (frame->kind == FRAME_FILES_CLIENT && count == 1) ||
+           (has_pipes && count == LINK_DESCRIPTOR_COUNT_MAX);
 }
 
 int link_receive(struct link *link, struct link_delivery *ret_delivery)

@@ -99,7 +99,7 @@ void child_send_pipes(struct child *child, const struct frame *frame, int output
     if (!child_is_connected(child))
         return;
     const int pipes[LINK_DESCRIPTOR_COUNT_MAX] = {output, errors};
-    int outcome = link_send(&child->link, frame, pipes, output >= 0 ? COUNT_OF(pipes) : 0);
+    int outcome = link_send(&child->link, frame, pipes, (size_t)(output >= 0) + (size_t)(errors >= 0));
     if (outcome == LINK_FULL)
         child_kill(child, "not reading its socket");
     else if (outcome != 0)

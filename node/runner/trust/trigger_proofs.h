@@ -47,7 +47,8 @@ struct proofs_result {
     // Result of the job that was depended on. `upstream.job` is NULL; the job's name is in the `job` field
     // above.
     struct upstream_result upstream;
-    struct buffer values; // owned; what the run wrote to $KATYDID_OUTPUT
+    struct content_ref files; // what the run has collected
+    struct buffer values;     // owned; what the run wrote to $KATYDID_OUTPUT
 };
 
 struct proofs_cause {

@@ -341,6 +341,7 @@ static struct proofs_result result_of(const struct event_row *row)
     memcpy(result.job, occurrence->job, sizeof result.job);
     if (row->kind == EVENT_ROW_RESULT) {
         result.run = row->is.result.run;
+        result.files = row->is.result.files;
         result.definition = row->is.result.definition;
         buffer_add(&result.values, row->is.result.values.data, row->is.result.values.size);
     }

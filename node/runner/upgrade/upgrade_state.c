@@ -122,6 +122,23 @@ static bool supervision(struct wire *wire, struct children_entry *child)
     return true;
 }
 
+static void buffer(struct wire *wire, struct buffer *member)
+{
+    uint32_t size = (uint32_t)member->size;
+    WIRE_NUMBER(wire, size, 4);
+    const struct bytes data = wire->out ? buffer_view(member) : reader_bytes(&wire->reader, size);
+    buffer_add(wire->out ? wire->out : member, data.data, data.size);
+}
+
+// The helper is not kept. The next runner starts another.
+static void files(struct wire *wire, struct processes_files *member)
+{
+    WIRE_BYTES(wire, member->copies);
+    supervisor_wire_text(wire, member->user, sizeof member->user);
+    buffer(wire, &member->task.words);
+    buffer(wire, &member->task.grants);
+}
+
 // Returns false if the section is of format 1.
 static bool run_section(struct wire *wire, struct processes_run *run, struct children_entry *child)
 {
@@ -156,15 +173,9 @@ static bool run_section(struct wire *wire, struct processes_run *run, struct chi
     if (!supervision(wire, child))
         return false;
     WIRE_BYTES(wire, run->frame.record.b);
+    if (wire->out || wire->reader.rest.size)
+        files(wire, &run->files);
     return true;
-}
-
-static void buffer(struct wire *wire, struct buffer *member)
-{
-    uint32_t size = (uint32_t)member->size;
-    WIRE_NUMBER(wire, size, 4);
-    const struct bytes data = wire->out ? buffer_view(member) : reader_bytes(&wire->reader, size);
-    buffer_add(wire->out ? wire->out : member, data.data, data.size);
 }
 
 static void stream_process(struct wire *wire, struct stream_command *command, struct children_entry *child)
@@ -287,6 +298,7 @@ static void read_run(struct wire *wire, const struct upgrade_state *state, struc
     const bool is_legacy = !run_section(wire, &saved, &child);
     if (wire->failed) {
         masker_free(saved.masker);
+        files_task_deinit(&saved.files.task);
         return;
     }
     struct processes_run *run = processes_add(state->processes, &saved);

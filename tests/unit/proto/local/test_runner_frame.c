@@ -120,8 +120,9 @@ static void truncated_or_padded_frame_is_malformed(void **state)
         frame_encode(&frame, &out);
         bool open_ended = kind == FRAME_RECORD || kind == FRAME_PROOF || kind == FRAME_ZONE ||
                           kind == FRAME_ENDED_ACK || kind == FRAME_BALLOT || kind == FRAME_VOTES ||
-                          kind == FRAME_PAYLOAD || kind == FRAME_FILE_CANCEL || kind == FRAME_STREAM ||
-                          kind == FRAME_LINE || kind == FRAME_LINE_PART || kind == FRAME_WEBHOOK_SECRET;
+                          kind == FRAME_PAYLOAD || kind == FRAME_FILES_CLIENT || kind == FRAME_FILE_CANCEL ||
+                          kind == FRAME_STREAM || kind == FRAME_LINE || kind == FRAME_LINE_PART ||
+                          kind == FRAME_WEBHOOK_SECRET;
         size_t fixed = open_ended ? out.size - frame.data.size : out.size;
         for (size_t size = 0; size < fixed; size++)
             assert_int_equal(frame_decode(bytes_of(out.data, size), &decoded), FRAME_MALFORMED);

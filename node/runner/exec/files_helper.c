@@ -1,0 +1,95 @@
+#include "node/runner/exec/files_helper.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "node/os/file.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
+
+void files_task_add(struct files_task *task, const char *word)
+{
+    buffer_add(&task->words, word, strlen(word) + 1);
+}
+
+void files_task_grant(struct files_task *task, const char *job, const struct content_ref *content)
+{
+    const struct hash grant = frame_grant(job, content);
+    buffer_add(&task->grants, &grant, sizeof grant);
+}
+
+void files_task_deinit(struct files_task *task)
+{
+    buffer_deinit(&task->words);
+    buffer_deinit(&task->grants);
+}
+
+void files_helper_start(struct files_helper *helper, const struct files_launcher *launcher,
+                        const struct account *user, const struct files_task *task)
+{
+    char *const argv[] = {(char[]){"/proc/self/exe"}, (char[]){FILES_HELPER_ARGUMENT}, NULL};
+    const struct spawn_request request = {.argv = argv,
+                                          .environment = &argv[2],
+                                          .path = "/",
+                                          .account = user,
+                                          .directory = "/",
+                                          .standard_input = buffer_view(&task->words)};
+    int report = file_open_memfd((struct bytes){0}, false), errors = open("/dev/null", O_WRONLY | O_CLOEXEC),
+        ends[2];
+    if (report < 0 || errors < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
+        file_close_fd(&report);
+        file_close_fd(&errors);
+        return;
+    }
+    if (task->grants.size)
+        child_send_pipes(launcher->network,
+                         &(struct frame){.kind = FRAME_FILES_CLIENT, .data = buffer_view(&task->grants)},
+                         ends[0], -1);
+    close(ends[0]);
+    const struct spawn_pipes pipes = {.output = {-1, ends[1]}, .errors = {-1, errors}, .values = report};
+    helper->report = report;
+    helper->child =
+        children_submit(children_prepare(launcher->children, NULL, &request, &pipes, launcher->owner));
+}
+
+struct files_report files_helper_end(struct files_helper *helper)
+{
+    const struct supervisor_report *process = &helper->child->report;
+    struct files_report report = {0};
+    (void)!pread(helper->report, &report, sizeof report, 0);
+    if (report.outcome == FILES_DIED || report.outcome > FILES_FAILED ||
+        report.collected.size_bytes > CONTENT_SIZE_MAX) {
+        report = (struct files_report){.outcome = ++helper->death_count < FILES_TRY_COUNT ? FILES_INTERRUPTED
+                                                                                          : FILES_FAILED};
+        snprintf(report.detail, sizeof report.detail, "%.255s",
+                 process->pid ? "the helper process was killed"
+                              : reason_text(process->diagnosis.reason.packed).text);
+    }
+    report.detail[sizeof report.detail - 1] = '\0';
+    for (char *c = report.detail; *c; c++)
+        if (*c < ' ' || *c > '~')
+            *c = '?';
+    close(helper->report);
+    helper->child = NULL;
+    return report;
+}
+
+void files_helper_close(struct files_helper *helper)
+{
+    if (helper->child)
+        close(helper->report);
+    children_abandon(&helper->child);
+}
+
+uint64_t files_space_bytes(int directory)
+{
+    struct statvfs disk;
+    if (fstatvfs(directory, &disk) != 0 || !disk.f_blocks)
+        return UINT64_MAX;
+    const uint64_t free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize,
+                   kept_bytes = MIN_OF((uint64_t)disk.f_blocks * disk.f_frsize / 20, UINT64_C(1) << 30);
+    return free_bytes < kept_bytes || disk.f_favail < disk.f_files / 100 ? 0 : free_bytes - kept_bytes;
+}

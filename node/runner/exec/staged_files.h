@@ -1,0 +1,55 @@
+// staged_files.h - the unpacked copies of attached and upstream files, in DIR/files.
+//
+// A copy is a folder with a random name that belongs to the job's user. The runner only creates it and
+// removes it when empty; the rest is done by files_helper.h. That a copy is complete is known only in memory.
+// A new runner discards all copies that no run uses, so nothing needs to be synced.
+#ifndef NODE_RUNNER_EXEC_STAGED_FILES_H
+#define NODE_RUNNER_EXEC_STAGED_FILES_H
+
+#include <limits.h>
+
+#include "node/runner/exec/supervised_processes.h"
+#include "node/runner/trust/rollback_guard.h"
+
+struct staged_files {
+    // Borrowed, and set by the caller
+    struct files_launcher launcher;
+    const struct processes *processes;
+    const struct rollback_guard *jobs;
+    int directory; // DIR
+
+    struct staged_copy *items; // owned
+    size_t count, capacity;
+};
+
+struct staged_wish {
+    struct hash key; // runs with the same key share a copy
+    struct node_id signer;
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    bool is_exclusive;  // they do so only one after the other
+    bool is_single_use; // no later run is expected
+};
+
+struct staged_answer {
+    enum { STAGED_READY, STAGED_PENDING, STAGED_FAILED } state;
+    struct run_id copy;   // if ready
+    struct reason reason; // otherwise
+};
+
+struct staged_path {
+    char text[PATH_MAX];
+};
+
+void staged_open(struct staged_files *staged);  // finds the copies of earlier runners
+void staged_close(struct staged_files *staged); // safe on a zeroed struct
+// Looks for a copy, and begins to make one if needed. `sources` has the words that follow `stage FOLDER`.
+struct staged_answer staged_request(struct staged_files *staged, const struct staged_wish *wish,
+                                    const struct account *user, const struct files_task *sources);
+struct staged_path staged_path(const struct staged_files *staged,
+                               const struct run_id *copy); // absolute; "" for a zero id
+// Call after each run. Discards the copy if its fingerprint differs, and returns true if other runs pay for
+// that.
+bool staged_verify(struct staged_files *staged, const struct run_id *id, const struct hash *fingerprint);
+void staged_tick(struct staged_files *staged); // reclaims copies; call once a second
+
+#endif

@@ -1,0 +1,107 @@
+// finish_files.c - between the end of a command and its result, checks that the staged files are unchanged,
+// and collects files.
+#include "node/os/clock.h"
+#include "node/runner/loop/runner_state.h"
+
+enum { LIMIT_MS = 2 * 3600 * 1000 };
+
+static const struct files_report INTERRUPTION = {.outcome = FILES_INTERRUPTED};
+
+static void add_clause(struct frame *frame, struct reason clause)
+{
+    struct reason reason = {0};
+    reason_append(&reason, frame->reason);
+    reason_append(&reason, clause.packed);
+    reason_copy(frame->reason, sizeof frame->reason, reason.packed);
+}
+
+// A failed collection fails a run that would otherwise have succeeded.
+static void add_collection(struct frame *frame, const struct files_report *report)
+{
+    if (report->outcome == FILES_DONE) {
+        frame->files = report->collected;
+        if (report->detail[0])
+            add_clause(frame, reason_make(REASON_COLLECT_NO_MATCH, report->detail));
+        return;
+    }
+    add_clause(frame, report->outcome == FILES_INTERRUPTED ? reason_make(REASON_COLLECT_INTERRUPTED)
+                      : report->outcome == FILES_NO_SPACE
+                          ? reason_make(REASON_COLLECT_NO_SPACE)
+                          : reason_make(REASON_COLLECT_FAILED, report->detail));
+    if (frame->status == LEDGER_OK)
+        frame->status = LEDGER_FAILED;
+}
+
+// `report` is NULL if there was nothing to do.
+static void complete(struct runner *runner, struct processes_run *run, const struct files_report *report)
+{
+    struct processes_files *files = &run->files;
+    if (report && files->task.grants.size)
+        add_collection(&run->frame, report);
+    for (size_t i = 0; report && i < FILES_FOLDER_COUNT; i++)
+        if (staged_verify(&runner->staged, &files->copies[i], &report->fingerprints[i]))
+            add_clause(&run->frame, reason_make(REASON_FILES_CHANGED));
+    files_helper_close(&files->helper);
+    files_task_deinit(&files->task);
+    *files = (struct processes_files){0};
+    start_ended(runner, run);
+}
+
+static void on_change(void *context, const struct children_entry *child)
+{
+    struct runner *runner = context;
+    struct processes_run **run = runner->processes.items;
+    if (child->report.phase != SUPERVISOR_DONE)
+        return;
+    while ((*run)->files.helper.child != child)
+        run++;
+    const struct files_report report = files_helper_end(&(*run)->files.helper);
+    if (report.outcome != FILES_INTERRUPTED)
+        complete(runner, *run, &report);
+}
+
+static void advance(struct runner *runner, struct processes_run *run)
+{
+    if (clock_now_ms() >= run->deadline_ms) {
+        complete(runner, run,
+                 &(struct files_report){.outcome = FILES_FAILED, .detail = "it took more than 2 hours"});
+        return;
+    }
+    if (run->files.helper.child || runner->child.state != CHILD_UP)
+        return;
+    const struct files_launcher launcher = {&runner->children, &runner->child, {on_change, runner}};
+    const struct account *user = account_find(&runner->accounts, run->files.user, clock_now_ms());
+    if (user)
+        files_helper_start(&run->files.helper, &launcher, user, &run->files.task);
+    else if (!runner->accounts.is_pending)
+        complete(runner, run,
+                 &(struct files_report){.outcome = FILES_FAILED, .detail = "the job's user is unknown"});
+}
+
+void finish_files_begin(struct runner *runner, struct processes_run *run)
+{
+    if (!processes_is_finishing(run) || !run->frame.pid) {
+        complete(runner, run, NULL);
+        return;
+    }
+    // This result stands if the runner dies. start_ended() replaces it, and reports a broken journal.
+    struct frame provisional = run->frame;
+    if (run->files.task.grants.size)
+        add_collection(&provisional, &INTERRUPTION);
+    (void)!journal_end(&runner->journal, &provisional);
+    durable_start_sync_soon(runner);
+    run->deadline_ms = clock_now_ms() + LIMIT_MS;
+    advance(runner, run);
+}
+
+void finish_files_cancel(struct runner *runner, struct processes_run *run)
+{
+    complete(runner, run, &INTERRUPTION);
+}
+
+void finish_files_tick(struct runner *runner)
+{
+    for (size_t i = 0; i < runner->processes.count; i++)
+        if (processes_is_finishing(runner->processes.items[i]))
+            advance(runner, runner->processes.items[i]);
+}

@@ -1,0 +1,144 @@
+// start_files.c - holds back an authorized START until its files are unpacked, and tells the command where
+// they are.
+#include "node/runner/loop/runner_state.h"
+#include "proto/record/transient_job.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void add_source(struct files_task *task, const char *job, const struct content_ref *content,
+                       const char *node, const char *subfolder)
+{
+    char hash[2 * HASH_SIZE + 1], size[24];
+    hex_encode(content->hash.b, HASH_SIZE, hash);
+    snprintf(size, sizeof size, "%llu", (unsigned long long)content->size_bytes);
+    const char *const words[] = {job, hash, size, node, subfolder};
+    for (size_t i = 0; i < COUNT_OF(words); i++)
+        files_task_add(task, words[i]);
+    files_task_grant(task, job, content);
+}
+
+// The subfolder has the job's name, with "NAMESPACE:" before it if that is another one.
+static void add_upstream(struct files_task *task, const struct check *check,
+                         const struct proofs_result *result)
+{
+    char namespace_name[NAME_SIZE], name[NAME_SIZE], subfolder[NAME_JOB_SIZE];
+    const struct directory_node *node = verified_node(check->context->verified, &result->signer);
+    if (!result->files.size_bytes || !name_split_job(result->job, namespace_name, name))
+        return;
+    snprintf(subfolder, sizeof subfolder, "%s:%s", namespace_name, name);
+    add_source(task, result->job, &result->files, node ? node->name : "",
+               strcmp(namespace_name, check->definition.namespace_name) == 0 ? name : subfolder);
+}
+
+// A copy is shared only among the jobs of one key and user, so that knowing a hash gives no access to it. A
+// command that works inside its files has them to itself.
+static struct staged_wish wish_of(const struct check *check, enum files_folder folder,
+                                  const struct files_task *sources)
+{
+    const struct definition *definition = &check->definition;
+    struct staged_wish wish = {.signer = check->entry->signer,
+                               .is_exclusive = environment_is_in_files(definition, definition->directory),
+                               .is_single_use =
+                                   folder == FILES_UPSTREAM ||
+                                   (transient_is_job(check->occurrence.job) && !definition->batch.count)};
+    memcpy(wish.namespace_name, definition->namespace_name, NAME_SIZE);
+    memcpy(wish.name, definition->name, NAME_SIZE);
+    struct hasher hasher;
+    hasher_start(&hasher, folder == FILES_ATTACHED ? "katydid-staged-attached" : "katydid-staged-upstream");
+    hasher_add(&hasher, &wish.signer, sizeof wish.signer);
+    hasher_add_u64(&hasher, check->user.user);
+    hasher_add_u64(&hasher, wish.is_exclusive);
+    if (folder == FILES_ATTACHED) {
+        hasher_add(&hasher, &definition->files.attached, sizeof definition->files.attached);
+    } else {
+        hasher_add_text(&hasher, check->occurrence.job);
+        hasher_add(&hasher, sources->grants.data, sources->grants.size);
+    }
+    wish.key = hasher_finish(&hasher);
+    return wish;
+}
+
+// Returns true if the run has to wait.
+static bool request_copy(struct runner *runner, struct check *check, enum files_folder folder)
+{
+    CLEANUP(files_task_deinit) struct files_task sources = {0};
+    if (folder == FILES_ATTACHED)
+        add_source(&sources, check->occurrence.job, &check->definition.files.attached, "", ".");
+    for (size_t i = 0; folder == FILES_UPSTREAM && i < check->upstream_count; i++)
+        add_upstream(&sources, check, check->upstream->results[i]);
+    const struct staged_wish wish = wish_of(check, folder, &sources);
+    const struct staged_answer answer = staged_request(&runner->staged, &wish, &check->user, &sources);
+    check->copies[folder] = answer.copy;
+    if (answer.state == STAGED_FAILED)
+        check->files_failure = answer.reason;
+    if (answer.state == STAGED_PENDING)
+        check->reason = answer.reason;
+    return answer.state == STAGED_PENDING;
+}
+
+int start_files_check(struct runner *runner, struct check *check)
+{
+    const struct definition_files *files = &check->definition.files;
+    if (check->user_error)
+        return 0;
+    if (files->takes_upstream && !check->upstream) {
+        check->files_failure = reason_make(REASON_FILES_WITHOUT_UPSTREAM);
+        return 0;
+    }
+    bool waits = files->attached.size_bytes && request_copy(runner, check, FILES_ATTACHED);
+    waits |= files->takes_upstream && request_copy(runner, check, FILES_UPSTREAM);
+    if (!waits || check->files_failure.packed[0])
+        return 0;
+    check->rule = FRAME_RULE_PENDING;
+    rate_limiter_refund(&runner->start_limiter, CHECK_START_COST_US);
+    return CHECK_DENIED;
+}
+
+void start_files_describe(const struct runner *runner, const struct check *check,
+                          struct environment *environment)
+{
+    if (check->definition.files.takes_upstream)
+        environment_set(environment, ENVIRONMENT_UPSTREAM_FILES,
+                        staged_path(&runner->staged, &check->copies[FILES_UPSTREAM]).text);
+    if (!check->definition.files.attached.size_bytes)
+        return;
+    environment_set(environment, ENVIRONMENT_FILES,
+                    staged_path(&runner->staged, &check->copies[FILES_ATTACHED]).text);
+    if (!environment_find(environment, "PYTHONDONTWRITEBYTECODE")) // or each import would change the files
+        environment_set(environment, "PYTHONDONTWRITEBYTECODE", "1");
+}
+
+const char *start_files_resolve(const struct check *check, const struct environment *environment,
+                                const char *path, struct arena *arena)
+{
+    return environment_is_in_files(&check->definition, path)
+               ? environment_expand(environment, path, false, arena)
+               : path;
+}
+
+struct processes_files start_files_plan(const struct runner *runner, const struct check *check,
+                                        const struct environment *environment)
+{
+    const struct definition *definition = &check->definition;
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    struct processes_files plan = {0};
+    if (!definition_has_files(definition))
+        return plan;
+    memcpy(plan.copies, check->copies, sizeof plan.copies);
+    memcpy(plan.user, check->user.name, sizeof plan.user);
+    files_task_add(&plan.task, "finish");
+    for (size_t i = 0; i < FILES_FOLDER_COUNT; i++)
+        files_task_add(&plan.task, staged_path(&runner->staged, &plan.copies[i]).text);
+    files_task_add(&plan.task, check->occurrence.job);
+    files_task_add(&plan.task, account_work_dir(&check->user));
+    files_task_add(&plan.task, definition->directory
+                                   ? start_files_resolve(check, environment, definition->directory, &arena)
+                                   : ".");
+    for (size_t i = 0; i < definition->files.collect_count; i++)
+        files_task_add(&plan.task,
+                       environment_expand(environment, definition->files.collect[i], true, &arena));
+    if (definition->files.collect_count)
+        files_task_grant(&plan.task, check->occurrence.job, NULL);
+    return plan;
+}
