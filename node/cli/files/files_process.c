@@ -1,5 +1,6 @@
 #include "node/cli/files/files_process.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -13,13 +14,20 @@
 #include <unistd.h>
 
 #include "node/cli/files/archive.h"
+#include "node/cli/output/print.h"
 #include "node/os/file.h"
+#include "proto/base/sorted_array.h"
+
+#define INDEX "index" // beside a complete tree; has its stamps
 
 enum { SOURCE_WORD_COUNT = 5, SLICE_BYTES = 16 * 1024, COLLECT_TRY_COUNT = 3 };
 
 // Static, because nftw() passes no context.
 static struct files_report report;
-static struct hasher hasher;
+static struct {
+    uint64_t *items;
+    size_t count, capacity;
+} stamps;                          // of the entries of a tree, sorted
 static const char *partial_folder; // is emptied after a failure
 
 static void clear(const char *folder)
@@ -82,24 +90,80 @@ static bool await_reply(void *context, int socket)
 
 // --- fingerprints ---
 
+// Hashes the name and the inode's change time, which no program can set. Git's index relies on the same.
+static uint64_t stamp_of(const char *path, const struct stat *status)
+{
+    const int64_t numbers[] = {status->st_mode, status->st_size, status->st_ctim.tv_sec,
+                               status->st_ctim.tv_nsec};
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-staged-entry");
+    hasher_add_text(&hasher, path);
+    hasher_add(&hasher, numbers, S_ISDIR(status->st_mode) ? sizeof *numbers : sizeof numbers);
+    const struct hash hash = hasher_finish(&hasher);
+    return reader_u64(&(struct reader){.rest = bytes_of(hash.b, HASH_SIZE)});
+}
+
 static int add_entry(const char *path, const struct stat *status, int kind, struct FTW *position)
 {
     (void)position;
     if (kind == FTW_NS)
         return 1;
-    const int64_t numbers[] = {status->st_mode, status->st_size, status->st_ctim.tv_sec,
-                               status->st_ctim.tv_nsec};
-    hasher_add_text(&hasher, path);
-    hasher_add(&hasher, numbers, sizeof numbers);
+    *APPEND(stamps.items, stamps.count, stamps.capacity) = stamp_of(path, status);
     return 0;
 }
 
-// Hashes the names and the inodes' change times, which no program can set. Git's index relies on the same.
-static struct hash fingerprint_of(const char *folder)
+static struct bytes stamp_bytes(void)
 {
-    hasher_start(&hasher, "katydid-staged-fingerprint");
-    hasher_add_u64(&hasher, nftw(folder, add_entry, 2 * ARCHIVE_DEPTH_MAX, FTW_PHYS) == 0);
-    return hasher_finish(&hasher);
+    return bytes_of(stamps.items, stamps.count * sizeof *stamps.items);
+}
+
+// Like chdir(), but refuses a link that a run has put in the folder's place.
+static bool enter(const char *folder)
+{
+    CLEANUP(file_close_fd) int fd = open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    return fd >= 0 && fchdir(fd) == 0;
+}
+
+// Leaves the working directory in the tree.
+static struct hash fingerprint_of(const char *tree)
+{
+    stamps.count = 0;
+    if (!enter(tree) || nftw(".", add_entry, 2 * ARCHIVE_DEPTH_MAX, FTW_PHYS) != 0)
+        stamps.count = 0;
+    else
+        qsort(stamps.items, stamps.count, sizeof *stamps.items, sorted_by_uint64);
+    return hash_tagged("katydid-staged-tree", stamp_bytes());
+}
+
+// Removes the entries below `folder` that the index lacks.
+static void prune(const char *folder, struct bytes index)
+{
+    DIR *entries = opendir(folder);
+    if (!entries)
+        return;
+    for (const struct dirent *entry; (entry = readdir(entries));) {
+        AUTO_FREE char *path = print_new("%s/%s", folder, entry->d_name);
+        struct stat status;
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 || lstat(path, &status) != 0)
+            continue;
+        const uint64_t stamp = stamp_of(path, &status);
+        if (!bsearch(&stamp, index.data, index.size / sizeof stamp, sizeof stamp, sorted_by_uint64))
+            clear(path);
+        else if (S_ISDIR(status.st_mode))
+            prune(path, index);
+    }
+    closedir(entries);
+}
+
+// Removes what runs have added to the tree. Returns true if it is then as it was unpacked.
+static bool restore(const char *folder)
+{
+    CLEANUP(buffer_deinit) struct buffer index = {0};
+    if (!enter(folder) || file_load(INDEX, SIZE_MAX, &index) != 0 || !index.size || !enter(FILES_TREE))
+        return false;
+    prune(".", buffer_view(&index));
+    report.fingerprints[0] = fingerprint_of(".");
+    return bytes_equal(buffer_view(&index), stamp_bytes());
 }
 
 // Waits for the next tick of the clock that stamps files, so that any further change gets another time.
@@ -150,14 +214,20 @@ static void unpack(struct client *client, const char *const source[SOURCE_WORD_C
 
 static void stage(struct client *client, const char *folder, const char *const *sources, size_t word_count)
 {
+    if (restore(folder))
+        return;
     partial_folder = folder;
     clear(folder);
     (void)mkdir(folder, 0700);
-    if (chdir(folder) != 0)
+    if (!enter(folder) || mkdir(FILES_TREE, 0755) != 0 || !enter(FILES_TREE))
         fail_at(folder);
     for (size_t i = 0; i + SOURCE_WORD_COUNT <= word_count; i += SOURCE_WORD_COUNT)
         unpack(client, sources + i);
-    report.fingerprints[0] = fingerprint_of(folder);
+    report.fingerprints[0] = fingerprint_of(".");
+    CLEANUP(file_close_fd) int index = open("../new", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0400);
+    if (!stamps.count || index < 0 || file_write(index, stamp_bytes()) != 0 ||
+        rename("../new", "../" INDEX) != 0)
+        fail_at(folder);
     await_tick();
 }
 

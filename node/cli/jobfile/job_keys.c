@@ -317,7 +317,8 @@ const struct job_key job_keys[] = {
      OPTION("user", "NAME", "the user to run the command as",
             .default_text = "your own user; root must specify one")},
     {"directory", NULL, PLAIN(directory),
-     OPTION("directory", "PATH", "the working directory", .default_text = "the user's home directory")},
+     OPTION("directory", "PATH", "the working directory",
+            .default_text = "$KATYDID_FILES if files are attached, otherwise the user's home directory")},
     {"env", NULL, TYPE(ENVIRONMENT, LIMIT_ENVIRONMENT_COUNT_MAX),
      OPTION("env", "K=V", "set an environment variable; every node can read its value", REPEATABLE)},
     {"env_file", NULL, PLAIN(env_file),
@@ -419,7 +420,7 @@ const struct job_key job_keys[] = {
             REPEATABLE),
      .read = job_files_read_collect, .print = job_files_print_collect},
     {"upstream_files", NULL, TYPE(TEXT, 0),
-     OPTION("upstream-files", NULL, "put the files that the upstream runs have collected in $KATYDID_FILES"),
+     OPTION("upstream-files", NULL, "put what each upstream run has collected in $KATYDID_UPSTREAM_FILES/JOB"),
      JOB_KEY_PER_JOB, .read = job_files_read_upstream, .print = job_files_print_upstream},
 
     {"busy", NULL, PLAIN(busy),

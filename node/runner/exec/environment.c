@@ -108,10 +108,15 @@ static size_t read_reference(const char *text, char ret_name[NAME_SIZE])
     return size + (has_braces ? 3 : 1);
 }
 
+bool environment_works_in_files(const struct definition *definition)
+{
+    return definition->files.attached.size_bytes && !definition->directory;
+}
+
 bool environment_is_in_files(const struct definition *definition, const char *path)
 {
     char name[NAME_SIZE];
-    if (!path || !read_reference(path, name))
+    if (!read_reference(path, name))
         return false;
     return strcmp(name, ENVIRONMENT_FILES) == 0
                ? definition->files.attached.size_bytes > 0

@@ -42,7 +42,9 @@ void environment_set(struct environment *environment, const char *name, const ch
 // Returns the value of a variable, or NULL if it is not set.
 const char *environment_find(const struct environment *environment, const char *name);
 
-// Returns true if `path`, which may be NULL, begins with the variable of a folder of files that the job has.
+// Returns true if $KATYDID_FILES is the working directory, as it is by default.
+bool environment_works_in_files(const struct definition *definition);
+// Returns true if `path` begins with the variable of a folder of files that the job has.
 bool environment_is_in_files(const struct definition *definition, const char *path);
 // Replaces $KATYDID_NAME or ${KATYDID_NAME}, if it is set, at the start of `text`. In a glob it does so
 // everywhere, and the values match only themselves.

@@ -38,9 +38,8 @@ struct exec_check_subject exec_check_subject_of(const struct definition *definit
                        : definition->shell ? definition->shell
                                            : definition->argv[0];
     size_t size = definition->shell ? first_path_size(text) : strlen(text);
-    const bool is_in_files =
-        environment_is_in_files(definition, text) ||
-        (text[0] != '/' && strchr(text, '/') && environment_is_in_files(definition, definition->directory));
+    const bool is_in_files = environment_is_in_files(definition, text) ||
+                             (text[0] != '/' && strchr(text, '/') && environment_works_in_files(definition));
     if (size < sizeof subject.program && !is_in_files)
         memcpy(subject.program, text, size);
     snprintf(subject.node, sizeof subject.node, "%s", node);

@@ -4,9 +4,9 @@
 // Its standard output is a socket to the network process, and SPAWN_VALUES_FD takes its report. Its standard
 // input has one of these lists of words:
 //
-//     stage FOLDER [JOB HASH SIZE NODE SUBFOLDER]...      unpacks content, asking NODE first
-//     finish FOLDER FOLDER JOB HOME DIRECTORY [GLOB]...   fingerprints the folders that are not "", then
-//     collects clear FOLDER
+//     stage FOLDER [JOB HASH SIZE NODE SUBFOLDER]...      restores FOLDER/tree or unpacks it, asking NODE
+//     first finish TREE TREE JOB HOME DIRECTORY [GLOB]...       fingerprints the trees, which may be "", and
+//     collects
 #ifndef NODE_RUNNER_EXEC_FILES_HELPER_H
 #define NODE_RUNNER_EXEC_FILES_HELPER_H
 
@@ -14,6 +14,8 @@
 #include "proto/record/content_ref.h"
 
 #define FILES_HELPER_ARGUMENT "files-process"
+
+#define FILES_TREE "tree" // within the folder of a copy
 
 struct child;
 

@@ -29,7 +29,7 @@ enum {
 
 struct staged_copy {
     struct run_id id;
-    enum copy_state { COPY_INCOMPLETE, COPY_FRESH, COPY_USED, COPY_DISCARDED } state;
+    enum copy_state { COPY_INCOMPLETE, COPY_CHANGED, COPY_FRESH, COPY_USED, COPY_DISCARDED } state;
     struct staged_wish wish; // the latest
     struct hash definition;  // the job's current one at that time
     struct hash fingerprint;
@@ -49,16 +49,24 @@ static struct copy_name name_of(const struct run_id *id)
     return name;
 }
 
-struct staged_path staged_path(const struct staged_files *staged, const struct run_id *copy)
+static struct staged_path folder_of(const struct staged_files *staged, const struct run_id *copy)
 {
     struct staged_path path = {""};
     char link[32];
-    if (run_id_equal(copy, &(struct run_id){{0}}))
-        return path;
     snprintf(link, sizeof link, "/proc/self/fd/%d", staged->directory);
-    const ssize_t size = readlink(link, path.text, sizeof path.text - sizeof(struct copy_name) - 1);
+    const ssize_t size =
+        readlink(link, path.text, sizeof path.text - sizeof(struct copy_name) - sizeof "/" FILES_TREE);
     if (size > 0)
         snprintf(path.text + size, sizeof(struct copy_name) + 1, "/%s", name_of(copy).text);
+    return path;
+}
+
+struct staged_path staged_path(const struct staged_files *staged, const struct run_id *copy)
+{
+    if (run_id_equal(copy, &(struct run_id){{0}}))
+        return (struct staged_path){""};
+    struct staged_path path = folder_of(staged, copy);
+    memcpy(path.text + strlen(path.text), "/" FILES_TREE, sizeof "/" FILES_TREE);
     return path;
 }
 
@@ -66,6 +74,11 @@ static struct staged_copy *add_copy(struct staged_files *staged, struct staged_c
 {
     *APPEND(staged->items, staged->count, staged->capacity) = copy;
     return &staged->items[staged->count - 1];
+}
+
+static bool has_served(const struct staged_copy *copy)
+{
+    return copy->state == COPY_USED || copy->state == COPY_CHANGED;
 }
 
 static bool is_in_use(const struct staged_files *staged, const struct staged_copy *copy)
@@ -95,7 +108,7 @@ static void start_helper(struct staged_files *staged, struct staged_copy *copy, 
 {
     CLEANUP(files_task_deinit) struct files_task task = {0};
     files_task_add(&task, sources ? "stage" : "clear");
-    files_task_add(&task, staged_path(staged, &copy->id).text);
+    files_task_add(&task, folder_of(staged, &copy->id).text);
     if (sources) {
         buffer_add(&task.words, sources->words.data, sources->words.size);
         buffer_add(&task.grants, sources->grants.data, sources->grants.size);
@@ -115,7 +128,7 @@ static struct hash definition_of(const struct staged_files *staged, const struct
 static bool has_expired(const struct staged_files *staged, const struct staged_copy *copy, uint64_t now_ms)
 {
     const struct hash definition = definition_of(staged, &copy->wish);
-    if (!hash_equal(&definition, &copy->definition) || (copy->state == COPY_USED && copy->wish.is_single_use))
+    if (!hash_equal(&definition, &copy->definition) || (has_served(copy) && copy->wish.is_single_use))
         return now_ms >= copy->wanted_ms + OBSOLETE_MS;
     return now_ms >= copy->wanted_ms + (copy->state == COPY_INCOMPLETE ? INCOMPLETE_MS : COMPLETE_MS);
 }
@@ -128,8 +141,7 @@ static bool make_space(struct staged_files *staged, uint64_t now_ms)
         return true;
     for (size_t i = 0; i < staged->count; i++) {
         struct staged_copy *copy = &staged->items[i];
-        const bool is_idle = copy->state == COPY_USED ||
-                             (copy->state == COPY_DISCARDED && !copy->remove_ms) ||
+        const bool is_idle = has_served(copy) || (copy->state == COPY_DISCARDED && !copy->remove_ms) ||
                              (copy->state == COPY_FRESH && now_ms >= copy->wanted_ms + OBSOLETE_MS);
         if (is_idle && (!oldest || copy->wanted_ms < oldest->wanted_ms) && !is_in_use(staged, copy))
             oldest = copy;
@@ -152,7 +164,7 @@ static void remove_discarded(struct staged_files *staged, uint64_t now_ms)
         } else if (now_ms >= copy->remove_ms && count_helpers(staged, NULL) < HELPER_COUNT) {
             if (copy->remove_ms)
                 process_log(EFFECT_WARNING, "cannot remove %s as its owner; remove it by hand",
-                            staged_path(staged, &copy->id).text);
+                            folder_of(staged, &copy->id).text);
             copy->remove_ms = now_ms + INCOMPLETE_MS;
             start_helper(staged, copy, &(struct account){.user = status.st_uid, .group = status.st_gid},
                          NULL);
@@ -182,12 +194,24 @@ bool staged_verify(struct staged_files *staged, const struct run_id *id, const s
     if (!copy || copy->state == COPY_DISCARDED)
         return false;
     copy->wanted_ms = clock_now_ms();
-    copy->state = hash_equal(fingerprint, &copy->fingerprint) ? COPY_USED : COPY_DISCARDED;
-    return copy->state == COPY_DISCARDED && !hash_is_zero(fingerprint) && !copy->wish.is_single_use &&
-           !copy->wish.is_exclusive;
+    const bool is_intact = hash_equal(fingerprint, &copy->fingerprint);
+    copy->state = is_intact && copy->state != COPY_CHANGED ? COPY_USED : COPY_CHANGED;
+    return !is_intact && !hash_is_zero(fingerprint) && !copy->wish.is_single_use && !copy->wish.is_exclusive;
 }
 
 // --- unpacking ---
+
+// Returns true if the runs that want this copy can take turns with another.
+static bool has_sibling(const struct staged_files *staged, const struct staged_copy *copy)
+{
+    for (size_t i = 0; i < staged->count; i++) {
+        const struct staged_copy *other = &staged->items[i];
+        if (other->state != COPY_DISCARDED && (other->state != COPY_INCOMPLETE || other->helper.child) &&
+            hash_equal(&other->wish.key, &copy->wish.key))
+            return true;
+    }
+    return false;
+}
 
 static void apply_report(struct staged_files *staged, struct staged_copy *copy,
                          const struct files_report *report, uint64_t now_ms)
@@ -211,7 +235,7 @@ static void apply_report(struct staged_files *staged, struct staged_copy *copy,
                                                                            : REASON_FILES_MISSING);
         break;
     case FILES_NO_SPACE:
-        if (!make_space(staged, now_ms))
+        if (!has_sibling(staged, copy) && !make_space(staged, now_ms))
             copy->problem = reason_make(REASON_FILES_NO_SPACE);
         break;
     default:
@@ -247,22 +271,23 @@ static struct reason make_folder(const struct staged_files *staged, const struct
          fchownat(staged->directory, name_of(id).text, user->user, user->group, AT_SYMLINK_NOFOLLOW) != 0))
         return errno == ENOSPC || errno == ENOENT ? reason_make(REASON_FILES_NO_SPACE)
                                                   : reason_make(REASON_FILES_NOT_UNPACKED, strerror(errno));
-    if (is_root && !script_file_has_trusted_parents(staged_path(staged, id).text))
+    if (is_root && !script_file_has_trusted_parents(folder_of(staged, id).text))
         return reason_make(REASON_FILES_NOT_UNPACKED,
                            "a user other than root can rename a folder above the agent's directory");
     return (struct reason){0};
 }
 
-// Prefers a complete copy.
+// Prefers the copy that needs the least work.
 static struct staged_copy *get_copy(struct staged_files *staged, const struct staged_wish *wish)
 {
     struct staged_copy *best = NULL;
     for (size_t i = 0; i < staged->count; i++) {
         struct staged_copy *copy = &staged->items[i];
-        if (copy->state == COPY_DISCARDED || !hash_equal(&copy->wish.key, &wish->key) ||
-            (wish->is_exclusive && is_in_use(staged, copy)))
+        if (copy->state == COPY_DISCARDED || !hash_equal(&copy->wish.key, &wish->key))
             continue;
-        if (!best || copy->state > best->state)
+        if ((wish->is_exclusive || copy->state == COPY_CHANGED) && is_in_use(staged, copy))
+            continue;
+        if (!best || copy->state > best->state || (copy->state == best->state && copy->helper.child))
             best = copy;
     }
     if (!best) {
@@ -280,6 +305,8 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
     copy->wish = *wish;
     copy->definition = definition_of(staged, wish);
     copy->wanted_ms = now_ms;
+    if (copy->state == COPY_CHANGED)
+        copy->state = COPY_INCOMPLETE;
     if (copy->state != COPY_INCOMPLETE)
         return (struct staged_answer){.state = STAGED_READY, .copy = copy->id};
     if (copy->answered_ms && now_ms >= copy->answered_ms + REPEAT_MS) {

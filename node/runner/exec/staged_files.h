@@ -46,9 +46,9 @@ void staged_close(struct staged_files *staged); // safe on a zeroed struct
 struct staged_answer staged_request(struct staged_files *staged, const struct staged_wish *wish,
                                     const struct account *user, const struct files_task *sources);
 struct staged_path staged_path(const struct staged_files *staged,
-                               const struct run_id *copy); // absolute; "" for a zero id
-// Call after each run. Discards the copy if its fingerprint differs, and returns true if other runs pay for
-// that.
+                               const struct run_id *copy); // of its tree; "" for a zero id
+// Call after each run. A copy with another fingerprint is restored before its next use. Returns true if that
+// is unexpected.
 bool staged_verify(struct staged_files *staged, const struct run_id *id, const struct hash *fingerprint);
 void staged_tick(struct staged_files *staged); // reclaims copies; call once a second
 

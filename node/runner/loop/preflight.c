@@ -55,7 +55,7 @@ static bool start_dry_run(struct preflight *preflight, const struct check *check
     if (!item || !spawn_open_null(&pipes))
         return false;
     request.subject.is_as_user = true;
-    if (environment_is_in_files(&check->definition, request.directory))
+    if (environment_works_in_files(&check->definition))
         request.directory = "/";
     *item = (struct preflight_item){.query = *query, .until_ms = clock_now_ms() + PREFLIGHT_LIMIT_MS};
     memcpy(item->node, request.subject.node, sizeof item->node);

@@ -176,9 +176,8 @@ int start_check_votes(struct runner *runner, struct check *check) WARN_UNUSED;
 int start_files_check(struct runner *runner, struct check *check) WARN_UNUSED;
 void start_files_describe(const struct runner *runner, const struct check *check,
                           struct environment *environment);
-// Returns `path`, or if it begins with the variable of a staged folder, its expansion.
-const char *start_files_resolve(const struct check *check, const struct environment *environment,
-                                const char *path, struct arena *arena);
+const char *start_files_directory(const struct check *check,
+                                  const struct environment *environment); // to work in, or NULL
 // Returns what must follow the command.
 struct processes_files start_files_plan(const struct runner *runner, const struct check *check,
                                         const struct environment *environment);

@@ -84,24 +84,25 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
     AUTO_FREE const char **argv = new_arguments(definition, script_path, &shebang);
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     for (size_t i = definition->shell ? 3 : 0; argv[i]; i++)
-        argv[i] = start_files_resolve(check, &environment, argv[i], &arena);
+        if (environment_is_in_files(definition, argv[i]))
+            argv[i] = environment_expand(&environment, argv[i], false, &arena);
     // The cast is safe, because exec does not modify the strings.
-    struct spawn_request request = {
-        .argv = (char *const *)(uintptr_t)argv,
-        .environment = environment.entries,
-        .path = environment_find(&environment, "PATH"),
-        .account = &check->user,
-        .directory = start_files_resolve(check, &environment, definition->directory, &arena),
-        .standard_input = input_of(check),
-        .script = definition->script,
-        .script_index = shebang.argument[0] ? 2 : 1,
-        .env_file = check->env_file,
-        .secrets = check->secrets,
-        .event_data = check_event_data(check),
-        .has_event_file = check_has_event_data(check),
-        .forwarding.keeps_background = run->keeps_background && run->kind != PROCESSES_SERVICE,
-        .gets_own_program = is_channel || strcmp(argv[0], SPAWN_OWN_PROGRAM) == 0,
-        .reports_set_id = true};
+    struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
+                                    .environment = environment.entries,
+                                    .path = environment_find(&environment, "PATH"),
+                                    .account = &check->user,
+                                    .directory = start_files_directory(check, &environment),
+                                    .standard_input = input_of(check),
+                                    .script = definition->script,
+                                    .script_index = shebang.argument[0] ? 2 : 1,
+                                    .env_file = check->env_file,
+                                    .secrets = check->secrets,
+                                    .event_data = check_event_data(check),
+                                    .has_event_file = check_has_event_data(check),
+                                    .forwarding.keeps_background =
+                                        run->keeps_background && run->kind != PROCESSES_SERVICE,
+                                    .gets_own_program = is_channel || strcmp(argv[0], SPAWN_OWN_PROGRAM) == 0,
+                                    .reports_set_id = true};
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);
     run_limits_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);

@@ -20,19 +20,19 @@ static void start_command(struct runner *runner, const struct check *check, cons
     struct environment environment;
     start_cause_describe(check, &environment);
     start_files_describe(runner, check, &environment);
-    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+
     // The cast is safe, because exec does not modify the strings.
-    const struct spawn_request request = {
-        .argv = (char *const *)(uintptr_t)argv,
-        .environment = environment.entries,
-        .path = environment_find(&environment, "PATH"),
-        .account = &check->user,
-        .directory = start_files_resolve(check, &environment, check->definition.directory, &arena),
-        .env_file = check->env_file,
-        .secrets = check->secrets,
-        .event_data = check_event_data(check),
-        .has_event_file = check_has_event_data(check),
-        .limits.may_gain = check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
+    const struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
+                                          .environment = environment.entries,
+                                          .path = environment_find(&environment, "PATH"),
+                                          .account = &check->user,
+                                          .directory = start_files_directory(check, &environment),
+                                          .env_file = check->env_file,
+                                          .secrets = check->secrets,
+                                          .event_data = check_event_data(check),
+                                          .has_event_file = check_has_event_data(check),
+                                          .limits.may_gain =
+                                              check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
     condition_commands_start(&runner->conditions, &runner->children, id, &request, check_share_owner(check));
     environment_deinit(&environment);
 }

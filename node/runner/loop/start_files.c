@@ -32,13 +32,14 @@ static void add_upstream(struct files_task *task, const struct check *check,
 }
 
 // A copy is shared only among the jobs of one key and user, so that knowing a hash gives no access to it. A
-// command that works inside its files has them to itself.
+// run that collects from its copy has it to itself.
 static struct staged_wish wish_of(const struct check *check, enum files_folder folder,
                                   const struct files_task *sources)
 {
     const struct definition *definition = &check->definition;
     struct staged_wish wish = {.signer = check->entry->signer,
-                               .is_exclusive = environment_is_in_files(definition, definition->directory),
+                               .is_exclusive = folder == FILES_ATTACHED && definition->files.collect_count &&
+                                               environment_works_in_files(definition),
                                .is_single_use =
                                    folder == FILES_UPSTREAM ||
                                    (transient_is_job(check->occurrence.job) && !definition->batch.count)};
@@ -109,12 +110,10 @@ void start_files_describe(const struct runner *runner, const struct check *check
         environment_set(environment, "PYTHONDONTWRITEBYTECODE", "1");
 }
 
-const char *start_files_resolve(const struct check *check, const struct environment *environment,
-                                const char *path, struct arena *arena)
+const char *start_files_directory(const struct check *check, const struct environment *environment)
 {
-    return environment_is_in_files(&check->definition, path)
-               ? environment_expand(environment, path, false, arena)
-               : path;
+    return environment_works_in_files(&check->definition) ? environment_find(environment, ENVIRONMENT_FILES)
+                                                          : check->definition.directory;
 }
 
 struct processes_files start_files_plan(const struct runner *runner, const struct check *check,
@@ -132,9 +131,8 @@ struct processes_files start_files_plan(const struct runner *runner, const struc
         files_task_add(&plan.task, staged_path(&runner->staged, &plan.copies[i]).text);
     files_task_add(&plan.task, check->occurrence.job);
     files_task_add(&plan.task, account_work_dir(&check->user));
-    files_task_add(&plan.task, definition->directory
-                                   ? start_files_resolve(check, environment, definition->directory, &arena)
-                                   : ".");
+    const char *directory = start_files_directory(check, environment);
+    files_task_add(&plan.task, directory ? directory : ".");
     for (size_t i = 0; i < definition->files.collect_count; i++)
         files_task_add(&plan.task,
                        environment_expand(environment, definition->files.collect[i], true, &arena));

@@ -1,0 +1,195 @@
+# test_staging.py - runs find their files complete and unchanged, and what they collect reaches their results.
+import hashlib
+import os
+import pathlib
+import pwd
+import shutil
+import signal
+import subprocess
+
+import fleet
+import fleet_case
+import processes
+
+MEGABYTE = 1 << 20
+
+
+def codes_of(row):
+    return [clause["code"] for clause in row["reason_clauses"]]
+
+
+class FilesCase(fleet_case.FleetCase):
+    def write(self, name, data):
+        path = pathlib.Path(self.fleet.path(name))
+        path.parent.mkdir(exist_ok=True)
+        path.write_bytes(data)
+        path.chmod(0o755)
+        return str(path)
+
+    def await_end(self, node, job, count=1):
+        return fleet.wait_until(lambda: len(rows := node.ended(job)) >= count and rows, 90, f"{count} runs of {job} end")[0]
+
+    def run_job(self, node, job):
+        count = len(node.ended(job))
+        node.run("run", job)
+        return self.await_end(node, job, count + 1)
+
+    def output(self, node, job, row=None):
+        row = row or self.run_job(node, job)
+        self.assertEqual(row["outcome"], "ok", row["reason"])
+        return node.run("logs", row["run"]).stdout.split()
+
+    def copies(self, node):
+        return set(map(str, pathlib.Path(node.directory).glob("files/*/tree")))
+
+    def need_root(self):
+        if os.geteuid():
+            self.skipTest("needs root")
+
+    def add_by_hash(self, node, name, content, *options):
+        text = f"jobs:\n  {name}:\n    command: ['true']\n    user: {pwd.getpwuid(os.geteuid()).pw_name}\n" \
+               f"    attach: {{paths: [x], content: {content}}}\n"
+        return node.run("apply", self.write("jobs.yaml", text.encode()), *options, status=None)
+
+
+class Staging(FilesCase):
+    def check_sharing(self, one, *user):
+        tool = self.write("tool", b'#!/bin/sh\necho "$KATYDID_FILES"\n')
+        added = one.run("add", "a", *user, "--event", "x", "--node", "one", "--attach", tool, "--", "./tool")
+        self.assertNotIn("tool", added.stderr)
+        one.run("add", "b", *user, "--event", "x", "--attach", tool, "--shell",
+                f"./tool; echo exit 1 >> tool; mkdir -p x/y; ln -s {self.fleet.folder} link; chmod 0 x")
+        [first] = self.output(one, "a")
+        self.assertEqual(os.stat(os.path.dirname(first)).st_mode & 0o777, 0o700)
+        self.assertEqual(self.output(one, "a"), [first])
+        self.assertEqual(self.output(one, "b"), [first])
+        self.assertIn("files_changed", codes_of(one.ended("b")[0]))
+        second = self.output(one, "a")
+        self.assertEqual(os.listdir(second[0]), ["tool"])
+        self.assertTrue(os.path.exists(tool))
+        return tool, second
+
+    def test_a_copy_is_shared_until_it_is_changed_but_not_among_keys(self):
+        one = self.fleet.first_node()
+        user = ["--user", "nobody"] if fleet.USER else []
+        tool, copy = self.check_sharing(one, *user)
+        one.run("add", "c", "--operator", one.operator("bob"), *user, "--event", "x", "--attach", tool, "--", "$KATYDID_FILES/tool")
+        self.assertNotEqual(self.output(one, "c"), copy)
+        for job in "abc":
+            one.run("rm", job)
+        fleet.wait_until(lambda: not self.copies(one), 60, "the copies of deleted jobs are removed")
+
+    def test_an_agent_without_root(self):
+        self.need_root()
+        one, nobody = self.fleet.node("one"), pwd.getpwnam("nobody")
+        one.binary = shutil.copy(fleet.BINARY, self.fleet.folder)
+        subprocess.run(["chown", "-R", "nobody", self.fleet.folder], check=True)
+        one.prefix = [*one.prefix, "setpriv", f"--reuid={nobody.pw_uid}", f"--regid={nobody.pw_gid}", "--clear-groups"]
+        one.init()
+        one.start()
+        self.check_sharing(one)
+
+    def test_tasks_share_a_copy_unless_they_collect_from_it(self):
+        one = self.fleet.first_node()
+        log = self.write("log", b"")
+        tool = self.write("tool", f'#!/bin/sh\necho "$KATYDID_FILES" >> {log}; mkdir "$1" && touch "$1/$KATYDID_TASK"\n'.encode())
+        submit = ("submit", *fleet.USER, "--wait", "--attach", tool, "--each-line", "-")
+        one.run(*submit, "--directory", self.fleet.folder, "--", "$KATYDID_FILES/tool", stdin="a\nb\nc\nd\n")
+        self.assertEqual(len(set(pathlib.Path(log).read_text(encoding="utf-8").split())), 1)
+        one.run(*submit, "--collect", "out/*", "--", "./tool", stdin="out\n" * 4)
+
+    def test_what_a_run_adds_is_removed_without_unpacking_again(self):
+        one = self.fleet.first_node()
+        one.add("a", "--event", "x", "--attach", self.write("data", b"1"), "--collect", "out", "--shell",
+                "mkdir out && touch out/x && stat -c '%i %z' data")
+        self.assertEqual(self.output(one, "a"), self.output(one, "a"))
+
+    def test_a_service_keeps_its_files_until_it_gets_new_ones(self):
+        one = self.fleet.first_node()
+        log = pathlib.Path(self.write("log", b""))
+        one.add("s", "--restart", "always", "--attach", self.write("data", b"1"), "--shell",
+                f'trap "cat $KATYDID_FILES/data >> {log}; exit" TERM; cat $KATYDID_FILES/data >> {log}; sleep 999 & wait')
+        fleet.wait_until(lambda: log.read_bytes() == b"1", 60, "the service starts")
+        one.run("restart")
+        one.run("set", "s", "--attach", self.write("data", b"2"))
+        fleet.wait_until(lambda: log.read_bytes() == b"112" and len(self.copies(one)) == 1, 60, "it restarts with the new files")
+
+    def test_files_that_do_not_fit_displace_idle_ones_or_fail_the_run(self):
+        one = self.fleet.first_node()
+        folder = os.path.join(one.directory, "files")
+        os.mkdir(folder)
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=3m", "tmpfs", folder], capture_output=True, check=False).returncode:
+            self.skipTest("needs to mount a tmpfs")
+        try:
+            for job, size in ("a", 2), ("b", 2), ("c", 3):
+                one.add(job, "--event", "x", "--attach", self.write(job, bytes(size * MEGABYTE)), "--", "true")
+            self.assertEqual([(row["outcome"], row["reason_code"]) for row in (self.run_job(one, job) for job in "abc")],
+                             [("ok", None), ("ok", None), ("failed", "files_no_space")])
+        finally:
+            subprocess.run(["umount", "-l", folder], check=True)
+
+    def test_a_policy_that_lists_commands_must_also_allow_files(self):
+        one = self.fleet.node("one")
+        one.init()
+        one.start("--policy", self.write("policy", b"allow command true\ndeny command *\nallow files attach\n"))
+        one.add("in", "--event", "x", "--attach", self.write("data", b"1"), "--", "true")
+        one.add("out", "--event", "x", "--collect", "/etc/passwd", "--", "true")
+        self.assertEqual([self.run_job(one, job)["outcome"] for job in ("in", "out")], ["ok", "denied"])
+
+
+class Faults(FilesCase):
+    def catch_helper(self, node, is_wanted):
+        """Stops a helper of the runner. Returns None if the run has ended first."""
+        end = self.fleet.path("end")
+        while not os.path.exists(end):
+            for pid in processes.descendants_of(node.runner):
+                if processes.name_of(pid) == "katydid-files" and is_wanted():
+                    processes.send(pid, signal.SIGSTOP)
+                    return pid
+        return None
+
+    def test_unpacking_and_collecting_survive_faults(self):
+        one = self.fleet.first_node()
+        began, end = pathlib.Path(self.fleet.path("began")), pathlib.Path(self.fleet.path("end"))
+        data = os.urandom(4 * MEGABYTE)
+        one.add("up", "--event", "x", "--attach", self.write("data", data), "--collect", "out",
+                "--shell", f"mv data out && touch {began}")
+        one.add("down", "--after", "up", "--outcome", "any", "--upstream-files", "--shell",
+                f"touch {end}; sha256sum < $KATYDID_UPSTREAM_FILES/up/out")
+        faults = (lambda pid: processes.send(pid, signal.SIGKILL), lambda _: one.kill_network_process(), lambda _: one.run("restart"))
+        for count, fault in enumerate(faults, 1):
+            one.run("run", "up")
+            for is_wanted in (lambda: True), began.exists:
+                if pid := self.catch_helper(one, is_wanted):
+                    fault(pid)
+                    processes.send(pid, signal.SIGCONT)
+            self.assertEqual(self.output(one, "down", self.await_end(one, "down", count))[0], hashlib.sha256(data).hexdigest())
+            began.unlink()
+            end.unlink()
+
+
+class Collecting(FilesCase):
+    def test_the_result_says_what_was_collected(self):
+        one = self.fleet.first_node()
+        cases = {"ok": ("touch $KATYDID_RUN.out", "ok", True, None),
+                 "failed": ("touch $KATYDID_RUN.out; false", "failed", True, "exit"),
+                 "late": ("sleep 999", "timeout", True, "time_limit", "--timeout", "1s", "--collect", "/etc/passwd"),
+                 "none": ("echo fine; false", "ok", False, "collect_no_match", "--success-pattern", "fine"),
+                 "link": ("mkdir $KATYDID_RUN.out; ln -s /etc $KATYDID_RUN.out; echo fine", "failed", False, "collect_failed",
+                          "--success-pattern", "fine")}
+        for job, (shell, outcome, has_files, code, *options) in cases.items():
+            one.add(job, "--event", "x", "--directory", self.fleet.folder, "--collect", "${KATYDID_RUN}.o*", "--shell", shell, *options)
+            row = self.run_job(one, job)
+            self.assertEqual((row["outcome"], row["files_bytes"] > 0), (outcome, has_files), row)
+            self.assertIn(code, codes_of(row) or [None])
+
+    def test_files_are_read_as_the_user_of_the_job(self):
+        self.need_root()
+        one = self.fleet.first_node()
+        os.chmod(secret := self.write("secret", b"x"), 0o600)
+        one.run("add", "a", "--user", "nobody", "--event", "x", "--collect", secret, "--", "true")
+        self.assertEqual(self.run_job(one, "a")["reason_code"], "collect_failed")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
