@@ -338,8 +338,7 @@ bool jobs_is_held(const struct job *job, const struct jobs_pending *pending)
         return true;
     if (job->suspension && pending->start_ms >= job->suspension->until_ms)
         return true; // the end of a timed pause is noticed up to a second late
-    return jobs_pause_holds(job, pending->progress.caused_ms) &&
-           (pending->attempt == 1 || attempts_is_rerun(&job->attempts, &pending->key, pending->attempt));
+    return jobs_pause_holds(job, pending->progress.caused_ms);
 }
 
 int64_t jobs_resumed_ms(const struct job *job)

@@ -479,6 +479,16 @@ static void reopen_if_blocked_early(const struct schedule *schedule, struct job 
         attempts_reopen_unvoted(attempts_find(&job->attempts, &due->key));
 }
 
+// The retry of a run that was requested before a pause is claimed, and waits for the resume.
+static bool is_retry_suspended(const struct schedule *schedule, const struct job *job,
+                               const struct attempts_row *due)
+{
+    if (!job->spec.is_paused || job->spec.is_denied)
+        return job->spec.is_denied;
+    return run_kind_of_key(&due->key) == RUN_CALENDAR || jobs_is_task(job, &due->key.target) ||
+           !jobs_pause_holds(job, cause_order_ms(schedule->sources, job, due));
+}
+
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
 {
     reopen_if_blocked_early(schedule, job, due);
@@ -520,8 +530,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         return;
     if (placement_is_declined(schedule->jobs, job, due))
         owner_recheck_later(schedule->jobs, job);
-    bool is_suspended = !plan.open && (job->spec.is_paused || job->spec.is_denied);
-    if (is_suspended || is_undecided(job, &due->key) || is_in_progress(schedule, job, due))
+    if ((!plan.open && is_retry_suspended(schedule, job, due)) || is_undecided(job, &due->key) ||
+        is_in_progress(schedule, job, due))
         return;
     if (!job->spec.is_per_node && attempts_is_unqueried(&job->attempts, due, &job->ownership.epoch)) {
         owner_recheck_later(schedule->jobs, job);

@@ -262,7 +262,7 @@ static bool run_combination(uint64_t seed)
     const enum placement placement = (enum placement)(seed % PLACEMENT_COUNT);
     const enum disturbance disturbance = (enum disturbance)(seed % DISTURBANCE_COUNT);
     struct trial trial = {.job = job_for(placement), .had_offline_node = disturbance >= LOSE_TWO};
-    trial.job.retry_times = seed % 5 < 2 && disturbance != PAUSE; // a pause skips retries
+    trial.job.retry_times = seed % 5 < 2;
 
     trial.job.retry_delay_ms = 2000 * (uint64_t)trial.job.retry_times;
     trial.job.keep_runs = seed % 7 < 2 ? 3 : 0;
