@@ -1,5 +1,5 @@
 // fuzz_content.c - checks that a chunk message is either rejected or encodes back to its first bytes, and
-// that a valid manifest lists only chunks.
+// that the valid manifest of a piece lists only chunks.
 #include "proto/peer/chunk_message.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -12,6 +12,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         chunk_message_encode(&message, &out);
         assert(out.size <= size && memcmp(out.data, data, out.size) == 0);
     }
+    struct chunk_map map;
+    buffer_clear(&out);
+    if (chunk_map_decode(input, &map)) {
+        chunk_map_encode(&map, &out);
+        assert(out.size <= size && memcmp(out.data, data, out.size) == 0);
+    }
+    assert(!content_chunk_unpack(&(struct content_ref){.size_bytes = size}, input, &out).size);
+
     uint64_t total_bytes = 0;
     bool are_chunks = true;
     for (struct reader reader = reader_of(input); reader.rest.size && !reader.failed;) {
@@ -19,7 +27,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         total_bytes += size_bytes;
         are_chunks &= size_bytes && size_bytes <= CONTENT_CHUNK_SIZE_MAX;
     }
-    assert(!content_manifest_is_valid(input, total_bytes) || are_chunks);
+    assert(!content_manifest_is_valid(input, total_bytes) || are_chunks ||
+           total_bytes > CONTENT_PIECE_SIZE_MAX);
     assert(!content_manifest_is_valid(input, total_bytes + 1));
     return 0;
 }

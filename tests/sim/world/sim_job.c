@@ -220,6 +220,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
         .jitter_ms = job->jitter_ms,
         .blackouts = &shape->blackout,
         .webhook = job->webhook,
+        .files = job->files,
         .blackout_count = job->blackout_ms ? 1 : 0,
         .not_before_ms = job->not_before_ms,
         .not_after_ms = job->not_after_ms,

@@ -43,6 +43,7 @@ struct sim_job {
     enum definition_guarantee guarantee;
     struct conditions when;
     struct definition_webhook webhook;
+    struct definition_files files;
     enum definition_spread spread;
     struct task_list batch;
     struct spread parts;

@@ -63,10 +63,47 @@ static void a_manifest_cannot_pass_for_its_content(void **state)
     assert_false(content_manifest_is_valid(bytes_of(manifest.data, manifest.size - 1), sizeof data));
 }
 
+// A reader verifies a piece by cutting it again, without what came before it.
+static void every_piece_is_content_of_its_own(void **state)
+{
+    (void)state;
+    CLEANUP(buffer_deinit) struct buffer whole = {0}, manifest = {0};
+    buffer_add(&whole, noise().data, sizeof data);
+    buffer_add(&whole, data + 999, sizeof data - 999);
+    for (size_t extra = 1; sizeof data + extra < whole.size; extra = extra * 3 / 2 + 15000) {
+        struct reader rest = reader_of(bytes_of(whole.data, sizeof data + extra));
+        build_manifest(rest.rest, &manifest);
+        assert_true(content_manifest_is_valid(buffer_view(&manifest), rest.rest.size));
+        for (struct reader list = reader_of(buffer_view(&manifest)); list.rest.size;) {
+            const struct content_ref piece = content_manifest_next(&list);
+            assert_true(content_ref_matches(&piece, reader_bytes(&rest, (size_t)piece.size_bytes)));
+        }
+    }
+}
+
+static void a_compressed_file_is_not_decompressed(void **state)
+{
+    (void)state;
+    CLEANUP(buffer_deinit) struct buffer once = {0}, twice = {0}, scratch = {0};
+    static const uint8_t zeros[CONTENT_CHUNK_SIZE_MAX];
+    struct content_ref ref = content_ref_of(bytes_of(zeros, sizeof zeros));
+    content_chunk_pack(bytes_of(zeros, sizeof zeros), &once);
+    assert_in_range(once.size, 2, 100);
+    assert_int_equal(content_chunk_unpack(&ref, buffer_view(&once), &scratch).size, sizeof zeros);
+
+    const struct bytes frame = bytes_of(once.data + 1, once.size - 1);
+    content_chunk_pack(frame, &twice);
+    assert_int_equal(content_chunk_unpack(&ref, buffer_view(&twice), &scratch).size, 0);
+    ref = content_ref_of(frame);
+    assert_true(bytes_equal(content_chunk_unpack(&ref, buffer_view(&twice), &scratch), frame));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_never_change),
+        cmocka_unit_test(every_piece_is_content_of_its_own),
+        cmocka_unit_test(a_compressed_file_is_not_decompressed),
         cmocka_unit_test(a_shift_changes_only_the_first_chunk),
         cmocka_unit_test(a_manifest_cannot_pass_for_its_content),
     };
