@@ -35,6 +35,7 @@ enum attempt_hold {
 struct attempt_progress { // all zero for a new claim
     enum attempt_state state;
     enum attempt_hold hold;
+    bool is_delivery;  // its cause is a webhook request or a line, which outlasts any suspension
     int64_t ready_ms;  // earliest Unix time at which it could have started; set once it is held or starting
     int64_t caused_ms; // Unix time of its cause, which orders the job's runs, or 0
     uint64_t held_ms;  // monotonic time since which `hold` has had its value

@@ -334,7 +334,7 @@ bool jobs_may_repeat(const struct jobs *jobs, const struct job *job, const struc
 bool jobs_is_held(const struct job *job, const struct jobs_pending *pending)
 {
     const struct jobs_task_state task = jobs_task_state(job, spread_task_of(&pending->key.target).number);
-    if (task.is_paused || task.is_cancelled)
+    if (task.is_paused || task.is_cancelled || (job->suspension && pending->progress.is_delivery))
         return true;
     if (job->suspension && pending->start_ms >= job->suspension->until_ms)
         return true; // the end of a timed pause is noticed up to a second late

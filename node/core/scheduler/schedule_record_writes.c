@@ -281,5 +281,7 @@ void schedule_attempt(struct schedule *schedule, struct job *job, const struct j
         !jobs_is_task(job, &added.key.target))
         added.progress.caused_ms =
             cause_order_ms(schedule->sources, job, attempts_find(&job->attempts, &added.key));
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &added.key.cause);
+    added.progress.is_delivery = event && event->is_pinned;
     jobs_add_pending(job, &added);
 }

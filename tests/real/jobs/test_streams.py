@@ -82,6 +82,18 @@ class Streams(fleet_case.FleetCase):
         self.node.run("resume", "job")
         self.expect([1, "later"])
 
+    def test_claimed_lines_outlast_a_drain_and_the_circuit_breaker(self):
+        self.node.add("job", "--spread", "all", "--stream", "seq 6; sleep 999", "--pause-after", "1", "--shell",
+                      f"{self.record}; until [ -e {self.gate} ]; do sleep 0.1; done; [ $KATYDID_EVENT_DATA != 2 ]")
+        self.expect([1])
+        self.node.run("drain", "--now")
+        self.gate.touch()
+        self.node.run("drain")
+        self.node.run("drain", "--undo")
+        self.wait_problem("job", "self_paused")
+        self.node.run("resume", "job")
+        self.expect(range(1, 7))
+
     def test_stored_lines_survive_a_crash_or_are_recorded(self):
         for job, shell in ("crashed", self.record), ("edited", "true"):
             self.add(job, f"[ -e {self.gate} ] || seq 10; sleep 999 & echo $! >> {self.pids}; wait", "--rate", "1", shell=shell)
