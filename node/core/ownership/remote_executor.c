@@ -153,7 +153,7 @@ static void accept_attempt(struct takeovers *takeovers, struct job *job,
         due->attempts[i].is_assigned = run_id_equal(&due->attempts[i].run, &message->claim.run);
     attempts_find_attempt(due, &message->claim.run)->dispatch_number = message->number;
     launch_send_definition(takeovers->schedule, job);
-    jobs_add_pending(job, &pending);
+    schedule_add_pending(takeovers->schedule, job, pending);
     int64_t local_due_ms = key.due_ms + local_due_shift_ms(job, &key);
     if (local_due_ms > MAX_OF(key.due_ms, takeovers->self->wall_ms)) {
         const struct attempts_key whole = jobs_is_task(job, &key.target) ? attempts_parent_of(&key) : key;

@@ -134,6 +134,8 @@ void schedule_settle_files(struct schedule *schedule, const struct hash *token, 
 
 // Claims an attempt for this node and adds it to the job's pending list.
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+// Adds an attempt that is already claimed, with what its order and a pause need to know of its cause.
+void schedule_add_pending(struct schedule *schedule, struct job *job, struct jobs_pending pending);
 // Removes the job's waiting attempts that can no longer start in time, for example because the job is
 // suspended, and records an outcome for each.
 void schedule_expire(struct schedule *schedule, struct job *job);

@@ -264,6 +264,17 @@ static int64_t unique_claim_ms(const struct schedule *schedule, const struct job
     return unique_ms;
 }
 
+void schedule_add_pending(struct schedule *schedule, struct job *job, struct jobs_pending pending)
+{
+    if (run_kind_of_key(&pending.key) != RUN_CALENDAR && pending.cause != FRAME_SCHEDULED &&
+        !jobs_is_task(job, &pending.key.target))
+        pending.progress.caused_ms =
+            cause_order_ms(schedule->sources, job, attempts_find(&job->attempts, &pending.key));
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &pending.key.cause);
+    pending.progress.is_delivery = event && event->is_pinned;
+    jobs_add_pending(job, &pending);
+}
+
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     assert(job->ownership.role == OWNER_STATE_OWNER && job->ownership.epoch.number > 0);
@@ -277,11 +288,5 @@ void schedule_attempt(struct schedule *schedule, struct job *job, const struct j
     }
     added.step_ms = coalesce_step_ms(job, &pending->key);
     schedule_write_claim(schedule, job, &record);
-    if (run_kind_of_key(&added.key) != RUN_CALENDAR && added.cause != FRAME_SCHEDULED &&
-        !jobs_is_task(job, &added.key.target))
-        added.progress.caused_ms =
-            cause_order_ms(schedule->sources, job, attempts_find(&job->attempts, &added.key));
-    const struct event_set_item *event = event_set_find(&schedule->self->events, &added.key.cause);
-    added.progress.is_delivery = event && event->is_pinned;
-    jobs_add_pending(job, &added);
+    schedule_add_pending(schedule, job, added);
 }
