@@ -189,3 +189,10 @@ bool row_decode(struct arena *arena, struct event_row *row)
     row_list_get(&list, row->index, row);
     return true;
 }
+
+struct bytes row_cause_record(const struct event_row *row)
+{
+    if (row->kind == EVENT_ROW_CLAIM)
+        return row->is.claim.cause_record;
+    return row->kind == EVENT_ROW_RESULT ? row->is.result.cause_record : row->is.skip.cause_record;
+}

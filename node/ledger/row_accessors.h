@@ -44,6 +44,7 @@ void row_list_get(const struct row_list *list, size_t index, struct event_row *r
 const char *row_job(const struct event_row *row);
 // Returns the occurrence of a claim, result or skip record, or NULL for any other kind of row.
 const struct ledger_occurrence *row_occurrence(const struct event_row *row);
+struct bytes row_cause_record(const struct event_row *row); // of a claim, result or skip; may be empty
 // Returns the root that a result or skip record passes downstream: that of its first run, if it has several.
 struct ledger_root row_root(const struct event_row *row);
 // Returns the id by which `occurrence`, one of those in a result or skip record, triggers downstream jobs.

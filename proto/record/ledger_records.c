@@ -214,6 +214,7 @@ static const struct codec_field CLAIM_FIELDS[] = {
     CODEC_ID(2, struct ledger_claim, run),
     CODEC_ID_OR_ZERO(14, struct ledger_claim, receipt),
     CODEC_ID_OR_ZERO(15, struct ledger_claim, member_change),
+    CODEC_BYTES(212, struct ledger_claim, cause_record, LIMIT_CAUSE_RECORD_SIZE_MAX),
     CODEC_ID(3, struct ledger_claim, executor),
     CODEC_COUNTER(4, struct ledger_claim, executor_generation),
     CODEC_NUMBER(5, struct ledger_claim, attempt, 1, LIMIT_ATTEMPT_MAX),

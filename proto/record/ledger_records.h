@@ -109,6 +109,8 @@ struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a nod
     // The member change that caused the run, or zero. No other record has it, and the next owner may not have
     // seen it.
     uint8_t member_change[LEDGER_MEMBER_CHANGE_SIZE];
+    struct bytes
+        cause_record; // in place of that of the outcome, if workers that depend on the job get the outcome
 };
 
 struct ledger_usage {      // timing and resource usage of a run; 0 means none or unknown

@@ -49,9 +49,8 @@ void api_data_row(struct api *api, struct answer *answer, const struct event_row
     if (!run || answer->cause_record.size)
         return;
     const struct attempts_key key = attempts_key_of(run, run->due_ms);
-    const struct bytes record = row->kind == EVENT_ROW_RESULT ? row->is.result.cause_record
-                                : row->kind == EVENT_ROW_SKIP ? row->is.skip.cause_record
-                                                              : cause_find_record(api->ingest->sources, &key);
+    const struct bytes copy = row_cause_record(row);
+    const struct bytes record = copy.size ? copy : cause_find_record(api->ingest->sources, &key);
     if (!has_id(api->self, record, &answer->cause))
         return;
     buffer_add(&answer->cause_record, record.data, record.size);

@@ -14,6 +14,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/completion_delivery.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/stored_joins.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/bytes.h"
@@ -82,6 +83,8 @@ static size_t count_fitting(struct runs *runs, const struct batch *batch)
                 batch->items.results[count].values.size + batch->items.results[count].cause_record.size;
         else if (batch->kind == ENVELOPE_SKIP)
             values_size += batch->items.skips[count].cause_record.size;
+        else if (batch->kind == ENVELOPE_CLAIM)
+            values_size += batch->items.claims[count].cause_record.size;
         if (count && (values_size > LIMIT_VALUES_SIZE_MAX || is_for_other_reader(runs, batch, count)))
             return count;
         if (strcmp(job, last) == 0)
@@ -173,10 +176,32 @@ static void write_all(struct runs *runs, enum envelope_kind kind, struct row_lis
     }
 }
 
+// A worker gets the outcomes of the jobs that its own depend on, but must not learn their events. It never
+// gets their claims.
+static void move_causes_to_claims(struct runs *runs, struct ledger_writer *writer)
+{
+    for (size_t i = 0; i < writer->claim_count; i++) {
+        struct ledger_claim *claim = &writer->claims[i];
+        const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
+        const bool has_copy = !hash_is_zero(&key.cause) && !spread_task_of(&key.target).number &&
+                              completions_may_reach_worker(runs->sources, claim->occurrence.job);
+        claim->cause_record = has_copy ? cause_find_record(runs->sources, &key) : (struct bytes){0};
+    }
+    for (size_t i = 0; i < writer->result_count; i++)
+        if (writer->results[i].cause_record.size &&
+            completions_may_reach_worker(runs->sources, writer->results[i].occurrence.job))
+            writer->results[i].cause_record.size = 0;
+    for (size_t i = 0; i < writer->skip_count; i++)
+        if (writer->skips[i].cause_record.size &&
+            completions_may_reach_worker(runs->sources, writer->skips[i].occurrence.job))
+            writer->skips[i].cause_record.size = 0;
+}
+
 void ledger_flush(struct runs *runs)
 {
     struct ledger_writer *writer = &runs->ledger->writer;
     uint64_t ticket = 0;
+    move_causes_to_claims(runs, writer);
     write_all(runs, ENVELOPE_CLAIM, ROW_LIST(EVENT_ROW_CLAIM, writer->claims, writer->claim_count), &ticket);
     write_all(runs, ENVELOPE_SKIP, ROW_LIST(EVENT_ROW_SKIP, writer->skips, writer->skip_count), &ticket);
     write_all(runs, ENVELOPE_CURSOR, ROW_LIST(EVENT_ROW_CURSOR, writer->cursors, writer->cursor_count),

@@ -67,6 +67,7 @@ class WorkerViews(fleet_case.FleetCase):
         fleet.wait_until(gate.exists, 60, "the group is full")
         peer.run("emit", "cause", "--data", "hidden-payload-x", "--wait")
         fleet.wait_until(lambda: "own" in peer.run("queue", status=None).stdout.split(), 60, "the spy waits for a permit")
+        self.assertEqual(peer.run("why", "up", "--data").stdout, "hidden-payload-x")
         peer.add("shared", "--workers", "--spread", "all", "--shell", "echo $VALUE")
         peer.run("run", "shared", "--on", other.name, "--env", "VALUE=hidden-override-x", "--wait")
         peer.add("moved", "--node", "spy", "--", "true")
