@@ -28,6 +28,7 @@ import batches  # noqa: E402
 import budgets  # noqa: E402
 import devices  # noqa: E402
 import events  # noqa: E402
+import files  # noqa: E402
 import failover  # noqa: E402
 import false_failovers  # noqa: E402
 import flash  # noqa: E402
@@ -314,6 +315,8 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "status": queries.measure_status, "wait": queries.measure_wait, "fleet": queries.measure_fleet,
          "history": queries.measure_history, "worker": workers.measure_cost, "mass-start": workers.measure_start,
          "events": events.measure,
+    "files": files.measure,
+    "file-memory": files.measure_memory,
          "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure, "endurance": batches.measure_endurance,
          "batch": batches.measure_size,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,

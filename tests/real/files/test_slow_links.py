@@ -1,0 +1,46 @@
+# test_slow_links.py - a transfer fills a slow uplink that has seconds of buffer, and leaves that buffer nearly empty,
+# so that probes and claims get through.
+import concurrent.futures
+import json
+import os
+import pathlib
+import subprocess
+import time
+
+import fleet
+import fleet_case
+import network
+
+BYTES_PER_S = 125_000
+
+
+class SlowLinks(fleet_case.FleetCase):
+    network_kind = network.Namespaces
+
+    def test_a_transfer_does_not_flood_the_uplink(self):
+        origin = self.fleet.first_node("origin")
+        for name in ("a", "b", "c"):
+            self.fleet.join(name, origin, "--worker")
+        fleet.wait_until(lambda: origin.status()["members"]["alive"] == 4, 60, "all nodes are online")
+        tc = ["tc", "-n", self.fleet.network.name_of(origin.index)]
+        if subprocess.run([*tc, *f"qdisc add dev eth0 root tbf rate {BYTES_PER_S}bps burst 3000 limit 2mb".split()], check=False).returncode:
+            self.skipTest("the kernel has no tbf")
+        source = pathlib.Path(self.fleet.path("data"))
+        source.write_bytes(os.urandom(1_100_000))
+        queued, suspect_count, began = [], 0, time.monotonic()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            sent = pool.submit(origin.run, "exec", *fleet.USER, "--workers", "--attach", str(source), "--shell",
+                               f"cmp {source} $KATYDID_FILES/data", timeout=600)
+            while not sent.done():
+                queued.append(json.loads(subprocess.check_output([*tc, "-s", "-j", "qdisc", "show", "dev", "eth0"]))[0]["backlog"])
+                suspect_count += origin.status()["members"]["suspect"]
+                time.sleep(0.5)
+        sent.result()
+        fleet.report(self, "use of the uplink", round(100 * 3 * 1_100_000 / BYTES_PER_S / (time.monotonic() - began)), "%")
+        fleet.report(self, "longest queue", round(1000 * max(queued) / BYTES_PER_S), "ms")
+        fleet.report(self, "suspicions", suspect_count)
+        self.assertLess(sorted(queued)[len(queued) // 2], BYTES_PER_S // 2)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
