@@ -3,8 +3,10 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <glob.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +25,7 @@ static const char LINK_LEAVES[] = "the link leads out of its folder",
                   TOO_DEEP[] = "folders are nested more than 64 deep",
                   CHANGED[] = "changed while it was read; try again",
                   MALFORMED[] = "the archive is malformed",
-                  DIFFERS[] = "a different file of this name exists";
+                  DIFFERS[] = "a different file of this name exists; --force replaces it";
 
 static bool is_dots(const char *name)
 {
@@ -115,7 +117,7 @@ static bool add_contents(struct packer *packer, const char *path, int fd, struct
     return !error || refuse(packer, path, strerror(error));
 }
 
-static bool names_contents(const char *path)
+bool archive_names_contents(const char *path)
 {
     AUTO_FREE char *copy = base_copy_text(path);
     for (size_t size = strlen(copy); size && copy[size - 1] == '/';)
@@ -139,8 +141,11 @@ static bool add_matches(struct packer *packer, const char *pattern, struct items
         return refuse(packer, pattern, "a folder on this path cannot be read");
     const char *text = add_item(&normal, pattern)->path, *wildcard = text + strcspn(text, "*?[\\");
     const char *kept = *text == '/' ? (const char *)memrchr(text, '/', (size_t)(wildcard - text)) + 1 : text;
+    const char *mark = strstr(pattern, "/./");
+    if (mark && mark < pattern + strcspn(pattern, "*?[\\"))
+        kept = text + strlen(text) - strlen(add_item(&normal, mark + 1)->path);
     for (size_t i = 0; i < found.gl_pathc; i++) {
-        if (names_contents(found.gl_pathv[i])) // ".*" matches "." and ".."
+        if (archive_names_contents(found.gl_pathv[i])) // ".*" matches "." and ".."
             continue;
         struct item *item = add_item(items, found.gl_pathv[i]);
         item->name = item->path + (kept - text);
@@ -176,10 +181,18 @@ static bool put_header(struct packer *packer, uint8_t type, mode_t mode, struct 
     return packer->consume(packer->sink, buffer_view(&header));
 }
 
+static uint64_t choose_size(const struct archive_source *source, uint64_t size)
+{
+    const size_t at = source->entry_count * sizeof size;
+    while (source->sizes && source->sizes->size <= at)
+        buffer_add_u64(source->sizes, size);
+    return source->sizes ? MIN_OF(size, bytes_load(source->sizes->data + at, sizeof size)) : size;
+}
+
 static bool put_file(struct packer *packer, const struct item *item, int fd, const struct stat *before)
 {
     AUTO_FREE uint8_t *block = base_resize(NULL, BLOCK_SIZE, 1);
-    uint64_t left = (uint64_t)before->st_size;
+    uint64_t left = choose_size(packer->source, (uint64_t)before->st_size);
     if (!put_header(packer, TYPE_FILE, before->st_mode, bytes_of_text(item->name), left))
         return false;
     while (left) {
@@ -194,7 +207,7 @@ static bool put_file(struct packer *packer, const struct item *item, int fd, con
     const bool is_at_end = read(fd, block, 1) == 0;
     if (fstat(fd, &after) != 0)
         return refuse(packer, item->path, strerror(errno));
-    if (packer->source->allows_growth && after.st_size > before->st_size)
+    if (packer->source->sizes && after.st_size)
         return true;
     if (after.st_size != before->st_size || after.st_mtim.tv_sec != before->st_mtim.tv_sec ||
         after.st_mtim.tv_nsec != before->st_mtim.tv_nsec)
@@ -289,7 +302,7 @@ bool archive_pack(void *context, content_stream_consumer *consume, void *sink)
     source->error[0] = '\0';
     for (size_t i = 0; is_listed && i < source->path_count; i++) {
         const char *path = source->paths[i];
-        if (names_contents(path))
+        if (archive_names_contents(path))
             is_listed = add_contents(&packer, path, open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), &items);
         else if (source->is_globs)
             is_listed = add_matches(&packer, path, &items);
@@ -318,6 +331,24 @@ struct archive_unpacker {
         char name[NAME_MAX + 1]; // of the newest entry
     } levels[ARCHIVE_DEPTH_MAX + 1];
 };
+
+static const struct file_update *volatile unfinished;
+
+static void on_signal(int number)
+{
+    if (unfinished)
+        unlinkat(unfinished->directory, unfinished->temporary, 0);
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+void archive_handle_signals(void)
+{
+    static const int NUMBERS[] = {SIGHUP, SIGINT, SIGTERM};
+    for (size_t i = 0; i < COUNT_OF(NUMBERS); i++)
+        if (signal(NUMBERS[i], on_signal) == SIG_IGN)
+            signal(NUMBERS[i], SIG_IGN);
+}
 
 static bool fail(struct archive_target *target, const char *cause)
 {
@@ -367,12 +398,12 @@ static bool leave_folder(struct archive_target *target, struct level *level)
 static int open_temporary(struct archive_target *target, const struct level *level, const struct stat *old)
 {
     struct archive_unpacker *unpacker = target->unpacker;
-    unpacker->update = (struct file_update){
-        .directory = level->fd, .path = level->name, .must_be_new = target->policy == ARCHIVE_KEEP};
+    unpacker->update = (struct file_update){.directory = level->fd, .path = level->name};
     const int error = file_update_begin(&unpacker->update);
     const int fd = unpacker->fd = unpacker->update.fd;
     if (error)
         return error;
+    unfinished = &unpacker->update;
     mode_t mode = old ? old->st_mode & MODE_MASK : unpacker->mode & ~unpacker->umask;
     if (old && fchown(fd, old->st_uid, old->st_gid) != 0 && fchown(fd, (uid_t)-1, old->st_gid) != 0)
         mode &= ~(mode_t)S_IRWXG | mode << 3;                    // the new group gains no rights
@@ -416,6 +447,7 @@ static int close_file(struct archive_unpacker *unpacker, int error)
 {
     if (unpacker->update.path)
         error = file_update_finish(&unpacker->update, error);
+    unfinished = NULL;
     unpacker->update.path = NULL;
     file_close_fd(&unpacker->fd);
     return error;
@@ -430,7 +462,7 @@ static bool make_link(struct archive_target *target, const struct level *level, 
         return true;
     if (target->policy != ARCHIVE_REPLACE)
         return symlinkat(text, level->fd, level->name) == 0 ||
-               fail(target, errno == EEXIST ? DIFFERS : strerror(errno));
+               fail(target, errno == EEXIST && target->policy == ARCHIVE_KEEP ? DIFFERS : strerror(errno));
     snprintf(temporary, sizeof temporary, ".katydid-link.%d", (int)getpid());
     if (symlinkat(text, level->fd, temporary) == 0 &&
         renameat(level->fd, temporary, level->fd, level->name) == 0)
@@ -455,6 +487,15 @@ static bool on_header(struct archive_target *target, struct level *level)
     return unpacker->mode > MODE_MASK ? fail(target, MALFORMED) : expect(unpacker, AT_NAME, name_size);
 }
 
+static bool is_requested(const struct archive_target *target, const char *name)
+{
+    for (size_t i = 0; i < target->pattern_count; i++)
+        if (!target->patterns[i][0] || strcmp(target->patterns[i], name) == 0 ||
+            fnmatch(target->patterns[i], name, FNM_PERIOD) == 0)
+            return true;
+    return !target->pattern_count;
+}
+
 static bool on_name(struct archive_target *target, struct level *level, const char *name)
 {
     struct archive_unpacker *unpacker = target->unpacker;
@@ -466,6 +507,8 @@ static bool on_name(struct archive_target *target, struct level *level, const ch
         return fail(target, strerror(ENAMETOOLONG));
     if (is_dots(name) || strchr(name, '/'))
         return fail(target, PATH_LEAVES);
+    if (!unpacker->depth && !target->rename && !is_requested(target, name))
+        return fail(target, "this file was not requested");
     switch (unpacker->type) {
     case TYPE_FILE:
         return open_file(target, level);

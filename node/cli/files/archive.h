@@ -18,20 +18,24 @@
 enum { ARCHIVE_DEPTH_MAX = 64, ARCHIVE_ERROR_SIZE = 512 };
 
 // A path is stored under its last component; if that is "." or "..", the folder's contents are stored. A
-// match of a relative glob keeps its path. That of an absolute glob loses the folders before the first
-// wildcard. Links that are named are followed; links that are found are stored, and must stay in their
-// folder.
+// match of a glob keeps its path, except for what precedes "/./" (as with rsync --relative) or, in an
+// absolute glob, the component with the first wildcard. Links that are named are followed; links that are
+// found are stored, and must stay in their folder.
 struct archive_source {
     const char *const *paths; // relative to the working directory
     size_t path_count;
-    bool is_globs;      // a pattern without matches is not an error
-    bool allows_growth; // takes the start of a file that is being appended to
+    bool is_globs; // a pattern without matches is not an error
+    // NULL, or where the first pass notes the sizes of files. Later passes stop there, so that a log may
+    // grow. The caller
+    // must then compare the passes to notice other changes.
+    struct buffer *sizes;
     // Results
     size_t entry_count;             // 0 if nothing has matched
     char error[ARCHIVE_ERROR_SIZE]; // "PATH: cause"; empty if the consumer has failed
 };
 
-content_stream_producer archive_pack; // the context is a struct archive_source
+bool archive_names_contents(const char *path); // true if only the contents of this folder are stored
+content_stream_producer archive_pack;          // the context is a struct archive_source
 
 enum archive_policy {
     ARCHIVE_CREATE, // for a folder that is discarded after a failure: writes in place, and an existing file
@@ -46,7 +50,9 @@ struct archive_target {
     // The caller sets these and zeroes the rest.
     int directory; // borrowed
     enum archive_policy policy;
-    const char *rename; // NULL, or the name for the archive's top entry, which must be the only one
+    const char *rename;          // NULL, or the name for the archive's top entry, which must be the only one
+    const char *const *patterns; // if there are any, each top entry must match one; "" matches all
+    size_t pattern_count;
     // Results
     size_t file_count;
     char error[ARCHIVE_ERROR_SIZE]; // "PATH: cause"
@@ -57,5 +63,8 @@ content_stream_consumer archive_unpack; // the context is a struct archive_targe
 // Releases the target; call it also after a failure. Returns true if a whole archive was unpacked, and
 // otherwise sets `error`.
 bool archive_finish(struct archive_target *target);
+
+// From now on, a signal that ends the process first removes the temporary file of an unpacking.
+void archive_handle_signals(void);
 
 #endif

@@ -244,10 +244,11 @@ static const char *find_unmatched(const char *const *globs, size_t count)
 static void collect(struct client *client, const char *job, const char *const *globs, size_t count)
 {
     struct content_stream stream = {.client = client, .job = job};
-    struct archive_source source = {
-        .paths = globs, .path_count = count, .is_globs = true, .allows_growth = true};
+    CLEANUP(buffer_deinit) struct buffer sizes = {0};
+    struct archive_source source = {.paths = globs, .path_count = count, .is_globs = true, .sizes = &sizes};
     int outcome = CONTENT_STREAM_CHANGED;
     for (int i = 0; i < COLLECT_TRY_COUNT && outcome == CONTENT_STREAM_CHANGED; i++) {
+        buffer_clear(&sizes);
         require(content_stream_hash(archive_pack, &source, &stream.ref), source.error);
         if (!source.entry_count)
             end(FILES_DONE, globs[0]);

@@ -1,0 +1,199 @@
+// test_archive.c - tests packing and unpacking on real folders, which a shell builds and inspects.
+#include "node/cli/files/archive.h"
+
+#include <fcntl.h>
+#include <setjmp.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "node/cli/output/print.h"
+#include "tests/unit/support/support_dir.h"
+
+#define SHELL(command) assert_int_equal(system(command), 0)
+#define LISTS(names)                                                                                         \
+    SHELL("test \"$(cd out && find . -mindepth 1 -printf '%P\\n' | LC_ALL=C sort | xargs)\" = '" names "'")
+#define PATHS(...)                                                                                           \
+    .paths = (const char *[]){__VA_ARGS__}, .path_count = COUNT_OF(((const char *[]){__VA_ARGS__}))
+#define PACK(...)   pack((struct archive_source){__VA_ARGS__})
+#define UNPACK(...) unpack((struct archive_target){.policy = __VA_ARGS__})
+
+static char root[SUPPORT_DIR_SIZE], error[ARCHIVE_ERROR_SIZE];
+static struct buffer packed;
+static const char *meanwhile; // runs when the contents of a file have been read
+
+static int set_up(void **state)
+{
+    (void)state;
+    umask(022);
+    support_dir_make(root);
+    return chdir(root) || system("mkdir -p out in/d/e && echo new >in/d/f && : >in/d.x && ln -s ../f "
+                                 "in/d/e/l && chmod 4750 in/d/f");
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    meanwhile = NULL;
+    buffer_deinit(&packed);
+    support_dir_remove(root);
+    return chdir("/");
+}
+
+static bool add(void *context, struct bytes data)
+{
+    buffer_add(context, data.data, data.size);
+    return !meanwhile || !bytes_equal(data, bytes_of_text("new\n")) || system(meanwhile) == 0;
+}
+
+static const char *pack(struct archive_source source)
+{
+    buffer_clear(&packed);
+    const bool is_packed = archive_pack(&source, add, &packed);
+    assert_true(is_packed == !source.error[0]);
+    return memcpy(error, source.error, sizeof error);
+}
+
+static const char *unpack(struct archive_target target)
+{
+    target.directory = open("out", O_RDONLY);
+    for (size_t i = 0; i < packed.size; i++)
+        archive_unpack(&target, bytes_of(packed.data + i, 1));
+    const bool is_whole = archive_finish(&target);
+    assert_true(is_whole == !target.error[0]);
+    close(target.directory);
+    return memcpy(error, target.error, sizeof error);
+}
+
+static void the_format_is_fixed(void **state)
+{
+    static const char EXPECTED[] = "\1"
+                                   "f\350\1\1\4\0\0\0\0\0\0\0"
+                                   "fnew\n"
+                                   "\0\0\0\0\0\0\0\0\0\0\0\0";
+    (void)state;
+    PACK(PATHS("in//d/./f"));
+    assert_true(bytes_equal(buffer_view(&packed), bytes_of(EXPECTED, sizeof EXPECTED - 1)));
+}
+
+static void a_copy_packs_to_the_same_bytes(void **state)
+{
+    (void)state;
+    PACK(PATHS("in/d.x", "in/d/", "in/d"));
+    const struct content_ref ref = content_ref_of(buffer_view(&packed));
+    assert_string_equal(UNPACK(ARCHIVE_CREATE), "");
+    SHELL("diff -r in out && test -L out/d/e/l && test $(stat -c %a out/d/f) = 750 && touch -d 2001-01-01 "
+          "out/d/f");
+    PACK(PATHS("out/."));
+    assert_true(content_ref_matches(&ref, buffer_view(&packed)));
+}
+
+static void globs_keep_their_paths(void **state)
+{
+    (void)state;
+    AUTO_FREE char *absolute = print_new("%s/in/*/f", root);
+    assert_string_equal(PACK(PATHS("./in/*.x", "in/d/e/*", "in/d/*", "in/.*", "none/*", "in/d/./f", absolute),
+                             .is_globs = true),
+                        "");
+    assert_string_equal(UNPACK(ARCHIVE_CREATE), "");
+    LISTS("d d/f f in in/d in/d.x in/d/e in/d/e/l in/d/f");
+}
+
+static void bad_sources_are_named(void **state)
+{
+    (void)state;
+    SHELL("mkfifo pipe && : >f");
+    assert_string_equal(PACK(PATHS("none")), "none: No such file or directory");
+    assert_string_equal(PACK(PATHS(".")), "pipe: not a regular file, folder or link");
+    assert_string_equal(PACK(PATHS("in/d/e")), "in/d/e/l: the link leads out of its folder");
+    assert_string_equal(PACK(PATHS("in/d/e/l")), "");
+    assert_string_equal(PACK(PATHS("in/../f*"), .is_globs = true),
+                        "in/../f: the path leads out of its folder");
+    assert_non_null(strstr(PACK(PATHS("f", "in/d/f")), "the same name"));
+    meanwhile = "echo more >>in/d/f";
+    assert_string_equal(PACK(PATHS("in")), "in/d/f: changed while it was read; try again");
+    SHELL("echo new >in/d/f");
+    CLEANUP(buffer_deinit) struct buffer sizes = {0};
+    assert_string_equal(PACK(PATHS("in"), .sizes = &sizes), "");
+    const struct content_ref first = content_ref_of(buffer_view(&packed));
+    PACK(PATHS("in"), .sizes = &sizes);
+    assert_true(content_ref_matches(&first, buffer_view(&packed)));
+}
+
+static void forge(uint8_t type, const char *name, const char *data)
+{
+    buffer_clear(&packed);
+    buffer_add(&packed, (uint8_t[]){1, type, 0, 0, (uint8_t)strlen(name)}, 5);
+    buffer_add_u64(&packed, strlen(data));
+    buffer_add_format(&packed, "%s%s", name, data);
+    buffer_add(&packed, (uint8_t[12]){0}, 12);
+}
+
+static void nothing_leaves_the_folder(void **state)
+{
+    static const char *const ENTRIES[][3] = {
+        {"f", "../x", ""}, {"d", "..", ""}, {"l", "x", "/etc"}, {"l", "x", "./.."}, {"l", "x", "self/.."}};
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(ENTRIES); i++) {
+        forge((uint8_t)*ENTRIES[i][0], ENTRIES[i][1], ENTRIES[i][2]);
+        assert_non_null(strstr(UNPACK(ARCHIVE_REPLACE), "leads out of its folder"));
+    }
+    forge('c', "x", "");
+    assert_string_equal(UNPACK(ARCHIVE_REPLACE), "x: not a regular file, folder or link");
+    forge('f', ".profile", "");
+    assert_string_equal(UNPACK(ARCHIVE_REPLACE, .patterns = (const char *[]){"*"}, .pattern_count = 1),
+                        ".profile: this file was not requested");
+    LISTS("");
+    SHELL("ln -s .. out/d");
+    PACK(PATHS("in/d"));
+    assert_string_equal(UNPACK(ARCHIVE_REPLACE), "d: a file or link has the name of this folder");
+}
+
+static void an_existing_file_survives_every_failure(void **state)
+{
+    (void)state;
+    SHELL("echo old >out/f && chmod 600 out/f");
+    PACK(PATHS("in/d/f"));
+    assert_non_null(strstr(UNPACK(ARCHIVE_KEEP), "f: a different file"));
+    packed.size -= 13;
+    assert_string_equal(UNPACK(ARCHIVE_REPLACE), "f: the archive is incomplete");
+    int status;
+    if (fork() == 0) { // a write fails, and then a signal interrupts another unpacking
+        signal(SIGXFSZ, SIG_IGN);
+        setrlimit(RLIMIT_FSIZE, &(struct rlimit){2, 2});
+        if (strcmp(UNPACK(ARCHIVE_REPLACE), "f: File too large") != 0)
+            _exit(1);
+        archive_handle_signals();
+        archive_unpack(
+            &(struct archive_target){.directory = open("out", O_RDONLY), .policy = ARCHIVE_REPLACE},
+            bytes_of(packed.data, packed.size - 2));
+        _exit(raise(SIGTERM));
+    }
+    assert_true(wait(&status) > 0 && WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
+    LISTS("f");
+    SHELL("grep -q old out/f");
+    packed.size += 13;
+    assert_string_equal(UNPACK(ARCHIVE_REPLACE), "");
+    assert_string_equal(UNPACK(ARCHIVE_KEEP), "");
+    SHELL("grep -q new out/f && test $(stat -c %a out/f) = 600");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_format_is_fixed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_copy_packs_to_the_same_bytes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(globs_keep_their_paths, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(bad_sources_are_named, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(nothing_leaves_the_folder, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_existing_file_survives_every_failure, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
