@@ -87,6 +87,11 @@ static const struct command_option WEB[] = {
     {"token", NULL, .help = "print the access token for `agent --http` and exit"},
 };
 
+static const struct command_option FETCH[] = {
+    {"force", NULL, .help = "replace existing files that differ"},
+    {"batch", NULL, .help = "the name is that of a batch, even if a job has it too"},
+};
+
 static const struct command COMMANDS[] = {
     COMMAND("runs", commands_runs, "[JOB]", 0, 1, "show run history, one row per due time",
             .example = "runs backup --failed --since 7d", COMMAND_OPTIONS(RUNS), .details = COMMAND_PATTERNS),
@@ -104,6 +109,12 @@ static const struct command COMMANDS[] = {
             .example = "logs backup --follow", COMMAND_OPTIONS(LOGS),
             .details =
                 "Of a run on several nodes, prints the nodes where it failed, or all if it failed nowhere."),
+    COMMAND("fetch", commands_fetch, "RUN|JOB|BATCH [DIR]", 1, 2,
+            "download the files that a run or batch has collected", .example = "fetch sim results",
+            COMMAND_OPTIONS(FETCH),
+            .details = "For a job, takes the last run that has ended. DIR defaults to the current directory. "
+                       "Each task or node gets a subfolder. Exits with 4 if there are no files, and with 5 "
+                       "if some tasks have not ended."),
     COMMAND("why", commands_why, "JOB [TIME]", 1, 2, "explain what happened to a due time of a job",
             .example = "why backup \"sun 02:30\"", COMMAND_OPTIONS(WHY),
             .details = "Without TIME, explains the most recent due time."),

@@ -137,6 +137,21 @@ static const struct command_option *exec_option(size_t index)
     return job_keys_subset_option(&subset, index);
 }
 
+static const struct command_option CP[] = {
+    {"recursive", NULL, .help = "accepted as by scp; folders are always copied", .letter = 'r'},
+};
+
+// Returns the options of `exec` that `cp` takes too.
+static const struct command_option *cp_option(size_t index)
+{
+    static struct job_keys_subset subset = {
+        .names = "user,workers,rolling,canary,rolling-wait,max-failures,priority"};
+    for (size_t i = 0; i < COUNT_OF(EXEC); i++)
+        if (!name_is_listed(EXEC[i].name, "stdin,no-stdin") && !index--)
+            return &EXEC[i];
+    return job_keys_subset_option(&subset, index);
+}
+
 static const struct command_option SET[] = {
     OF_TASK,
     {"unset", "OPTION", .help = "remove an option, like time-limit or cron, or one entry, like env.NAME",
@@ -250,6 +265,14 @@ static const struct command COMMANDS[] = {
             "but others are offline or output is missing, with 4 if no node matches, and otherwise with 1. "
             "If only one node matches, exits with the command's own code, and writes its plain output to a "
             "pipe or file."),
+    COMMAND("cp", commands_cp, "SOURCE... DEST", 2, DEFINITION_PATH_COUNT_MAX + 1,
+            "copy files to or from all matching nodes",
+            .example = "cp model.bin :/opt/app/ --where role=device", COMMAND_OPTIONS(CP),
+            .more_options = cp_option,
+            .details = "One side is :PATH for all matching nodes, or NODE:PATH for one. Relative paths there "
+                       "start at the user's home, and sources may have wildcards. "
+                       "Files from :PATH go to DEST/NODE. A DEST that ends with a slash is created. Each "
+                       "file is replaced atomically and keeps its mode. Exits as `exec` does."),
     COMMAND("emit", commands_emit, "NAME [-]", 1, 2,
             "emit an event, which starts the jobs that listen for it", .example = "emit deploy --data v42",
             COMMAND_OPTIONS(EMIT),

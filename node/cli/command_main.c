@@ -4,6 +4,7 @@
 
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
+#include "node/cli/files/destination.h"
 #include "node/cli/files/files_process.h"
 #include "node/cli/output/print.h"
 #include "node/io/daemon.h"
@@ -36,6 +37,8 @@ int command_main(int argc, char **argv)
         return print_failure("cannot initialize libsodium: is a source of entropy available?");
     if (argc == 2 && strcmp(argv[1], FILES_HELPER_ARGUMENT) == 0)
         files_process_main();
+    if (argc > 1 && strcmp(argv[1], DESTINATION_ARGUMENT) == 0)
+        return destination_main(argc - 2, argv + 2);
     int status = command_line_parse(&command_table, argc, argv, &line);
     if (status == 0)
         status = line.wants_help ? commands_help(&line) : line.command->run(&line);

@@ -23,6 +23,8 @@ int commands_doctor(const struct command_line *line);
 int commands_drain(const struct command_line *line);
 int commands_edit(const struct command_line *line);
 int commands_exec(const struct command_line *line);
+int commands_cp(const struct command_line *line);
+int commands_fetch(const struct command_line *line);
 int commands_emit(const struct command_line *line);
 int commands_expel(const struct command_line *line);
 int commands_export(const struct command_line *line);

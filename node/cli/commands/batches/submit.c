@@ -249,6 +249,8 @@ static int sign_tasks(struct submission *submission, const struct definition *co
 static int add_directory(struct submission *submission, struct command_line *line)
 {
     const char *path = command_line_find(submission->line, "directory");
+    if (path && strcmp(path, "~") == 0 && command_line_has(line, "attach"))
+        return print_usage("with --attach, --directory must be a path instead of ~");
     if (path ? strcmp(path, "~") == 0 : command_line_has(line, "attach"))
         return COMMAND_DONE;
     if (!path || path[0] != '/') {

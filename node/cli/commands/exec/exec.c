@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "node/cli/client/queues.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec.h"
 #include "node/cli/commands/exec/exec_report.h"
@@ -11,6 +12,8 @@
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/progress_bar.h"
+#include "node/cli/output/terminal_escaping.h"
 #include "node/cli/validate/node_selection.h"
 #include "node/cli/validate/secret_warnings.h"
 #include "node/os/clock.h"
@@ -24,6 +27,7 @@ enum {
     PROGRESS_MS_MAX = 1000,
     PROGRESS_NODE_MS = 4,
     PROGRESS_NODES_MS_MAX = 7000,
+    TRANSFER_SAMPLE_COUNT = 8,
     SLOW_MS = 10 * 1000, // after this, the nodes that have not finished are named
 };
 
@@ -169,6 +173,36 @@ static void notice_slow(const struct exec_nodes *nodes)
                  name_short_job(nodes->job));
 }
 
+// Draws the progress of the slowest node that waits for files, among the first few that have not started.
+static void draw_transfer(struct exec_nodes *nodes)
+{
+    CLEANUP(queues_deinit) struct queues queues = {0};
+    struct exec_node *sample[TRANSFER_SAMPLE_COUNT], *slowest = NULL;
+    const char *names[TRANSFER_SAMPLE_COUNT];
+    size_t count = 0;
+    for (struct exec_node *node = nodes->items; node < nodes->items + nodes->count && count < COUNT_OF(names);
+         node++)
+        if (node->state == EXEC_OPEN && node->task.has_run && !node->task.started_ms) {
+            sample[count] = node;
+            names[count++] = node->name;
+        }
+    if (count)
+        queues_fetch_extra(nodes->client, nodes->job, names, count, &queues);
+    for (size_t i = 0; i < count; i++) {
+        const struct control_queue_entry *entry = queues_find_run(&queues, names[i], &sample[i]->task.run);
+        if (!entry || reason_code(entry->waits_for) != REASON_WAITS_FOR_FILES)
+            continue;
+        sample[i]->files_percent =
+            MAX_OF(sample[i]->files_percent, (uint8_t)reason_number(entry->waits_for, "percent"));
+        if (!slowest || sample[i]->files_percent < slowest->files_percent)
+            slowest = sample[i];
+    }
+    AUTO_FREE char *name = slowest ? terminal_escape_text(slowest->name) : NULL;
+    if (slowest)
+        progress_bar_draw(slowest->files_percent, 100,
+                          print_format("%d%% of the files on %s", slowest->files_percent, name).text);
+}
+
 static int follow(struct session *session, struct exec_report *report, struct attachments *attachments)
 {
     struct exec_nodes *nodes = report->nodes;
@@ -180,6 +214,8 @@ static int follow(struct session *session, struct exec_report *report, struct at
             notice_slow(nodes);
         is_noticed = waited_ms >= SLOW_MS;
         attachments_replicate_in_background(attachments, &session->client);
+        if (attachments->count && waited_ms >= PROGRESS_MS_MAX && isatty(STDERR_FILENO))
+            draw_transfer(nodes);
         RETURN_IF_ERROR(exec_nodes_update(
             nodes,
             (uint32_t)(wait_ms + MIN_OF(PROGRESS_NODE_MS * nodes->count, (size_t)PROGRESS_NODES_MS_MAX))));

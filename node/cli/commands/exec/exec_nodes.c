@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "node/cli/output/print.h"
+#include "node/cli/output/progress_bar.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
@@ -280,6 +281,7 @@ int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms)
         if (nodes->request_count > 1 && !has_open_node(nodes, i))
             continue;
         read_run(nodes, i, until_ms);
+        progress_bar_erase();
         if (nodes->client->is_truncated) { // the network process is restarting
             nodes->has_ended = false;
             return COMMAND_DONE;

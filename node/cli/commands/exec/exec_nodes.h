@@ -29,6 +29,7 @@ struct exec_node {
     char name[NAME_SIZE];
     enum exec_state state;
     bool is_offline;
+    uint8_t files_percent;   // the most that it has reported; it reports nothing while it unpacks
     bool is_left_out;        // the run request does not name the node
     size_t request;          // otherwise, the index of its request
     uint64_t silent_ms;      // time since the node was last heard from

@@ -49,8 +49,9 @@ static struct print_text state_text(const struct exec_node *node)
 {
     if (has_exit_code(node))
         return print_format("exit %d", (int)node->task.exit_code);
-    return print_format("%s", node->state == EXEC_FAILED ? run_text_of_reply(&node->task)
-                                                         : STATES[node->state].text);
+    return print_format("%s", node->state == EXEC_FAILED && run_status_of_reply(&node->task) != LEDGER_OK
+                                  ? run_text_of_reply(&node->task)
+                                  : STATES[node->state].text);
 }
 
 // Returns true if the reason of a finished node says more than its state.

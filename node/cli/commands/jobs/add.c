@@ -191,7 +191,6 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     RETURN_IF_ERROR(cycle_check(&session, definition));
     RETURN_IF_ERROR(voter_advice_check_job(&session, definition));
     RETURN_IF_ERROR(demand_check(&session, definition));
-    RETURN_IF_ERROR(attachments_hash(job));
     RETURN_IF_ERROR(attachments_upload(&attachments, &session, definition,
                                        (struct attachments_origin){.prefix = job->attach_prefix}));
     const struct active_runs active =
@@ -218,5 +217,6 @@ int commands_add(const struct command_line *line)
     if (preview_open_definition(&job.definition, job_time_zone_name(&job.definition), &preview, &error))
         return print_failure("%s", error.error.text);
     RETURN_IF_ERROR(add_options_check_future(line, &preview, &job.definition, "added"));
+    RETURN_IF_ERROR(attachments_hash(&job));
     return add_to_fleet(line, &job, &preview, &arena);
 }

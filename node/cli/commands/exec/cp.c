@@ -1,0 +1,115 @@
+// the `cp` command: an `exec` of a built-in step (files/destination.h), with attached or collected files.
+#include <string.h>
+
+#include "node/cli/commands.h"
+#include "node/cli/commands/exec/exec.h"
+#include "node/cli/files/destination.h"
+#include "node/cli/output/arena_text.h"
+#include "node/cli/output/print.h"
+#include "node/runner/exec/spawn.h"
+#include "proto/base/text.h"
+
+struct operand {
+    const char *node; // NULL for a local path, "" for all matching nodes
+    const char *path;
+};
+
+struct copying {
+    struct destination destination;
+    bool has_subfolders, awaits_offline;
+};
+
+// As with scp, a colon before the first slash makes a path remote.
+static struct operand read_operand(const char *text, struct arena *arena)
+{
+    const size_t size = strcspn(text, ":/");
+    if (text[size] != ':')
+        return (struct operand){.path = text};
+    const char *path = text + size + 1;
+    if (strcmp(path, "~") == 0 || text_starts_with(path, "~/"))
+        path += 1 + strspn(path + 1, "/");
+    return (struct operand){arena_text(arena, bytes_of(text, size)), *path ? path : "."};
+}
+
+// Collects `path` without the folders before its first wildcard or last component. Returns that component.
+static const char *add_collect(struct command_line *exec, const char *path, struct arena *arena)
+{
+    size_t at = strcspn(path, "*?[\\");
+    while (at && !path[at + strspn(path + at, "/")])
+        at--;
+    while (at && path[at - 1] != '/')
+        at--;
+    exec_add_option(exec, "--collect",
+                    at ? arena_text_format(arena, "%.*s./%s", (int)at, path, path + at) : path, arena);
+    return archive_names_contents(path) ? ""
+                                        : arena_text(arena, bytes_of(path + at, strcspn(path + at, "/")));
+}
+
+static int download_all(void *context, struct exec_nodes *nodes)
+{
+    struct copying *copying = context;
+    for (struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++) {
+        const struct control_run run = {.job = nodes->job, .node = node->name, .files = node->task.files};
+        copying->destination.subfolder = copying->has_subfolders ? node->name : NULL;
+        if (run.files.size_bytes &&
+            destination_download(&copying->destination, nodes->client, &run) != COMMAND_DONE)
+            node->state = EXEC_FAILED;
+    }
+    if (copying->awaits_offline && exec_nodes_count(nodes, EXEC_OFFLINE))
+        print_notice("get the other nodes' files later with `katydid fetch %s DIR`",
+                     name_short_job(nodes->job));
+    return COMMAND_DONE;
+}
+
+int commands_cp(const struct command_line *line)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    const size_t count = line->argument_count - 1;
+    const char **words = arena_alloc(&arena, count + 3, sizeof *words),
+               **names = arena_alloc(&arena, count, sizeof *names);
+    struct operand to = read_operand(line->arguments[count], &arena);
+    const char *node = to.node ? to.node : read_operand(line->arguments[0], &arena).node;
+    struct command_line exec = *line;
+    if (!node || !*to.path)
+        return print_usage(
+            "one side must be :PATH for all matching nodes, or NODE:PATH, and the other a local path");
+    if (strchr(node, '@'))
+        return print_usage("%s: give the user with --user", node);
+    if (*node && command_line_has(line, "node"))
+        return print_usage("use either NODE:PATH, or --node with :PATH");
+    for (size_t i = 0; i < count; i++) {
+        const struct operand from = read_operand(line->arguments[i], &arena);
+        if (to.node ? from.node != NULL : !from.node || strcmp(from.node, node) != 0)
+            return print_usage("%s: copy either from this machine, or from the same nodes to it; write ./ "
+                               "before a local name with a colon",
+                               line->arguments[i]);
+        words[3 + i] = from.path;
+        if (to.node)
+            exec_add_option(&exec, "--attach", from.path, &arena);
+        else
+            names[i] = add_collect(&exec, from.path, &arena);
+    }
+    const bool is_many =
+        count > 1 || archive_names_contents(words[3]) || (!to.node && strpbrk(words[3], "*?["));
+    if (is_many && to.path[strlen(to.path) - 1] != '/')
+        to.path = arena_text_format(&arena, "%s/", to.path);
+    words[0] = SPAWN_OWN_PROGRAM;
+    words[1] = DESTINATION_ARGUMENT;
+    words[2] = to.node ? "put" : "find";
+    exec.rest = words;
+    exec.rest_count = 3 + (to.node ? 1 : count);
+    exec_add_option(&exec, "--no-stdin", "", &arena);
+    if (*node)
+        exec_add_option(&exec, "--node", node, &arena);
+    if (to.node) {
+        words[3] = to.path;
+        return exec_run(&exec, NULL, NULL);
+    }
+    struct copying copying = {
+        .destination = {.path = to.path,
+                        .target = {.policy = ARCHIVE_REPLACE, .patterns = names, .pattern_count = count}},
+        .has_subfolders = !*node || strpbrk(node, "*?"),
+        .awaits_offline = command_line_has(line, "within")};
+
+    return exec_run(&exec, download_all, &copying);
+}

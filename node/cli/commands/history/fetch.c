@@ -1,0 +1,138 @@
+// the `fetch` command: downloads the files that runs have collected.
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/client/batch_view.h"
+#include "node/cli/client/run_ref.h"
+#include "node/cli/commands.h"
+#include "node/cli/files/destination.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/task_rows.h"
+#include "node/ledger/run_outcome.h"
+#include "proto/base/text.h"
+#include "proto/reason/reason.h"
+
+struct fetching {
+    struct client *client;
+    struct destination destination;
+    size_t fetched_count, failed_count, open_count, empty_count; // of runs or tasks
+};
+
+static int read_rows(struct client *client, const char *job, const char *run, struct task_rows *rows)
+{
+    client_send(client, &(struct control_request){.kind = CONTROL_RUNS, .job = job, .run = run});
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);)
+        task_rows_add(rows, &reply.is.run);
+    const int status = client_end(client);
+    return status == COMMAND_PARTIAL ? COMMAND_DONE : status;
+}
+
+// `row` is NULL if the result is not known.
+static void fetch_row(struct fetching *fetching, const struct control_run *row, const char *subfolder)
+{
+    fetching->destination.subfolder = subfolder;
+    if (!row || run_status_of_reply(row) == LEDGER_OPEN)
+        fetching->open_count++;
+    else if (!row->files.size_bytes)
+        fetching->empty_count++;
+    else if (destination_download(&fetching->destination, fetching->client, row) != COMMAND_DONE)
+        fetching->failed_count++;
+    else
+        fetching->fetched_count++;
+}
+
+// Returns the named run or task, or else the newest run of which a command has ended, or NULL.
+static const struct control_run *find_run(const struct task_rows *rows, const char *prefix)
+{
+    const struct control_run *run = NULL;
+    for (size_t i = 0; i < rows->count; i++) {
+        const struct control_run *row = &rows->rows[i];
+        run = row->is_task ? run : row;
+        if (*prefix && text_starts_with(print_hex(&row->run, RUN_ID_SIZE).text, prefix))
+            return row;
+        if (!*prefix && row->started_ms && row->ended_ms)
+            return run;
+    }
+    return NULL;
+}
+
+static int fetch_run(struct fetching *fetching, const char *typed)
+{
+    CLEANUP(task_rows_deinit) struct task_rows rows = {0};
+    struct run_ref ref;
+    RETURN_IF_ERROR(run_ref_resolve(fetching->client, typed, &ref));
+    if (ref.run[0]) // refuses an ambiguous prefix
+        RETURN_IF_ERROR(run_ref_find(fetching->client, &ref, &(struct control_run){0}));
+    RETURN_IF_ERROR(read_rows(fetching->client, ref.job, ref.run, &rows));
+    const struct control_run *run = find_run(&rows, ref.run);
+    if (!run)
+        return print_status(COMMAND_NOT_FOUND, "no recent run of %s has ended; `katydid runs %s` lists them",
+                            typed, typed);
+    if (!run->task_count)
+        fetch_row(fetching, run, NULL);
+    for (const struct control_run *task = run + 1;
+         run->task_count && task < rows.rows + rows.count && task->is_task; task++)
+        fetch_row(fetching, task,
+                  task->task_number ? print_format("%u", task->task_number).text : task->node);
+    return COMMAND_DONE;
+}
+
+static int by_job(const void *a, const void *b)
+{
+    return strcmp(((const struct control_batch_task *)a)->job, ((const struct control_batch_task *)b)->job);
+}
+
+static int fetch_batch(struct fetching *fetching, const struct command_line *line)
+{
+    CLEANUP(batch_view_deinit) struct batch_view view = {0};
+    struct batch_ref ref = {0};
+    RETURN_IF_ERROR(batch_ref_read(line, 0, &ref));
+    RETURN_IF_ERROR(batch_view_fetch(fetching->client,
+                                     batch_ref_select(&ref, (struct control_request){.tasks = true}), &view));
+    if (view.task_count)
+        qsort(view.tasks, view.task_count, sizeof *view.tasks, by_job);
+    for (size_t i = 0; i < view.task_count;) {
+        CLEANUP(task_rows_deinit) struct task_rows rows = {0};
+        const char *job = view.tasks[i].job;
+        RETURN_IF_ERROR(read_rows(fetching->client, job, "", &rows));
+        for (; i < view.task_count && strcmp(view.tasks[i].job, job) == 0; i++) {
+            const struct control_batch_task *task = &view.tasks[i];
+            const struct control_run unstarted = {.status = task->status, .reason = task->reason};
+            fetch_row(fetching, task->attempt ? FIND_BY(rows.rows, rows.count, run, &task->run) : &unstarted,
+                      print_format("%u", task->number).text);
+        }
+    }
+    return COMMAND_DONE;
+}
+
+int commands_fetch(const struct command_line *line)
+{
+    CLEANUP(client_close) struct client client = {0};
+    const char *typed = command_line_argument(line, 0), *folder = command_line_argument(line, 1);
+    folder = folder && *folder ? folder : ".";
+    AUTO_FREE char *path = print_new("%s%s", folder, folder[strlen(folder) - 1] == '/' ? "" : "/");
+    struct fetching fetching = {
+        .client = &client,
+        .destination = {.path = path,
+                        .target.policy = command_line_has(line, "force") ? ARCHIVE_REPLACE : ARCHIVE_KEEP}};
+    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(batch_ref_is_meant(line) ? fetch_batch(&fetching, line) : fetch_run(&fetching, typed));
+    if (!fetching.fetched_count && !fetching.failed_count)
+        return print_status(COMMAND_NOT_FOUND, "%s has collected no files%s", typed,
+                            fetching.open_count ? " yet" : "; only those that match --collect are kept");
+    if (command_line_has(line, "json"))
+        document_print(json_pack(
+            "{s:o, s:o, s:o, s:o, s:o}", "file_count", document_number(fetching.destination.file_count),
+            "fetched", document_number(fetching.fetched_count), "failed",
+            document_number(fetching.failed_count), "unfinished", document_number(fetching.open_count),
+            "without_files", document_number(fetching.empty_count)));
+    else
+        print_line("fetched %s to %s", print_count(fetching.destination.file_count, "file").text, path);
+    if (fetching.empty_count)
+        print_notice("%s collected no files", print_count(fetching.empty_count, "task").text);
+    if (fetching.open_count)
+        print_notice("no result yet of %s; repeat this command later",
+                     print_count(fetching.open_count, "task").text);
+    return fetching.failed_count ? COMMAND_FAILED : fetching.open_count ? COMMAND_PARTIAL : COMMAND_DONE;
+}

@@ -1,0 +1,28 @@
+// destination.h - puts files where the user of `cp` or `fetch` wants them.
+//
+// Functions return a command_status and print errors to stderr.
+#ifndef NODE_CLI_FILES_DESTINATION_H
+#define NODE_CLI_FILES_DESTINATION_H
+
+#include "node/cli/files/archive.h"
+
+// The first argument of the step that `cp` runs on each node. Signed jobs contain it and the words after it.
+#define DESTINATION_ARGUMENT "--copy-step"
+
+struct destination {
+    // A folder if it is one or ends with a slash, and then created if necessary. Otherwise the new name of
+    // the only source.
+    const char *path;
+    const char *subfolder;        // of the folder, or NULL; not trusted
+    struct archive_target target; // with the policy and the patterns set
+    uint64_t file_count;          // so far
+};
+
+// Downloads the files that a run has collected.
+int destination_download(struct destination *destination, struct client *client,
+                         const struct control_run *run) WARN_UNUSED;
+
+// Runs "put DEST", which installs the attached files, or "find GLOB...", which fails unless each has a match.
+int destination_main(int argc, char **argv);
+
+#endif

@@ -1,0 +1,101 @@
+# test_attachments.py - the commands that move files: --attach in options and job files, `fetch` and `cp`.
+import pathlib
+
+import fleet
+import fleet_case
+import guide
+import released
+
+
+class Attachments(fleet_case.FleetCase):
+    def setUp(self):
+        self.a = self.fleet.first_node("a")
+        self.here = pathlib.Path(self.fleet.path("scratch"))
+        self.here.mkdir()
+        self.sh("mkdir -p src/data && echo one >src/data/f")
+
+    def sh(self, line, status=0, node=None):
+        return guide.run_line(f"set -e; U='{' '.join(fleet.USER)}'; {line} # exits {status}", node or self.a, self.here)
+
+    def join(self, name, *options, **keywords):
+        node = self.fleet.join(name, self.a, *options, **keywords)
+        fleet.wait_until(lambda: self.a.status()["members"]["alive"] == len(self.fleet.nodes), 60, f"{name} is alive")
+        return node
+
+    def tree(self, folder):
+        root = self.here / folder
+        return {str(path.relative_to(root)): path.read_text().strip() for path in root.rglob("*") if path.is_file()}
+
+    def test_job_files(self):
+        (self.here / "src/j.yaml").write_text("katydid: 1\njobs:\n  j: {attach: data, shell: cat $KATYDID_FILES/data/f}\n")
+        self.assertIn("only a job file on disk", self.sh("cd src; katydid apply $U - <j.yaml", 1))
+        self.assertIn("carry no files", self.sh("katydid apply $U --print-records src/j.yaml", 1))
+        self.sh("katydid apply $U src/j.yaml; touch src/data/f; cd src; katydid apply $U --dry-run --exit-code j.yaml")
+        self.sh("echo two >src/data/f; katydid apply $U --dry-run --exit-code src/j.yaml", 6)
+        self.sh("katydid apply $U src/j.yaml; mv src/data moved")
+        self.assertIn("src/data: No such file", self.sh("katydid apply $U src/j.yaml", 1))
+        self.sh("katydid set j --note old; VISUAL='sed -i s/old$/new/' katydid edit j; katydid export >all.yaml")
+        self.sh("katydid apply --dry-run --exit-code all.yaml; sed s/new$/piped/ all.yaml | katydid apply -")
+        self.assertIn("remove it", self.sh(r"sed 's/\[data/[moved/' all.yaml | katydid apply -", 1))
+        self.assertIn("remove `content`", self.sh("sed 's/ j:/ thief:/' all.yaml | katydid apply -", 1))
+        self.assertIn("two", self.sh("katydid run j --wait; katydid logs j"))
+        self.assertNotIn("attach", self.sh("katydid set j --unset attach >/dev/null; katydid export"))
+
+    def test_batch_is_retried_without_its_source_and_fetched(self):
+        b = self.join("b")
+        self.sh("""printf '{"args":["x"]}\\n{"args":["y"],"demand":{"cpu":0.1}}\\n' >tasks""")  # two chunks
+        command = f"test $1 = x -o -e {self.here}/fixed && echo $1 $(cat data/f) >out"
+        self.sh(f"katydid submit $U --batch sim --tasks tasks --attach src/. --collect out --wait --shell '{command}'", 1)
+        self.sh("rm -r src; touch fixed; katydid retry sim --failed --wait; katydid fetch sim got; katydid fetch sim got")
+        self.assertEqual(self.tree("got"), {"1/out": "x one", "2/out": "y one"})
+        self.sh("echo edited >got/1/out; rm got/2/out; katydid fetch sim got", 1, b)
+        self.assertEqual(self.tree("got"), {"1/out": "edited", "2/out": "y one"})
+        self.sh("katydid fetch sim:1 got --force; grep x got/1/out")
+
+    def test_adopted_work_keeps_its_files(self):
+        key = self.a.operator("ann", "--namespace", "main", *fleet.USER)
+        self.sh(f"katydid add j $U --operator {key} --attach src/. -- grep one data/f")
+        self.sh(f"echo two >src/data/f; katydid submit $U --operator {key} --batch sim --attach src/. "
+                f"--shell 'grep two data/f && until test -e {self.here}/go; do sleep 0.1; done'")
+        self.sh("rm -r src; katydid key revoke ann --adopt; touch go; katydid wait sim; katydid run j --wait")
+
+    def test_cp_and_fetch_by_node(self):
+        b = self.join("b")
+        self.sh("katydid cp $U -r src/data b:$PWD/to; katydid cp $U src/data :$PWD/to --rolling 1")
+        self.sh("echo two >g; chmod 600 to/f; ln -s to/f link; katydid cp $U g b:$PWD/link; katydid cp $U g b:$PWD/to/new/")
+        self.assertEqual(self.tree("to"), {"f": "two", "data/f": "one", "new/g": "two"})
+        self.assertEqual((self.here / "to/f").stat().st_mode & 0o777, 0o600)
+        self.sh('katydid cp $U ":$PWD/to/*/f" back; katydid cp $U b:$PWD/link back/renamed')
+        self.assertEqual(self.tree("back"), {"a/data/f": "one", "b/data/f": "one", "renamed": "two"})
+        self.assertIn("No such file", self.sh("katydid cp $U b:$PWD/none back", 1))
+        self.assertIn("2 failed", self.sh("katydid cp $U :$PWD/g g", 1))
+        self.sh("katydid cp $U a:x b:y", 2)
+        self.sh("(while :; do echo line; sleep 0.001; done >log) & trap 'kill $!' EXIT; katydid cp $U b:$PWD/log copy; grep -q line copy")
+
+        answer = self.a.ask("exec", *fleet.USER, "--directory", self.here, "--collect", "$KATYDID_NODE/./n",
+                            "--shell", "mkdir $KATYDID_NODE; echo $KATYDID_NODE >$KATYDID_NODE/n")
+        self.sh(f"katydid fetch {answer['name']} got; katydid fetch {answer['nodes'][1]['run'][:8]} got")
+        self.assertEqual(self.tree("got"), {"a/n": "a", "b/n": "b", "n": "b"})
+
+        b.stop()
+        fleet.wait_until(lambda: self.a.ask("members")["items"][1]["state"] == "dead", 60, "b is offline")
+        self.sh("katydid cp $U g b:$PWD/late --within 1h", 5)
+        b.start()
+        fleet.wait_until((self.here / "late").exists, 60, "b gets the file on return")
+
+    def test_worker_receives_but_does_not_send(self):
+        worker = self.join("w", "--worker")
+        self.sh("katydid cp $U src/data w:$(realpath --relative-to $(getent passwd $UID | cut -d: -f6) to)")
+        self.sh("katydid cp $U w:$PWD/to back")
+        self.assertEqual(self.tree("back"), {"f": "one"})
+        self.assertIn("is a worker", self.sh("katydid cp $U src/data w:$PWD/to", 1, worker))
+
+    def test_old_node_is_named(self):
+        self.join("old", binary=released.binary("1.0.0"))
+        self.assertIn("--not-node: old", self.sh("katydid cp $U src :$PWD/to", 1))
+        self.assertIn("upgraded: old", self.sh("katydid add j $U --attach src -- true"))
+        self.sh("katydid run j --wait; katydid cp $U src :$PWD/to --not-node old")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
