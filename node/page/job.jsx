@@ -10,13 +10,13 @@ import { Confirm, Outcome, ReadOnly, useOperator, useSigning } from "./operator.
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
 import { Trends } from "./trends.jsx";
-import { canRetry, isFinal, shortJob, time, transientPrefixOf } from "./format.js";
+import { canRetry, isFinal, shortJob, size, time, transientPrefixOf } from "./format.js";
 
 const ROW_COUNT = 15;
 // The history has up to RUN_COUNT runs, or fewer if they have more than TASK_COUNT tasks. "Load more" multiplies both.
 const RUN_COUNT = 100, RUN_COUNT_MIN = 2, TASK_COUNT = 300, MORE_FACTOR = 10;
 const HISTORY_FIELDS = `${RUN_FIELDS},reason_clauses,jitter_ms,task,tasks`;
-const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count,streams";
+const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count,streams,attached_bytes";
 
 // Loads the job's latest runs with their tasks. The answer's `hasMore` is true if older runs were left out.
 function useHistory(job, factor, refresh) {
@@ -120,6 +120,7 @@ const Schedule = ({ job, running }) => (
             ["When", job.when_text],
             ["Where", job.where_text],
             ["Stream", streamsOf(job)],
+            ["Attached files", job.attached_bytes && size(job.attached_bytes)],
             ["Guarantee", job.guarantee === "at-most-once" && <>at most once, if the <a href={linkTo("nodes")}>voters</a> agree</>],
             ["Last run", <JobState job={job} running={running} />],
             [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],

@@ -2,7 +2,7 @@
 // latest.
 import "./timeline.css";
 import { useRef, useState } from "preact/hooks";
-import { ask, itemsOf, request, runsWithTasks } from "./api.js";
+import { ask, itemsOf, queueEntriesOf, request, runsWithTasks } from "./api.js";
 import { useLoad, useNow } from "./live.js";
 import { Download, Log } from "./log.jsx";
 import { LoadState, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, Table } from "./components.jsx";
@@ -12,7 +12,7 @@ import { linkTo, linkToRun } from "./route.js";
 import { canRetry, count, duration, isFinal, outcomeOf, shortJob, size, stateOf, time, transientPrefixOf } from "./format.js";
 
 // Returns the response of /v1/why, extended with `row` (the run's record), `retry` (a later attempt that is running),
-// `parent` (the run, if `row` is a task) and `duplicates` (all runs of the due time, if there were several).
+// `parent` (the run, if `row` is a task), `waitsFor` and `duplicates` (all runs of the due time, if there were several).
 async function loadRun(job, { at_ms, run }, signal) {
     const runs = async (parameters) => runsWithTasks(await ask("/v1/runs", { job, ...parameters }, { signal }));
     const dueMs = at_ms ?? (run && (await runs({ run }))[0]?.due_ms);
@@ -23,7 +23,10 @@ async function loadRun(job, { at_ms, run }, signal) {
     const retries = await loadRetries(rows, signal), named = run && [...rows, ...duplicates, ...retries].find((row) => row.run?.startsWith(run));
     const row = named || rows.find((one) => one.run === why.run), retry = retries.find((one) => one !== row && one.task === row?.task);
     const parent = rows.find((one) => one.tasks.includes(row));
-    return { ...answer, why, row, parent, retry, duplicates: duplicates.filter((one) => one.task === row?.task || row?.task_count) };
+    const isWaiting = row?.node && !row.started_ms && !row.outcome;
+    const queue = isWaiting ? await ask("/v1/queue", { job, names: row.node }, { signal }).then(queueEntriesOf, () => []) : [];
+    const waitsFor = queue.find((entry) => entry.run === row.run)?.waits_for;
+    return { ...answer, why, row, parent, retry, waitsFor, duplicates: duplicates.filter((one) => one.task === row?.task || row?.task_count) };
 }
 
 const tookMs = (row, now) => Math.max(0, (row.ended_ms || now) - row.started_ms);
@@ -32,6 +35,7 @@ function factsOf({ why, row }, now) {
     const isExplained = !row || row.run === why.run; // otherwise the view shows one task or another attempt
     const lateMs = row?.started_ms - why.triggered_ms - row?.jitter_ms;
     const start = [row?.jitter_ms && `${duration(row.jitter_ms)} of jitter`, row?.isRetry ? "retry" : lateMs > 0 && `${duration(lateMs)} late`].filter(Boolean);
+    const filesBytes = row?.run && (row.tasks ?? []).reduce((sum, task) => sum + task.files_bytes, row.files_bytes);
     const near = (atMs) => atMs > 0 && <a href={linkToRun({ job: why.job, due_ms: atMs })}>{time(atMs, now)}</a>;
     return [
         ["Due", why.is_due && `${time(why.triggered_ms, now)}${why.trigger?.text ? `, ${why.trigger.text}` : ""}`],
@@ -46,6 +50,7 @@ function factsOf({ why, row }, now) {
         ["Voters", isExplained && why.voters.length > 0 && why.voters.map((name, i) => <>{i > 0 && ", "}<NodeLink name={name} /></>)],
         ["Fencing token", isExplained && why.fence && <code>{why.fence}</code>],
         ["Used", [row?.cpu_ms && `${duration(row.cpu_ms)} of CPU`, row?.memory_bytes && `${size(row.memory_bytes)} of memory`].filter(Boolean).join(", ")],
+        ["Collected files", filesBytes && <>{size(filesBytes)}: <code>katydid fetch {row.run.slice(0, 8)}</code></>],
         ["Frozen", row?.frozen_ms && duration(row.frozen_ms)],
         ["Run", row?.run && <code>{row.run.slice(0, 8)}</code>],
     ];
@@ -136,6 +141,7 @@ function RunDetails({ job, answer, named }) {
         <>
             <h1><JobLink job={why.job} /> {row?.task} <span class="quiet">{time(why.triggered_ms, now)}</span></h1>
             <p class="outcome"><State word={outcome} /> {reason !== outcome && reason && <>· <Sentence text={reason} /></>}</p>
+            {answer.waitsFor && <p class="note busy">On {row.node}, the run waits for {answer.waitsFor}.</p>}
             {retry && <p class="note busy"><a href={linkToRun(retry)}>A retry is running</a> on {retry.node}.</p>}
             {!retry && row && stateOf(row) === "retrying" && <p class="note warn">A retry is pending.</p>}
             <Actions key={run} job={job} answer={answer} />

@@ -82,6 +82,7 @@ static void describe_definition(struct object out, const struct definition *defi
     object_text(out, "guarantee",
                 definition->guarantee == DEFINITION_AT_MOST_ONCE ? "at-most-once" : "at-least-once");
     object_bool(out, "workers", definition_allows_workers(definition));
+    object_count(out, "attached_bytes", definition->files.attached.size_bytes);
     object_text(out, "spread", job_text_spread(definition).text);
     const struct object rolling = object_child_if(out, "rolling", spread->kind == SPREAD_ROLLING);
     object_count(rolling, "canary", spread->canary_count);

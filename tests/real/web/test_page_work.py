@@ -43,7 +43,7 @@ class Work(fleet_case.FleetCase):
         self.tab.open(self.web)
         for check in (self.check_new_job, self.check_script_and_stream, self.check_unknown_keys_survive, self.check_delete,
                       self.check_graph, self.check_plots, self.check_grid, self.check_log, self.check_batches,
-                      self.check_data, self.check_first_views, self.check_offline_node):
+                      self.check_data, self.check_files, self.check_first_views, self.check_offline_node):
             with self.subTest(check.__name__):
                 check()
                 self.assertEqual(self.tab.faults(), [])
@@ -122,6 +122,20 @@ class Work(fleet_case.FleetCase):
         expected = RICH.replace("times: 2", "times: 3").replace("30d", "40d")
         self.assertEqual(self.web.ask("/person/check", {"text": expected})["diff"], "")
         self.assertIn("30d", self.web.ask("/person/check", {"text": RICH})["diff"])
+
+    def check_files(self):
+        self.nas.add("carrier", "--attach", __file__, "--collect", "$KATYDID_FILES/*", "--", "true")
+        self.tab.go("#/edit/carrier")
+        self.tab.wait(".other-keys", "attach collect")
+        self.fill(retry="1")
+        self.save("carrier")
+        self.tab.wait("main", r"Attached files ?\d")
+        self.nas.run("run", "carrier", "--wait")
+        self.tab.go("#/run/carrier")
+        self.tab.wait("main", r"Collected files ?\d.* katydid fetch \w{8}")
+        self.tab.go("#/edit")
+        self.fill(yaml="katydid: 1\njobs: {thief: {attach: /etc/passwd, run: [ls], user: nobody}}")
+        self.tab.wait("main", "only a job file on disk can attach")
 
     def check_delete(self):
         self.tab.go("#/jobs/rich")
