@@ -11,7 +11,7 @@ import fleet_case
 from guide import blocks_of, follow, read
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "batches", "fleets", "alerts", "migrating", "troubleshooting", "security",
-          "secrets", "streams", "webhooks")
+          "secrets", "streams", "webhooks", "files")
 # real.ci, real.http, real.workers, real.snakemake, real.at_most_once and real.voter_loss run the commands of these.
 COVERED_ELSEWHERE = ("recipes", "ci", "http-api", "workers", "at-most-once", "snakemake")
 
@@ -23,7 +23,7 @@ def documents():
 class Guides(fleet_case.FleetCase):
     def follow_guide(self, name):
         nas = self.fleet.first_node("nas")
-        if name == "fleets":
+        if name in ("fleets", "files"):
             for other in ("pi1", "pi2"):
                 self.fleet.join(other, nas)
             fleet.wait_until(lambda: [member["state"] for member in nas.ask("members")["items"]] == ["alive"] * 3, 30,
