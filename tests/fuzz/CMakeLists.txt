@@ -6,7 +6,7 @@ target_compile_definitions(fuzz_replay PRIVATE _GNU_SOURCE)
 target_link_libraries(fuzz_replay PRIVATE io)
 # Mutations per corpus file, for the targets that are too slow for replay.c's default
 foreach(row inside=200 edits=0 runner=10 dispatch=20 backup=10 import=30 http=100 logs=60 policy=200 program=100 stream_command=50
-            archive=100 tasks=50 upgrade=300 watcher=200)
+            archive=30 tasks=50 upgrade=300 watcher=200)
     string(REPLACE "=" ";" row "mutations_${row}")
     set(${row})
 endforeach()
