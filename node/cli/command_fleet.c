@@ -58,6 +58,8 @@ static const struct command_option AGENT[] = {
     {"store-size", "SIZE",
      .help = "size limit of this node's database; near it, the oldest output and history are deleted",
      .default_text = "about a tenth of the disk, at most 250M"},
+    {"files-size", "SIZE", .help = "size limit of the attached and collected files that this node stores",
+     .default_text = "a quarter of the disk; half of a small one, up to 8G"},
     {"keep-for", "DUR", .help = "keep no job's history on this node for longer than this",
      .default_text = "each job's keep.for"},
     {"keep-runs", "N", .help = "keep no more than about this many runs of each job on this node",
@@ -101,6 +103,7 @@ static const struct command_option CLOCK[] = {
 
 static const struct command_option LEAVE[] = {
     {"erase", NULL, .help = "also delete the node's data directory, including its keys and history"},
+    {"force", NULL, .help = "leave even if this node has the only copy of attached or collected files"},
 };
 
 static const struct command_option STATUS[] = {

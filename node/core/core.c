@@ -6,6 +6,7 @@
 #include "node/core/clone/clone_detection.h"
 #include "node/core/clone/clone_state.h"
 #include "node/core/content/content_clients.h"
+#include "node/core/content/file_keeper.h"
 #include "node/core/core_state.h"
 #include "node/core/deliveries/delivery_runs.h"
 #include "node/core/deliveries/inbox_arrivals.h"
@@ -126,6 +127,8 @@ static void load_row(struct core *core, const struct event_row *row)
         inbox_load(&core->sources.deliveries, row->is.meta.value);
     else if (strcmp(row->is.meta.key, DELIVERY_CLAIMED_META) == 0)
         delivery_runs_load(&core->sources.deliveries, row->is.meta.value);
+    else if (strcmp(row->is.meta.key, EFFECT_FILES_META) == 0)
+        keeper_add(&core->ledger.contents, row->is.meta.value);
     else if (strcmp(row->is.meta.key, BACKLOG_META) == 0)
         backlog_load(&core->schedule.backlogs, row->is.meta.value);
     else if (strncmp(row->is.meta.key, WITHDRAWALS_META_PREFIX, strlen(WITHDRAWALS_META_PREFIX)) == 0)

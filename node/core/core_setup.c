@@ -6,6 +6,7 @@
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
 #include "node/core/content/content_clients.h"
+#include "node/core/content/file_keeper.h"
 #include "node/core/content/swarm.h"
 #include "node/core/core_state.h"
 #include "node/core/deliveries/inbox_upkeep.h"
@@ -97,6 +98,7 @@ void core_free(struct core *core)
     anti_entropy_deinit(&core->ledger.anti_entropy);
     catch_up_deinit(&core->ledger.catch_up);
     content_clients_deinit(&core->ledger.contents);
+    keeper_deinit(&core->ledger.contents);
     swarm_deinit(&core->ledger.contents);
     content_deinit(&core->ledger.contents);
     provisional_deinit(&core->ledger.provisional);

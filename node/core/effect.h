@@ -8,6 +8,7 @@
 
 #include "node/core/event.h"
 #include "proto/peer/run_filter.h"
+#include "proto/record/content_ref.h"
 
 enum effect_kind {
     EFFECT_STORE,    // write to disk, in order; EVENT_STORED reports durability
@@ -50,11 +51,19 @@ enum effect_write_kind {
     EFFECT_WRITE_BACKLOG_DROP_LANE,
     EFFECT_WRITE_TOMBSTONE,  // store the tombstone in `value` (ledger/join_tombstone.h)
     EFFECT_WRITE_DELIVERIES, // gives the span in `value` its new state (ledger/delivery_row.h)
-    EFFECT_WRITE_CHUNK,      // store `value`, whose hash is `record`, as a part of `content` of `job`
-    // Gives `content` of `job`, which has `size_bytes`, a share of the budget for files, if it fits. `signer`
-    // is the key that has attached it, or zero.
+    // Stores `value`, whose hash is `record`, as a part of `content` of `job`. With `is_file`, that needs a
+    // reservation.
+    EFFECT_WRITE_CHUNK,
+    // The rest are about files (io/store/content_table.h). They take `content`, `job`, the Unix time in
+    // `after_ms`, and in `signer` the key that has attached the content, or zero.
+    //
+    // Reserves `size_bytes` in the share of `account`, if they fit. `value` has the hashes of the content
+    // that is in use.
     EFFECT_WRITE_CONTENT,
-    EFFECT_WRITE_CONTENT_COMPLETE, // notes that all chunks of `content` of `job` are stored
+    EFFECT_WRITE_CONTENT_COMPLETE, // notes that all chunks are stored
+    // Keeps the content, which may be zero, in place of the job's earlier attachment. That is cached, unless
+    // `after_ms` is 0.
+    EFFECT_WRITE_CONTENT_PIN,
 };
 
 // What happens to a write when the disk is full: EFFECT_WRITE_MAY is refused immediately, while
@@ -80,6 +89,8 @@ struct effect_write {
     struct event_log_entry log_entry;
     struct hash content;
     uint64_t size_bytes;
+    struct node_id account;
+    bool is_file;
     struct effect_extent { // set by the store, in place of `value`, once a chunk is in a file
         uint32_t pack, offset, size;
     } extent;
@@ -140,15 +151,40 @@ enum effect_query_kind {
     // the worst task.
     EFFECT_QUERY_DELIVERY_ID,
     // Returns one list: the packed chunk of `job` whose hash is `cause`, not verified. It is empty only if no
-    // such chunk was stored. `ids` is the hash of its content. The chunks that the key `target` has attached
+    // such chunk was stored.  The chunks that the key `target` has attached
     // to other jobs count too.
     EFFECT_QUERY_CHUNK,
     // Returns one list: the enum effect_content_state of the content `cause` of `job` as a byte, and for each
     // hash in `ids` a byte that says whether that chunk is stored for it.
     EFFECT_QUERY_CONTENT,
+    // Returns a struct effect_files as a list. It has the collected files of `job` that are missing, or for
+    // "" the complete files that any job needs, after the row `since_ms`.
+    EFFECT_QUERY_FILES,
 };
 
-enum effect_content_state { EFFECT_CONTENT_ABSENT, EFFECT_CONTENT_RESERVED, EFFECT_CONTENT_COMPLETE };
+enum effect_content_state {
+    EFFECT_CONTENT_ABSENT,
+    EFFECT_CONTENT_RESERVED,
+    EFFECT_CONTENT_COMPLETE,
+    EFFECT_CONTENT_DEFERRED, // absent, but space is being freed: reserve again
+};
+
+#define EFFECT_FILES_META                                                                                    \
+    "files" // at startup, an entry with this key names each job that has files in the store
+
+struct effect_files {
+    bool is_complete;               // the content whose hash is `ids`
+    uint32_t run_count, task_count; // the whole runs and the tasks of `cause` that have an outcome
+    int64_t dropped_ms; // Unix time at which any job last lost collected files for lack of space, or 0
+    char dropped_job[NAME_JOB_SIZE];
+    size_t count;
+    struct effect_file {
+        int64_t row;
+        char job[NAME_JOB_SIZE];
+        struct content_ref ref;
+        struct node_id executor; // zero for an attachment
+    } items[BOUND(8, 2)];
+};
 
 struct effect_query {
     uint64_t query; // nonzero query id chosen by the caller

@@ -537,6 +537,7 @@ static int open_store(struct daemon *daemon, uint64_t *ret_generation)
     struct reader reader = reader_of(buffer_view(&recovery));
     const int64_t repaired_ms = (int64_t)reader_u64(&reader);
     const struct store_options options = {.size_max_bytes = daemon->options.store_size_bytes,
+                                          .files_bytes = daemon->options.files_bytes,
                                           .identity = reader.rest,
                                           .repaired_ms =
                                               agent_keys_repair(CHILD_NET_FD) ? clock_wall_ms() : repaired_ms,

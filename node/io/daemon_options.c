@@ -42,6 +42,8 @@ static bool read_other(const char *option, const char *text, struct daemon_optio
         options->has_guests = strcmp(text, "yes") == 0;
     else if (strcmp(option, "--store-bytes") == 0)
         options->store_size_bytes = strtoull(text, NULL, 10);
+    else if (strcmp(option, "--files-bytes") == 0)
+        options->files_bytes = strtoull(text, NULL, 10);
     else if (strcmp(option, "--keep-ms") == 0)
         options->retention.keep_ms = strtoull(text, NULL, 10);
     else if (strcmp(option, "--keep-runs") == 0)

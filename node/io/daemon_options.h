@@ -18,6 +18,7 @@ struct daemon_options {
     struct address http;       // HTTP listen address, or all zero if HTTP is disabled
     struct auth auth;          // accepted HTTP host names
     uint64_t store_size_bytes; // size limit of the database, or 0 for the default
+    uint64_t files_bytes;      // the same for attached and collected files
     struct event_retention retention;
     struct resources_item resources[RESOURCES_COUNT_MAX];
     size_t resource_count;

@@ -151,6 +151,17 @@
     ROW(FINDING_STORAGE_LOST_JOBS, OTHER, \
         "damaged storage was repaired at {at:time}: jobs, changes to them and history may be missing, and " \
         "no peer is online to restore them[; lost jobs: {jobs}]") \
+    ROW(FINDING_FILES_NO_SPACE, OTHER, \
+        "{node} has no space for files[ of job {job}]; free disk space there, or raise `agent --files-size`") \
+    ROW(FINDING_FILES_UNAVAILABLE, OTHER, \
+        "{node} cannot fetch files[ of job {job}]: no online node has them all; start the offline nodes, " \
+        "or attach or collect the files again") \
+    ROW(FINDING_FILES_DROPPED, OTHER, \
+        "{node} has deleted the oldest collected files[ of job {job}] for lack of space; keep fewer runs, " \
+        "free disk space there, or raise `agent --files-size`") \
+    ROW(FINDING_FILES_DAMAGED, OTHER, \
+        "{node} has read a damaged copy of files or payloads[ of job {job}][ from {holder}]; a disk may be " \
+        "failing") \
     ROW(LOG_STORAGE_REPAIRED, OTHER, "damaged storage was repaired at {at:time}; the disk may be failing") \
     ROW(FINDING_RUNNER_FAILED, OTHER, \
         "no job can start on this node because the runner cannot write its journal; check the disk of the " \

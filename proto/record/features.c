@@ -48,6 +48,24 @@ bool features_has_tag(const struct features *features, uint32_t tag)
     return false;
 }
 
+bool features_set_tag(struct features *features, uint32_t tag, bool is_set)
+{
+    size_t at = 0;
+    while (at < FEATURES_COUNT_MAX && features->tags[at] && features->tags[at] != tag)
+        at++;
+    if (at == FEATURES_COUNT_MAX || (features->tags[at] == tag) == is_set)
+        return false;
+    for (; !is_set && at + 1 < FEATURES_COUNT_MAX; at++)
+        features->tags[at] = features->tags[at + 1];
+    features->tags[at] = is_set ? tag : 0;
+    return true;
+}
+
+uint32_t features_problem_tag(unsigned kind)
+{
+    return (kind + 1) << 4; // the tags of users and of quarantined jobs have one of the low bits
+}
+
 bool features_has(const struct features *features, const char *name)
 {
     return features_has_tag(features, tag_of(name));

@@ -45,5 +45,8 @@ void features_limit_user(struct features *features, const char *user); // call o
 uint32_t features_missing_user_tag(uint32_t user_tag); // announces that the machine lacks this account
 bool features_allow_user(const struct features *features, uint32_t user_tag);
 bool features_has_tag(const struct features *features, uint32_t tag);
+// Adds or removes a tag. Returns false if nothing has changed, as when the list is full.
+bool features_set_tag(struct features *features, uint32_t tag, bool is_set);
+uint32_t features_problem_tag(unsigned kind); // see node/core/content/file_problems.h
 
 #endif

@@ -4,8 +4,11 @@
 
 void inventory_count(struct inventory *inventory, const struct authority_log *log, const struct table *table)
 {
-    for (const struct table_job *job = NULL; (job = table_next_job(table, job));) {
+    for (struct table_job *job = NULL; (job = table_next_job(table, job));) {
         inventory->jobs += job->active != NULL;
+        const size_t decoded_count = table->decoded->count;
+        inventory->attaching += job->active && table_definition(table, job)->files.attached.size_bytes;
+        table_job_cache_rewind(table->decoded, decoded_count);
         inventory->paused += job->active && table_job_is_paused(job, clock_wall_ms());
     }
     for (const struct table_job *secret = NULL; (secret = table_next_secret(table, secret));)

@@ -9,7 +9,8 @@
 
 struct inventory {
     size_t jobs, paused, secrets, operators, nodes;
-    size_t history; // number of history records
+    size_t attaching; // jobs with attached files
+    size_t history;   // number of history records
 };
 
 // Counts the jobs and operators. The caller fills in the other fields.

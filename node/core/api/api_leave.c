@@ -3,6 +3,7 @@
 #include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
+#include "node/core/content/file_handover.h"
 #include "node/core/deliveries/inbox_sync.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/event_log.h"
@@ -11,6 +12,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
@@ -148,6 +150,25 @@ void api_leave_find_peer(struct api *api, struct answer *answer)
     api_leave_replicate(api, answer);
 }
 
+// Returns true if no files would leave with this node, or if the request is `local`. Copying them takes as
+// long as it makes progress. After a failure, the answer is closed.
+static bool has_handed_files_over(struct api *api, struct answer *answer)
+{
+    char job[NAME_JOB_SIZE];
+    if (answer->local || !has_others(api) || fleet_is_out(api->fleet))
+        return true;
+    const enum handover_state state = handover_poll(&api->ledger->contents, job);
+    if (state == HANDOVER_FAILED)
+        answer_close(api->answers, answer, 1,
+                     "this node may have the only copy of files of job %s, and no replica has taken them; "
+                     "see `katydid status`, or give them up with `katydid leave --force`",
+                     name_short_job(job));
+    else if (state == HANDOVER_BUSY && api->self->now_ms >= answer->deadline_ms) // keeps the client waiting
+        answer_reply(api->answers, answer->client,
+                     &(struct control_reply){.kind = CONTROL_REPLY_LOG, .text = "", .is.log.stream = 1});
+    return state == HANDOVER_DONE;
+}
+
 // Waits until other nodes have copies of this node's run history, then leaves the fleet. This node may hold
 // the only record of runs that it made while disconnected.
 void api_leave_replicate(struct api *api, struct answer *answer)
@@ -159,6 +180,8 @@ void api_leave_replicate(struct api *api, struct answer *answer)
     if (!fleet_is_alone(api->fleet) && !is_done && api->self->now_ms < answer->deadline_ms)
         return;
     coalesce_write_all(api->runs);
+    if (!has_handed_files_over(api, answer))
+        return;
     fleet_leave(api->fleet);
     answer->stage = ANSWER_LEAVING;
     answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_LEAVE_MS);

@@ -31,24 +31,6 @@ static void name_job(const struct api *api, const struct hash *cause, const char
         name_join_job(row->body.namespace_name, row->body.name, out);
 }
 
-// Returns the job's latest run request, or NULL if the whole job has been cancelled since.
-static const struct run_request *find_uncancelled(const struct api *api, const struct job *job)
-{
-    const struct run_request *latest = NULL;
-    for (enum run_request_action action = RUN_REQUEST_RUN; action <= RUN_REQUEST_CANCEL; action++)
-        for (const struct table_run_request *row = NULL;
-             (row = table_next_request_of(&api->self->table, job->name, action, row));) {
-            const struct run_request *request = &row->body;
-            const bool is_partial =
-                request->action == RUN_REQUEST_CANCEL &&
-                (request->target_count || !run_id_equal(&request->run, &(struct run_id){{0}}));
-            if (!is_partial && !table_run_request_is_denied(row) &&
-                (!latest || request->stamp > latest->stamp))
-                latest = request;
-        }
-    return latest && latest->action == RUN_REQUEST_RUN ? latest : NULL;
-}
-
 // Sends a row for each transient job that is not cancelled. Its due times are the validity period of the run
 // request, and `is_task` marks a chunk of a batch. A worker sends none, because it cannot read their
 // outcomes.
@@ -57,15 +39,15 @@ static void list_transient(struct api *api, uint64_t client)
     const size_t count = fleet_is_worker(api->fleet, &api->self->id) ? 0 : api->jobs->count;
     for (size_t i = jobs_skip_quiet(api->jobs, 0); i < count; i = jobs_skip_quiet(api->jobs, i + 1)) {
         const struct job *job = api->jobs->items[i];
-        const struct run_request *request =
-            job->row && transient_is_job(job->name) ? find_uncancelled(api, job) : NULL;
+        const struct table_run_request *request =
+            job->row && transient_is_job(job->name) ? jobs_find_uncancelled(api->jobs, job) : NULL;
         if (!request)
             continue;
         struct control_reply reply = {.kind = CONTROL_REPLY_RUN,
                                       .is.run = {.job = job->name,
                                                  .count = 1,
-                                                 .due_ms = request->not_before_ms,
-                                                 .last_due_ms = request->not_after_ms,
+                                                 .due_ms = request->body.not_before_ms,
+                                                 .last_due_ms = request->body.not_after_ms,
                                                  .is_task = job->spec.fanout_kind == SPREAD_TASKS}};
         answer_reply(api->answers, client, &reply);
     }

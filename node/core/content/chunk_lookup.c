@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/core/content/file_problems.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
@@ -196,19 +197,6 @@ static void on_silence(void *context, struct timeout *timer)
 
 // --- answers ---
 
-static void note_damage(struct contents *contents, const char *job, const struct node_id *node)
-{
-    struct content_damage *damage = &contents->damage;
-    const struct directory_node *holder = directory_find(&contents->self->directory, node);
-    if (holder && contents->self->wall_ms / 60000 != damage->at_ms / 60000)
-        outbox_notice(
-            &contents->self->outbox, EFFECT_WARNING,
-            "stored data of job %s is damaged on %s, so another node's copy is needed; check that disk", job,
-            holder->name);
-    *damage = (struct content_damage){.node = *node, .at_ms = contents->self->wall_ms};
-    snprintf(damage->job, sizeof damage->job, "%s", job);
-}
-
 // Ends the lookup if the copy that `node` has is intact, and otherwise asks the next node.
 static void verify(struct contents *contents, struct chunk_lookup *lookup, const struct node_id *node,
                    struct bytes packed)
@@ -225,7 +213,7 @@ static void verify(struct contents *contents, struct chunk_lookup *lookup, const
     }
     if (packed.size) {
         lookup->is_damaged |= is_local;
-        note_damage(contents, lookup->request->job, node);
+        file_problems_note_damage(contents, lookup->request->job, node);
     }
     ask_next(contents, lookup);
 }
@@ -244,7 +232,7 @@ void chunk_lookup_start(struct contents *contents, struct chunk_lookup *lookup)
                         (struct effect_query){.kind = EFFECT_QUERY_CHUNK,
                                               .job = request->job,
                                               .cause = lookup->chunk.hash,
-                                              .ids = bytes_of(&request->whole, HASH_SIZE),
+
                                               .target = request->owner},
                         on_read, lookup);
 }

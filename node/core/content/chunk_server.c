@@ -141,9 +141,7 @@ bool chunk_server_on_want(struct contents *contents, const struct node_id *from,
         return false;
     if (worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_WANT, want.message.job))
         start_read(contents, from, want,
-                   (struct effect_query){.kind = EFFECT_QUERY_CHUNK,
-                                         .cause = want.message.hash,
-                                         .ids = bytes_of(&want.message.content, HASH_SIZE)});
+                   (struct effect_query){.kind = EFFECT_QUERY_CHUNK, .cause = want.message.hash});
     return true;
 }
 

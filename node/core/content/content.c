@@ -6,6 +6,7 @@
 
 #include "node/core/content/chunk_lookup.h"
 #include "node/core/content/chunk_server.h"
+#include "node/core/content/file_problems.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
@@ -54,27 +55,29 @@ void content_deinit(struct contents *contents)
     free(contents->transfers.items);
     free(contents->storing.items);
     free(contents->queries);
+    free(contents->handover);
+    file_problems_deinit(contents);
 }
 
 // --- writing ---
 
-static void write_packed(struct contents *contents, const char *job, const struct hash *whole,
-                         struct hash hash, struct bytes packed)
+static void write_packed(struct contents *contents, const struct content_request *of, struct hash hash,
+                         struct bytes packed)
 {
     outbox_write(&contents->self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_CHUNK,
                                                                  .class = EFFECT_WRITE_MUST,
-                                                                 .job = job,
-                                                                 .content = *whole,
+                                                                 .job = of->job,
+                                                                 .content = of->whole,
+                                                                 .is_file = !of->is_payload,
                                                                  .record = hash,
                                                                  .value = packed});
 }
 
-void content_put_chunk(struct contents *contents, const char *job, const struct hash *whole,
-                       struct bytes chunk)
+void content_put_chunk(struct contents *contents, const struct content_request *of, struct bytes chunk)
 {
     CLEANUP(buffer_deinit) struct buffer packed = {0};
     content_chunk_pack(chunk, &packed);
-    write_packed(contents, job, whole, content_chunk_hash(chunk), buffer_view(&packed));
+    write_packed(contents, of, content_chunk_hash(chunk), buffer_view(&packed));
 }
 
 struct destination {
@@ -86,7 +89,9 @@ struct destination {
 static void on_cut(void *context, struct bytes chunk)
 {
     const struct destination *to = context;
-    content_put_chunk(to->contents, to->job, &to->ref.hash, chunk);
+    content_put_chunk(to->contents,
+                      &(struct content_request){.job = to->job, .whole = to->ref.hash, .is_payload = true},
+                      chunk);
 }
 
 struct content_ref content_put(struct contents *contents, const struct job *job, struct bytes data)
@@ -134,7 +139,7 @@ static void finish_when_durable(struct contents *contents, struct content_transf
         return;
     }
     if (transfer->parts)
-        content_put_chunk(contents, transfer->job, &transfer->request.whole, buffer_view(&transfer->data));
+        content_put_chunk(contents, &transfer->request, buffer_view(&transfer->data));
     transfer->ticket = contents->self->outbox.ticket;
     *APPEND(storing->items, storing->count, storing->capacity) = transfer;
     timer_start(&contents->self->timers, &transfer->disk_timer, contents->self->now_ms + DISK_MS,
@@ -157,7 +162,7 @@ static void keep(struct contents *contents, struct content_transfer *transfer,
                                    ? CONTENT_NO_SPACE
                                    : MAX_OF(transfer->result.outcome, lookup->outcome);
     if (packed.size && can_write && (transfer->is_fetch || lookup->is_damaged))
-        write_packed(contents, transfer->job, &transfer->request.whole, lookup->chunk.hash, packed);
+        write_packed(contents, &transfer->request, lookup->chunk.hash, packed);
 }
 
 static void on_part(struct contents *contents, struct chunk_lookup *lookup, struct bytes plain,
@@ -214,7 +219,8 @@ static uint64_t start(struct contents *contents, struct content_transfer wanted)
     *transfer = wanted;
     snprintf(transfer->job, sizeof transfer->job, "%s", wanted.request.job);
     request->job = transfer->job;
-    if (hash_is_zero(&request->whole))
+    request->is_payload = hash_is_zero(&request->whole);
+    if (request->is_payload)
         request->whole = request->ref.hash;
     transfer->result =
         (struct content_result){.id = query_id_new(contents->self, QUERY_CONTENT), .ref = request->ref};

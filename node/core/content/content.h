@@ -26,8 +26,7 @@ void content_deinit(struct contents *contents); // calls no callback
 
 // These two store data, which is not empty. It is durable when the outbox's present ticket is.
 struct content_ref content_put(struct contents *contents, const struct job *job, struct bytes data);
-void content_put_chunk(struct contents *contents, const char *job, const struct hash *whole,
-                       struct bytes chunk);
+void content_put_chunk(struct contents *contents, const struct content_request *of, struct bytes chunk);
 // Makes a durable local copy. Returns an id, which is not 0.
 uint64_t content_fetch(struct contents *contents, const struct content_request *request,
                        content_callback *on_done, void *context);

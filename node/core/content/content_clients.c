@@ -63,6 +63,12 @@ void content_clients_on_closed(struct contents *contents, uint64_t client)
         free_session(contents, session);
 }
 
+void content_clients_list_content(const struct contents *contents, struct buffer *out)
+{
+    for (size_t i = 0; i < contents->session_count; i++)
+        buffer_add(out, &contents->sessions[i]->content.hash, HASH_SIZE);
+}
+
 // --- replies ---
 
 static void reply_log(struct contents *contents, const struct content_session *session, uint64_t offset,
@@ -83,7 +89,8 @@ static void reply_last(struct contents *contents, struct content_session *sessio
         [CONTROL_CONTENT_INTERRUPTED] = "the agent restarted during the upload; try again",
         [CONTROL_CONTENT_INVALID] = "the files do not have the size that was announced",
         [CONTROL_CONTENT_MISSING] = "no node has an intact copy of the files",
-        [CONTROL_CONTENT_NO_SPACE] = "there is no space for the files; see `katydid status`",
+        [CONTROL_CONTENT_NO_SPACE] =
+            "there is no space for the files; free disk space, or raise `agent --files-size`",
         [CONTROL_CONTENT_UNREACHABLE] =
             "no reachable node has all of the files; try again when all nodes are online",
     };
@@ -149,6 +156,12 @@ static void on_reserved(struct contents *contents, void *context, const struct b
         free_session(contents, session);
         return;
     }
+    if (content_state_is_deferred(contents, row)) {
+        content_state_reserve(contents,
+                              &(struct content_request){.job = session->job, .ref = session->content},
+                              on_reserved, session);
+        return;
+    }
     // The surplus is for manifests and CHUNK_COST_BYTES.
     session->left_bytes =
         content_state_of(row) == EFFECT_CONTENT_ABSENT ? 0 : size_bytes + size_bytes / 64 + 1024;
@@ -182,7 +195,8 @@ static void write_chunks(struct contents *contents, struct content_session *sess
         }
         session->left_bytes -= chunk.size + CHUNK_COST_BYTES;
         session->unmarked_bytes += chunk.size + CHUNK_COST_BYTES;
-        content_put_chunk(contents, session->job, &session->content.hash, chunk);
+        content_put_chunk(
+            contents, &(struct content_request){.job = session->job, .whole = session->content.hash}, chunk);
     }
     if (session->unmarked_bytes >= MARK_BYTES) {
         session->awaited_ticket = session->mark_ticket;
@@ -210,11 +224,7 @@ static void begin(struct contents *contents, struct content_session *session,
     session->left_bytes = 0;
     if (request->action == CONTROL_CONTENT_RESERVE) {
         session->state = SESSION_RESERVING;
-        content_state_write(contents, EFFECT_WRITE_CONTENT, &wanted);
-        content_state_query(
-            contents,
-            (struct effect_query){.kind = EFFECT_QUERY_CONTENT, .job = wanted.job, .cause = wanted.whole},
-            on_reserved, session);
+        content_state_reserve(contents, &wanted, on_reserved, session);
     } else if (request->action == CONTROL_CONTENT_READ) {
         session->state = SESSION_READING;
         wanted.ref = request->part;

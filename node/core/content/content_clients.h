@@ -10,6 +10,8 @@ void content_clients_on_request(struct contents *contents, uint64_t client,
                                 const struct control_request *request);
 void content_clients_on_closed(struct contents *contents, uint64_t client);
 void content_clients_settled(struct contents *contents); // call when writes have become durable
+// Appends the hash of the content that each connection has last named.
+void content_clients_list_content(const struct contents *contents, struct buffer *out);
 void content_clients_deinit(struct contents *contents);
 
 #endif

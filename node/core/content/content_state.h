@@ -1,5 +1,6 @@
 // content_state.h - the state of the content store, and its way to the disk.
 //
+//     file_keeper.h   which files this node needs
 //     swarm.h         content of any size, in pieces from several nodes
 //     content.h       one piece, such as a payload
 //     chunk_lookup.h  one chunk, from the disk or from another node's chunk_server.h
@@ -29,7 +30,8 @@ struct content_request {
     struct content_ref ref; // not empty
     struct node_id hint;    // the node to ask first, or zero
     bool asks_only_hint;
-    struct hash whole;    // the content of which `ref` is a part, or zero
+    struct hash whole;    // the files of which `ref` is a part, or zero for a payload
+    bool is_payload;      // set by content.c, which then fills in `whole`
     struct node_id owner; // the key that has attached it, whose other content may supply chunks; or zero
 };
 
@@ -52,11 +54,9 @@ struct contents {
     size_t swarm_count, swarm_capacity;
     struct content_session **sessions;
     size_t session_count, session_capacity;
-    struct content_damage { // the last corrupt chunk
-        char job[NAME_JOB_SIZE];
-        struct node_id node; // which had it
-        int64_t at_ms;       // Unix time, or 0
-    } damage;
+    struct keeper *keeper;          // see file_keeper.h; NULL until a job has files
+    struct handover *handover;      // see file_handover.h, or NULL
+    struct file_problems *problems; // see file_problems.h, or NULL
 };
 
 // `row` is valid during the call, and NULL if the query has failed.
@@ -67,11 +67,15 @@ void content_state_query(struct contents *contents, struct effect_query query,
                          content_query_callback *on_done, void *context);
 // Call with the row of a QUERY_CONTENT, and with NULL at its end.
 void content_state_on_row(struct contents *contents, uint64_t query, const struct bytes *row);
-// Writes EFFECT_WRITE_CONTENT or _COMPLETE, unless the disk is full. An EFFECT_QUERY_CONTENT shows the
-// outcome.
+// Reserves space for files. `on_done` gets the answer to an EFFECT_QUERY_CONTENT, and must call this again if
+// content_state_is_deferred().
+void content_state_reserve(struct contents *contents, const struct content_request *request,
+                           content_query_callback *on_done, void *context);
+bool content_state_is_deferred(const struct contents *contents, const struct bytes *row);
+// Writes one of the EFFECT_WRITE_CONTENT kinds, unless the disk is full.
 void content_state_write(struct contents *contents, enum effect_write_kind kind,
                          const struct content_request *request);
-// Returns the first byte of the answer to EFFECT_QUERY_CONTENT.
+// Returns the first byte of the answer to EFFECT_QUERY_CONTENT. Deferred content is absent.
 enum effect_content_state content_state_of(const struct bytes *row);
 
 #endif

@@ -48,7 +48,7 @@ struct swarm {
         uint64_t id;
         content_callback *on_done;
         void *context;
-        bool needs_replicas;
+        enum swarm_goal { GOAL_HERE, GOAL_ONE_REPLICA, GOAL_ALL_REPLICAS } goal;
     } * waiters;
     size_t waiter_count, waiter_capacity;
     struct timeout timer;
@@ -278,14 +278,22 @@ static const struct picker_partner *find_slowest(const struct swarm *swarm)
     return slowest;
 }
 
+static void settle(struct swarm *swarm, enum swarm_goal goal, enum content_outcome outcome)
+{
+    for (const struct swarm_waiter *done; (done = FIND_BY(swarm->waiters, swarm->waiter_count, goal, &goal));)
+        call_back(swarm, (size_t)(done - swarm->waiters), outcome, (struct node_id){{0}});
+}
+
 static void seed(struct swarm *swarm)
 {
-    const bool no = false;
-    for (const struct swarm_waiter *done;
-         (done = FIND_BY(swarm->waiters, swarm->waiter_count, needs_replicas, &no));)
-        call_back(swarm, (size_t)(done - swarm->waiters), CONTENT_FOUND, (struct node_id){{0}});
+    const enum chunk_map_state complete = CHUNK_MAP_COMPLETE;
+    settle(swarm, GOAL_HERE, CONTENT_FOUND);
     if (swarm->waiter_count)
         poll_if_due(swarm, CHUNK_MAP_OFFER);
+    if (!swarm->picker.partner_count)
+        settle(swarm, GOAL_ONE_REPLICA, CONTENT_UNREACHABLE);
+    else if (FIND_BY(swarm->picker.partners, swarm->picker.partner_count, map.state, &complete))
+        settle(swarm, GOAL_ONE_REPLICA, CONTENT_FOUND);
     const struct picker_partner *slowest = swarm->waiter_count ? find_slowest(swarm) : NULL;
     if (!slowest)
         finish(swarm, CONTENT_FOUND, (struct node_id){{0}});
@@ -447,6 +455,10 @@ static void on_listed(void *context, const struct content_result *result)
 static void on_reserved(struct contents *contents, void *context, const struct bytes *row)
 {
     struct swarm *swarm = context;
+    if (content_state_is_deferred(contents, row)) {
+        content_state_reserve(contents, &swarm->request, on_reserved, swarm);
+        return;
+    }
     if (content_state_of(row) != EFFECT_CONTENT_RESERVED) {
         on_sealed(contents, swarm, row);
         return;
@@ -476,15 +488,16 @@ static void reserve(struct swarm *swarm)
             return;
     }
     enter(swarm, SWARM_RESERVING);
-    content_state_write(contents, EFFECT_WRITE_CONTENT, request);
-    query_content(swarm, (struct bytes){0}, on_reserved);
+    content_state_reserve(contents, request, on_reserved, swarm);
 }
 
 static void advance(void *context, struct timeout *timer)
 {
     struct swarm *swarm = context;
     (void)timer;
-    if (swarm->state == SWARM_QUEUED)
+    if (swarm->state == SWARM_QUEUED && is_abandoned(swarm)) // before it displaces other files
+        fail(swarm, CONTENT_UNREACHABLE);
+    else if (swarm->state == SWARM_QUEUED)
         reserve(swarm);
     else if (swarm->state == SWARM_PULLING)
         pull_pieces(swarm);
@@ -538,8 +551,17 @@ uint64_t swarm_fetch(struct contents *contents, const struct content_request *re
 uint64_t swarm_replicate(struct contents *contents, const struct content_request *request,
                          content_callback *on_done, void *context)
 {
-    return add_waiter(get_swarm(contents, request),
-                      (struct swarm_waiter){.on_done = on_done, .context = context, .needs_replicas = true});
+    return add_waiter(
+        get_swarm(contents, request),
+        (struct swarm_waiter){.on_done = on_done, .context = context, .goal = GOAL_ALL_REPLICAS});
+}
+
+uint64_t swarm_hand_over(struct contents *contents, const struct content_request *request,
+                         content_callback *on_done, void *context)
+{
+    return add_waiter(
+        get_swarm(contents, request),
+        (struct swarm_waiter){.on_done = on_done, .context = context, .goal = GOAL_ONE_REPLICA});
 }
 
 void swarm_cancel(struct contents *contents, uint64_t id)
@@ -566,6 +588,12 @@ struct swarm_progress swarm_progress(const struct contents *contents, const char
     return progress;
 }
 
+void swarm_list_content(const struct contents *contents, struct buffer *out)
+{
+    for (size_t i = 0; i < contents->swarm_count; i++)
+        buffer_add(out, &contents->swarms[i]->request.ref.hash, HASH_SIZE);
+}
+
 // --- messages ---
 
 static void update_partner(struct swarm *swarm, const struct node_id *from, const struct chunk_map *map)
@@ -580,7 +608,11 @@ static void update_partner(struct swarm *swarm, const struct node_id *from, cons
         return;
     const bool is_advancing =
         swarm->state == SWARM_SEEDING || (partner->heard_ms && map->held_bytes > partner->map.held_bytes);
-    if (map->state == CHUNK_MAP_BUSY || (map->state == CHUNK_MAP_PARTIAL && is_advancing))
+    const bool promises_more =
+        map->state == CHUNK_MAP_BUSY || (map->state == CHUNK_MAP_PARTIAL && is_advancing);
+    // A worker could otherwise keep the fetch of its files open for ever.
+    if (promises_more &&
+        (swarm->state == SWARM_SEEDING || !fleet_is_worker(swarm->contents->jobs->fleet, from)))
         swarm->progress_ms = now_ms;
     // A replica that refuses an offer has not got the definition yet.
     if (swarm->state == SWARM_SEEDING && map->state == CHUNK_MAP_NONE)

@@ -17,6 +17,10 @@ uint64_t swarm_fetch(struct contents *contents, const struct content_request *re
 // Like swarm_fetch(), for the job's attachments. Then has the online replicas fetch them, and waits for that.
 uint64_t swarm_replicate(struct contents *contents, const struct content_request *request,
                          content_callback *on_done, void *context);
+// Like swarm_replicate(), for any files. Succeeds when one other replica has them, and fails if none is
+// online.
+uint64_t swarm_hand_over(struct contents *contents, const struct content_request *request,
+                         content_callback *on_done, void *context);
 // Withdraws a request, without its callback. A fetch that nothing waits for stops. An unknown id is ignored.
 void swarm_cancel(struct contents *contents, uint64_t id);
 
@@ -27,6 +31,9 @@ struct swarm_progress {
 // Returns how far the job's fetches have come, or the slowest replica once this node is done. `id` selects
 // one request, or is 0.
 struct swarm_progress swarm_progress(const struct contents *contents, const char *job, uint64_t id);
+void swarm_list_content(const struct contents *contents,
+                        struct buffer *out); // appends the hashes of all fetches
+
 // Handles MESSAGE_CHUNK_MAP. Returns false if it is malformed.
 bool swarm_on_map(struct contents *contents, const struct node_id *from, struct bytes body);
 void swarm_deinit(struct contents *contents); // calls no callback

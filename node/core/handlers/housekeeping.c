@@ -5,6 +5,7 @@
 #include "node/core/alerts/health_report.h"
 #include "node/core/alerts/quiet_jobs.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/content/file_keeper.h"
 #include "node/core/core_state.h"
 #include "node/core/event.h"
 #include "node/core/handlers/stall_detection.h"
@@ -150,6 +151,7 @@ static void maintain_job(struct core *core, struct job *job)
     health_report_tick_job(&core->schedule, job);
     lower(&next_ms, path_warning_maintain(&core->schedule, job));
     reconciler_review(&core->api, job);
+    keeper_review(&core->ledger.contents, job->name);
     triggers_scan(&core->schedule, job);
     lower(&next_ms, dropped_maintain(&core->schedule, job));
     fill_in_plan(&core->schedule, job);

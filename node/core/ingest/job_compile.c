@@ -13,6 +13,7 @@
 #include "node/calendar/time_zone_tzif.h"
 #include "node/core/backlog/backlog_admission.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/content/file_keeper.h"
 #include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/zone_shares.h"
@@ -30,6 +31,7 @@
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/history_deletion.h"
+#include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/local_runs.h"
@@ -434,6 +436,8 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
     if (is_new || job->spec.is_denied || job->spec.is_quarantined || !table_job_is_runnable(row))
         compile_all(ingest, job);
     check_runnable(ingest, job);
+    if (definition_has_files(definition))
+        keeper_add(&ingest->ledger->contents, bytes_of_text(job->name));
     if (is_new && job->spec.is_service)
         run_events_on_service(ingest->schedule, job);
     if (is_new_schedule)
@@ -493,6 +497,7 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
     jobs_wake(ingest->jobs, job);
     webhooks_on_job(&ingest->sources->webhooks, job);
     inbox_upkeep_on_job(&ingest->sources->deliveries, job);
+    keeper_review(&ingest->ledger->contents, name);
     int64_t end_ms = schedule_end_ms(ingest, job, row);
     if (end_ms != INT64_MAX) {
         const bool is_deleted = !row->active || row->incarnation != job->incarnation;

@@ -7,6 +7,7 @@
 #include "gossip/members.h"
 #include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/content/file_keeper.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/job_outcomes.h"
@@ -18,6 +19,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/reconcile/retired_schedules.h"
+#include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
@@ -519,6 +521,10 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         subject ? jobs_find(ingest->jobs, subject->job) : NULL; // also for the tasks of other nodes
     if (named)
         jobs_wake(ingest->jobs, named);
+    if (named && row->kind == EVENT_ROW_RESULT && row->is.result.files.size_bytes)
+        keeper_add(&ingest->ledger->contents, bytes_of_text(named->name));
+    else if (named && row->kind == EVENT_ROW_RESULT)
+        keeper_review(&ingest->ledger->contents, named->name);
     if (row->kind == EVENT_ROW_CURSOR)
         apply_cursor(ingest, row);
     else if (job && row->kind == EVENT_ROW_CLAIM)

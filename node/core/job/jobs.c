@@ -112,6 +112,23 @@ struct job *jobs_find_incarnation(const struct jobs *jobs, const char *name, uin
     return job && job->incarnation == incarnation ? job : NULL;
 }
 
+const struct table_run_request *jobs_find_uncancelled(const struct jobs *jobs, const struct job *job)
+{
+    const struct table_run_request *latest = NULL;
+    for (enum run_request_action action = RUN_REQUEST_RUN; action <= RUN_REQUEST_CANCEL; action++)
+        for (const struct table_run_request *row = NULL;
+             (row = table_next_request_of(&jobs->self->table, job->name, action, row));) {
+            const struct run_request *request = &row->body;
+            const bool is_partial =
+                request->action == RUN_REQUEST_CANCEL &&
+                (request->target_count || !run_id_equal(&request->run, &(struct run_id){{0}}));
+            if (!is_partial && !table_run_request_is_denied(row) &&
+                (!latest || request->stamp > latest->body.stamp))
+                latest = row;
+        }
+    return latest && latest->body.action == RUN_REQUEST_RUN ? latest : NULL;
+}
+
 const struct table_run_request *jobs_find_request(const struct jobs *jobs, const struct hash *cause)
 {
     return table_find_run_request(&jobs->self->table, &(struct record_id){*cause});

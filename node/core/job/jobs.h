@@ -355,6 +355,8 @@ struct job *jobs_get(struct jobs *jobs, const char *name);        // creates an 
 struct job *jobs_find_incarnation(const struct jobs *jobs, const char *name, uint64_t incarnation);
 // Returns the run request that is a run's `cause`, or NULL if it is none or has expired.
 const struct table_run_request *jobs_find_request(const struct jobs *jobs, const struct hash *cause);
+// Returns the job's latest run request, or NULL if the whole job has been cancelled since.
+const struct table_run_request *jobs_find_uncancelled(const struct jobs *jobs, const struct job *job);
 // Returns the number of jobs whose name sorts at or before `name`
 size_t jobs_count_up_to(const struct jobs *jobs, const char *name);
 // Frees the job if it is deleted and has no local runs. The caller must not use `job` afterwards.

@@ -43,13 +43,8 @@ bool jobs_is_quarantined_by(const struct job *job, const struct features *featur
 
 void jobs_announce_quarantine(struct jobs *jobs, const struct hash *definition)
 {
-    uint32_t *tags = jobs->self->features.tags;
-    size_t at = 0;
-    while (at < FEATURES_COUNT_MAX && tags[at] && tags[at] != quarantine_tag(definition))
-        at++;
-    if (at == FEATURES_COUNT_MAX || tags[at])
+    if (!features_set_tag(&jobs->self->features, quarantine_tag(definition), true))
         return;
-    tags[at] = quarantine_tag(definition);
     if (!jobs->self->is_ready) // the node announces itself when it gets ready
         return;
     fleet_renew_later(jobs->fleet);

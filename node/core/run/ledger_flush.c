@@ -1,5 +1,6 @@
 #include "node/core/run/ledger_flush.h"
 
+#include "node/core/content/file_keeper.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
 #include "node/core/job/job_outcomes.h"
@@ -105,6 +106,8 @@ static void offer_to_replicas(struct runs *runs, const struct batch *batch, cons
     for (size_t i = 0; i < batch->items.count; i++)
         jobs[i] = job_at(batch, i);
     replication_record(runs->ledger, id, envelope, jobs, batch->items.count);
+    for (size_t i = 0; batch->kind == ENVELOPE_RESULT && i < batch->items.count; i++)
+        keeper_review(&runs->ledger->contents, jobs[i]);
     // If a claim assigns the run to another node, send the claim to that node too, so that it can identify
     // the run after a restart.
     for (size_t i = 0; batch->kind == ENVELOPE_CLAIM && i < batch->items.count; i++)

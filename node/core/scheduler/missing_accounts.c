@@ -18,11 +18,7 @@ enum {
 static void retract_oldest(struct schedule *schedule)
 {
     struct missing_accounts *missing = &schedule->missing_accounts;
-    struct features *features = &schedule->self->features, kept = {0};
-    for (size_t i = 0, count = 0; i < COUNT_OF(features->tags); i++)
-        if (features->tags[i] != missing->tags[0])
-            kept.tags[count++] = features->tags[i];
-    *features = kept;
+    features_set_tag(&schedule->self->features, missing->tags[0], false);
     SORTED_REMOVE(missing->tags, missing->count, 0);
 }
 
@@ -39,16 +35,14 @@ static void announce(struct schedule *schedule, uint32_t tag)
 {
     struct missing_accounts *missing = &schedule->missing_accounts;
     struct self *self = schedule->self;
-    size_t at = 0;
+
     if (features_has_tag(&self->features, tag))
         return;
     if (missing->count == COUNT_OF(missing->tags))
         retract_oldest(schedule);
-    while (at < FEATURES_COUNT_MAX && self->features.tags[at])
-        at++;
-    if (at == FEATURES_COUNT_MAX)
+    if (!features_set_tag(&self->features, tag, true))
         return;
-    self->features.tags[at] = missing->tags[missing->count++] = tag;
+    missing->tags[missing->count++] = tag;
     missing->announced_ms = self->now_ms;
     timer_stop(&self->timers, &missing->timer);
     timer_start_lazy(&self->timers, &missing->timer, self->now_ms + LAPSE_MS, lapse, schedule);

@@ -1,13 +1,12 @@
 #include "node/io/store/chunk_table.h"
 
+#include "node/io/store/content_table.h"
 #include "node/io/store/pack_files.h"
 #include "node/ledger/cause_data.h"
+#include "node/os/clock.h"
 
 #define EXTENT(extent) SQL_NUMBER((extent).pack), SQL_NUMBER((extent).offset), SQL_NUMBER((extent).size)
 #define SELECT_COPY    "SELECT pack, start, size, data FROM chunk WHERE "
-
-// The job under which the chunks of content ?3 of job ?2 are stored
-#define HOME "coalesce((SELECT home FROM content WHERE hash = ?3 AND job = ?2), ?2)"
 
 // Reads the chunk in the first row of a SELECT_COPY. If there is none, `out` stays empty.
 static int read_copy(struct database *database, const char *sql, const struct sql_value *values,
@@ -45,14 +44,16 @@ int chunk_table_write(struct database *database, const struct effect_write *writ
     static const char repair[] =
         "UPDATE chunk SET pack = ?4, start = ?5, size = ?6, data = ?7 WHERE hash = ?1 AND "
         "(SELECT pack, start, data FROM chunk WHERE hash = ?1) <> (?4, ?5, ?7)";
-    static const char add[] =
-        "REPLACE INTO chunk VALUES (NULL, ?1, " HOME ", ?3, ?4, ?5, ?6, "
-        "EXISTS (SELECT 1 FROM chunk WHERE hash = ?1 AND job = ?2 AND content = ?3 AND has_failed), ?7)";
+    static const char of_payload[] =
+        "REPLACE INTO chunk VALUES (NULL, ?1, ?2, ?3, ?4, ?5, ?6, EXISTS (SELECT 1 FROM chunk WHERE hash = "
+        "?1 AND copy = 0 AND job = ?2 AND content = ?3 AND has_failed), ?7, 0)";
+    static const char of_file[] = "INSERT OR IGNORE INTO chunk SELECT NULL, ?1, '', x'', ?4, ?5, ?6, 0, ?7, "
+                                  "copy FROM content_use WHERE job = ?2 AND hash = ?3 AND copy IS NOT NULL";
     const struct sql_value *values =
         SQL_VALUES(SQL_ID(write->record), SQL_TEXT(write->job), SQL_ID(write->content), EXTENT(write->extent),
                    SQL_BYTES(write->value));
     const int outcome = database_run(database, repair, values);
-    return outcome ? outcome : database_run(database, add, values);
+    return outcome ? outcome : database_run(database, write->is_file ? of_file : of_payload, values);
 }
 
 int chunk_table_read(struct result_set *set, const struct effect_query *query)
@@ -61,49 +62,11 @@ int chunk_table_read(struct result_set *set, const struct effect_query *query)
     struct effect_extent extent;
     const int outcome = read_copy(
         set->database,
-        SELECT_COPY
-        "hash = ?1 AND (job = ?2 OR content = ?3 AND job = " HOME " OR EXISTS "
-        "(SELECT 1 FROM content c WHERE c.hash = chunk.content AND home = chunk.job AND owner = ?4))",
-        SQL_VALUES(SQL_ID(query->cause), SQL_TEXT(query->job), SQL_BYTES(query->ids), SQL_ID(query->target)),
-        &copy, &extent);
+        SELECT_COPY "hash = ?1 AND (job = ?2 OR EXISTS (SELECT 1 FROM content_use u WHERE u.copy = "
+                    "chunk.copy AND +u.job = ?2) OR (SELECT owner FROM content c WHERE c.row = copy) = ?3)",
+        SQL_VALUES(SQL_ID(query->cause), SQL_TEXT(query->job), SQL_ID(query->target)), &copy, &extent);
     if (!outcome)
         result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&copy)},
-                        NULL);
-    return outcome;
-}
-
-int chunk_table_write_content(struct database *database, const struct effect_write *write)
-{
-    static const char reserve[] = "REPLACE INTO content SELECT NULL, ?1, ?2, coalesce(home, ?2), ?3, "
-                                  "coalesce(nullif(?4, zeroblob(length(?4))), owner), is_complete IS 1 FROM "
-                                  "(SELECT 1) LEFT JOIN content "
-                                  "ON hash = ?1 AND size = ?3 AND (job = ?2 OR owner = ?4) ORDER BY "
-                                  "is_complete DESC, job = ?2 DESC LIMIT 1";
-    if (write->kind == EFFECT_WRITE_CONTENT)
-        return database_run(database, reserve,
-                            SQL_VALUES(SQL_ID(write->content), SQL_TEXT(write->job),
-                                       SQL_NUMBER(write->size_bytes), SQL_ID(write->signer)));
-    return database_run(database, "UPDATE content SET is_complete = 1 WHERE hash = ?1 AND job = ?2",
-                        SQL_VALUES(SQL_ID(write->content), SQL_TEXT(write->job)));
-}
-
-int chunk_table_read_content(struct result_set *set, const struct effect_query *query)
-{
-    CLEANUP(buffer_deinit) struct buffer list = {0};
-    int64_t number = 0;
-    int outcome = database_number(set->database,
-                                  "SELECT sum(1 + is_complete) FROM content WHERE hash = ?1 AND job = ?2",
-                                  SQL_VALUES(SQL_ID(query->cause), SQL_TEXT(query->job)), &number);
-    buffer_add_u8(&list, (uint8_t)number);
-    for (struct reader ids = reader_of(query->ids); !outcome && ids.rest.size;) {
-        const struct bytes hash = reader_bytes(&ids, HASH_SIZE);
-        outcome = database_number(
-            set->database, "SELECT count(*) FROM chunk WHERE hash = ?1 AND content = ?3 AND job = " HOME,
-            SQL_VALUES(SQL_BYTES(hash), SQL_TEXT(query->job), SQL_ID(query->cause)), &number);
-        buffer_add_u8(&list, (uint8_t)number);
-    }
-    if (!outcome)
-        result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&list)},
                         NULL);
     return outcome;
 }
@@ -117,13 +80,13 @@ int chunk_table_mark_failed(struct database *database, const char *job, struct b
                         SQL_VALUES(SQL_ID(cause.payload.hash), SQL_TEXT(job)));
 }
 
-static int drop_rows(struct database *database, const struct chunk_sweep *sweep)
+int chunk_table_sweep(struct database *database, struct chunk_sweep *sweep)
 {
     static const char unneeded[] =
         "SELECT row, size, has_failed OR hash <> content AND EXISTS (SELECT 1 FROM chunk WHERE "
-        "hash = c.content AND job = c.job AND has_failed) FROM chunk c WHERE row <= ?1 AND NOT EXISTS "
-        "(SELECT 1 FROM delivery WHERE payload = c.content AND +job = c.job) AND NOT EXISTS "
-        "(SELECT 1 FROM content WHERE hash = c.content AND home = c.job) ORDER BY row DESC";
+        "hash = c.content AND job = c.job AND has_failed) FROM chunk c WHERE copy = 0 AND row <= ?1 AND NOT "
+        "EXISTS (SELECT 1 FROM delivery WHERE payload = c.content AND +job = c.job) ORDER BY row DESC";
+    static const char kept[] = "SELECT total(size) FROM chunk WHERE copy = 0";
     uint64_t all_bytes = 0, failed_bytes = 0;
     int outcome = 0;
     sqlite3_stmt *row = database_prepare(database, unneeded, SQL_VALUES(SQL_NUMBER(sweep->last_row)));
@@ -136,7 +99,8 @@ static int drop_rows(struct database *database, const struct chunk_sweep *sweep)
             outcome = database_run(database, "DELETE FROM chunk WHERE row = ?1",
                                    SQL_VALUES(SQL_NUMBER(sqlite3_column_int64(row, 0))));
     }
-    return outcome;
+    database->files.has_garbage = true;
+    return outcome ? outcome : database_number(database, kept, NULL, &sweep->kept_bytes);
 }
 
 // Copies the chunks of a pack to the newest one.
@@ -157,46 +121,96 @@ static int evacuate(struct database *database, uint32_t pack)
     return outcome;
 }
 
-// Reduces `files` to the packs that are more than half empty. To keep the pause short, their chunks fill
-// about one new pack.
-static int select_sparse(struct database *database, struct chunk_sweep *sweep, struct pack_file *files,
-                         size_t *count)
+// Deletes the rows of dropped and expired files, until the transaction is as large as the reserve file
+// allows.
+static int drop_files(struct transaction *transaction, bool *ret_is_done)
 {
-    uint64_t copied_bytes = 0;
+    static const char next[] = "SELECT row FROM content WHERE state < 2 AND state = 0";
+    static const char chunks[] =
+        "DELETE FROM chunk WHERE row IN (SELECT row FROM chunk WHERE copy = ?1 LIMIT 16)";
+    struct database *database = transaction->database;
+    int outcome = content_table_expire(database, clock_wall_ms());
+    *ret_is_done = true;
+    do {
+        int64_t copy = 0;
+        outcome = outcome ? outcome : database_number(database, next, NULL, &copy);
+        if (!copy)
+            break;
+        *ret_is_done = false;
+        outcome = database_run(database, chunks, SQL_VALUES(SQL_NUMBER(copy)));
+        if (!outcome && !sqlite3_changes(database->connection))
+            outcome =
+                database_run(database, "DELETE FROM content WHERE row = ?1", SQL_VALUES(SQL_NUMBER(copy)));
+    } while (!database_changes_exceed(database, transaction->size_max_bytes));
+    return outcome;
+}
+
+struct emptied {
+    uint32_t packs[BOUND(16, 1)];
+    size_t count;
+};
+
+// Looks at the next packs that have lost rows, and empties those that are more than half empty. It stops
+// after one that had to be copied.
+static int empty_packs(struct database *database, struct chunk_reclaim *reclaim, struct emptied *out)
+{
+    static const char next[] = "SELECT min(pack) FROM loose_pack WHERE pack > ?1";
+    static const char measure[] =
+        "SELECT sum(size) FROM (SELECT DISTINCT start, size FROM chunk WHERE pack = ?1)";
     int outcome = 0;
-    for (size_t i = *count; !outcome && i-- > 0;) {
-        int64_t used = 0;
-        outcome = database_number(
-            database, "SELECT sum(size) FROM (SELECT DISTINCT start, size FROM chunk WHERE pack = ?1)",
-            SQL_VALUES(SQL_NUMBER(files[i].number)), &used);
-        sweep->kept_bytes += (uint64_t)used;
-        const bool is_sparse = sweep->may_copy && (uint64_t)used < files[i].size_bytes / 2;
-        if (used && (!is_sparse || copied_bytes > database->packs->size_max_bytes)) {
-            sweep->is_unfinished |= is_sparse;
-            files[i] = files[--*count];
+    for (size_t i = 0; !outcome && i < COUNT_OF(out->packs); i++) {
+        int64_t pack = 0, used = 0;
+        outcome = database_number(database, next, SQL_VALUES(SQL_NUMBER(reclaim->pack)), &pack);
+        reclaim->pack = (uint32_t)pack;
+        outcome = outcome ? outcome : database_number(database, measure, SQL_VALUES(SQL_NUMBER(pack)), &used);
+        if (outcome || !pack)
+            break;
+        const bool is_sparse = !used || (uint64_t)used < pack_size_bytes(database->packs, reclaim->pack) / 2;
+        if (is_sparse && used && !reclaim->may_copy)
             continue;
-        }
-        copied_bytes += (uint64_t)used;
-        if (files[i].number == database->packs->newest)
+        outcome =
+            database_run(database, "DELETE FROM loose_pack WHERE pack = ?1", SQL_VALUES(SQL_NUMBER(pack)));
+        if (outcome || !is_sparse)
+            continue;
+        if (pack >=
+            database->packs->newest) { // a lost file's number must not be used again before it is removed
             pack_files_close(database->packs);
+            database->packs->newest = reclaim->pack;
+        }
+        out->packs[out->count++] = reclaim->pack;
+        if (used)
+            return evacuate(database, reclaim->pack);
     }
     return outcome;
 }
 
-int chunk_table_sweep(struct transaction *transaction, struct chunk_sweep *sweep)
+int chunk_table_reclaim(struct transaction *transaction, struct chunk_reclaim *reclaim)
 {
     struct database *database = transaction->database;
-    size_t count;
-    AUTO_FREE struct pack_file *files = pack_list(database->packs, &count);
+    struct emptied emptied = {0};
+    bool has_no_rows = false;
     int outcome = transaction_begin(transaction);
-    outcome = outcome ? outcome : drop_rows(database, sweep);
-    outcome = outcome ? outcome : select_sparse(database, sweep, files, &count);
-    for (size_t i = 0; !outcome && i < count; i++)
-        outcome = evacuate(database, files[i].number);
+    outcome = outcome ? outcome : drop_files(transaction, &has_no_rows);
+    if (!outcome && has_no_rows)
+        outcome = empty_packs(database, reclaim, &emptied);
     outcome = outcome ? outcome : pack_sync(database->packs);
     // The commit also empties the redo log, whose entries may point into the packs that go.
     outcome = pack_end_batch(database->packs, transaction_end(transaction, outcome, false));
+    for (size_t i = 0; !outcome && i < emptied.count; i++)
+        pack_remove(database->packs, emptied.packs[i]);
+    database->files.has_garbage = outcome || !has_no_rows || reclaim->pack;
+    if (outcome || !has_no_rows)
+        reclaim->pack = 0;
+    return outcome;
+}
+
+int chunk_table_doubt_packs(struct database *database)
+{
+    size_t count;
+    AUTO_FREE uint32_t *files = pack_list(database->packs, &count);
+    int outcome = 0;
     for (size_t i = 0; !outcome && i < count; i++)
-        pack_remove(database->packs, files[i].number);
+        outcome = database_run(database, "INSERT OR IGNORE INTO loose_pack VALUES (?1)",
+                               SQL_VALUES(SQL_NUMBER(files[i])));
     return outcome;
 }

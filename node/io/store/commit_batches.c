@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/io/store/chunk_table.h"
+#include "node/io/store/content_table.h"
 #include "node/io/store/repair.h"
 #include "node/os/clock.h"
 #include "node/os/disk_reserve_file.h"
@@ -75,7 +76,8 @@ static int plan_collection(struct commit *commit, uint64_t delay_ms)
         return 0;
     commit->collect_ms = at_ms;
     commit->uncollected_bytes = 0;
-    return database_number(commit->database, "SELECT max(row) FROM chunk", NULL, &commit->collect_row);
+    return database_number(commit->database, "SELECT max(row) FROM chunk WHERE copy = 0", NULL,
+                           &commit->collect_row);
 }
 
 static int plan_collection_if_grown(struct commit *commit)
@@ -87,8 +89,13 @@ static int plan_collection_if_grown(struct commit *commit)
 
 static int write_chunk(struct commit *commit, struct effect_write write)
 {
-    commit->uncollected_bytes += write.value.size;
-    int outcome = chunk_table_place(commit->database, &write);
+    bool is_admitted = true;
+    int outcome = write.is_file ? content_table_admit(commit->database, &write, &is_admitted) : 0;
+    commit->transaction.must_commit |= !is_admitted; // the redo log lacks the end of the reservation
+    if (outcome || !is_admitted)
+        return outcome;
+    commit->uncollected_bytes += write.is_file ? 0 : write.value.size;
+    outcome = chunk_table_place(commit->database, &write);
     outcome = outcome ? outcome : transaction_write(&commit->transaction, &write);
     return outcome ? outcome : plan_collection_if_grown(commit);
 }
@@ -394,24 +401,43 @@ static int scrub(struct commit *commit)
 static int collect_content(struct commit *commit)
 {
     struct chunk_sweep sweep = {.budget_bytes = commit->budget.content_bytes,
-                                .last_row = commit->collect_row,
-                                .may_copy =
-                                    disk_budget_free_bytes(commit->directory) >
-                                    2 * commit->packs.size_max_bytes + commit->budget.store_reserve_bytes};
-    int outcome = chunk_table_sweep(&commit->transaction, &sweep);
+                                .last_row = commit->collect_row};
+    int outcome = transaction_begin(&commit->transaction);
+    if (!outcome && !commit->has_collected)
+        outcome = chunk_table_doubt_packs(commit->database);
+    outcome = end_batch(commit, outcome ? outcome : chunk_table_sweep(commit->database, &sweep));
+    commit->has_collected |= !outcome;
+    commit->reclaim.pack = 0;
     commit->collect_ms = outcome ? clock_now_ms() + COMMIT_COLLECT_MS : UINT64_MAX;
-    if (!outcome)
-        outcome = sweep.is_unfinished ? plan_collection(commit, COMMIT_COLLECT_MS)
-                                      : plan_collection_if_grown(commit);
-    if (!outcome && sweep.kept_bytes > sweep.budget_bytes)
+    outcome = outcome ? outcome : plan_collection_if_grown(commit);
+    if (!outcome && (uint64_t)sweep.kept_bytes > sweep.budget_bytes)
         outcome = plan_collection(commit, COMMIT_RECOLLECT_MS);
+    return outcome;
+}
+
+static int reclaim_content(struct commit *commit)
+{
+    commit->reclaim.may_copy = disk_budget_free_bytes(commit->directory) >
+                               commit->packs.size_max_bytes + commit->budget.store_reserve_bytes;
+    const int outcome = chunk_table_reclaim(&commit->transaction, &commit->reclaim);
     return outcome ? outcome : limit_wal(commit);
+}
+
+static int review_cache(struct commit *commit)
+{
+    const int outcome = transaction_restore(&commit->transaction);
+    return outcome ? outcome : content_table_review(commit->database, clock_wall_ms());
 }
 
 void commit_tick(struct commit *commit)
 {
     if (commit->state != EVENT_STORAGE_FAILED && clock_now_ms() >= commit->collect_ms)
         check(commit, collect_content(commit));
+    if (commit->state != EVENT_STORAGE_FAILED && commit->packs.newest &&
+        (commit->state == EVENT_STORAGE_FULL || clock_now_ms() >= commit->scrub_ms))
+        check(commit, review_cache(commit));
+    if (commit->state != EVENT_STORAGE_FAILED && commit->database->files.has_garbage)
+        check(commit, reclaim_content(commit));
     if (commit->state == EVENT_STORAGE_FULL) {
         retry(commit);
     } else if (commit->state == EVENT_STORAGE_OK && clock_now_ms() >= commit->scrub_ms) {
@@ -441,7 +467,8 @@ void commit_sweep(struct commit *commit)
 
 bool commit_has_tasks(const struct commit *commit)
 {
-    return (commit->task_count > 0 || commit->sweep.is_unfinished) && commit->state == EVENT_STORAGE_OK;
+    return (commit->task_count > 0 || commit->sweep.is_unfinished || commit->database->files.has_garbage) &&
+           commit->state == EVENT_STORAGE_OK;
 }
 
 // Performs one step of deleting old history. It also runs on a full disk, once per second, because it frees

@@ -8,6 +8,7 @@
 #ifndef NODE_IO_STORE_COMMIT_BATCHES_H
 #define NODE_IO_STORE_COMMIT_BATCHES_H
 
+#include "node/io/store/chunk_table.h"
 #include "node/io/store/pack_files.h"
 #include "node/io/store/prune_storage.h"
 #include "node/io/store/record_mirror.h"
@@ -39,7 +40,9 @@ struct commit {
     uint64_t collect_ms;        // monotonic time of the next chunk_table_sweep, or UINT64_MAX
     int64_t collect_row;        // the newest chunk when that time was set
     uint64_t uncollected_bytes; // of the chunks that were written since
-    uint64_t scrub_ms;          // monotonic time of the next step of the scrub
+    bool has_collected;         // since this process began
+    struct chunk_reclaim reclaim;
+    uint64_t scrub_ms; // monotonic time of the next step of the scrub
     struct disk_budget budget;
     enum event_storage state;
     // Owned; mandatory writes (EFFECT_WRITE_MUST) that are waiting for disk space

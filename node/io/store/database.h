@@ -30,6 +30,12 @@ struct database {
     struct digests digests;
     struct quota quota;
     struct pack_files *packs;  // borrowed; may be NULL (chunk_table.h)
+    struct database_files {    // see content_table.h
+        uint64_t budget_bytes; // 0 for no limit
+        uint64_t spared_bytes; // of the disk, which files never take
+        bool has_garbage;      // chunk_table_reclaim() has work
+        bool has_deferred;     // a reservation waits for that
+    } files;
     void (*on_progress)(void); // see store_options; may be NULL
     int64_t scrubbed_bytes;    // where database_scrub goes on
     bool is_scrubbed;          // it has reached the end of the file at least once

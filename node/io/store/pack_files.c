@@ -30,19 +30,16 @@ static int outcome_of(int error)
     return error == ENOSPC || error == EDQUOT ? STORE_FULL : STORE_FAILED;
 }
 
-struct pack_file *pack_list(const struct pack_files *packs, size_t *ret_count)
+uint32_t *pack_list(const struct pack_files *packs, size_t *ret_count)
 {
-    struct pack_file *files = NULL;
+    uint32_t *files = NULL;
     size_t count = 0, capacity = 0;
-    struct stat status;
+
     const int folder = openat(packs->directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *list = folder < 0 ? NULL : fdopendir(folder);
     for (const struct dirent *entry; list && (entry = readdir(list));) {
-        if (strncmp(entry->d_name, PREFIX, strlen(PREFIX)) != 0)
-            continue;
-        const uint32_t number = (uint32_t)strtoul(entry->d_name + strlen(PREFIX), NULL, 10);
-        if (fstatat(packs->directory, name_of(number).text, &status, 0) == 0)
-            *APPEND(files, count, capacity) = (struct pack_file){number, (uint64_t)status.st_size};
+        if (strncmp(entry->d_name, PREFIX, strlen(PREFIX)) == 0)
+            *APPEND(files, count, capacity) = (uint32_t)strtoul(entry->d_name + strlen(PREFIX), NULL, 10);
     }
     if (list)
         closedir(list);
@@ -54,9 +51,9 @@ void pack_files_open(struct pack_files *packs, int directory, uint64_t size_max_
 {
     size_t count;
     *packs = (struct pack_files){.directory = directory, .size_max_bytes = size_max_bytes, .fd = -1};
-    AUTO_FREE struct pack_file *files = pack_list(packs, &count);
+    AUTO_FREE uint32_t *files = pack_list(packs, &count);
     for (size_t i = 0; i < count; i++)
-        packs->newest = MAX_OF(packs->newest, files[i].number);
+        packs->newest = MAX_OF(packs->newest, files[i]);
 }
 
 void pack_files_close(struct pack_files *packs)
@@ -110,6 +107,12 @@ int pack_read(const struct pack_files *packs, const struct effect_extent *extent
     if (fd >= 0)
         (void)!pread(fd, out->data, out->size, extent->offset);
     return 0;
+}
+
+uint64_t pack_size_bytes(const struct pack_files *packs, uint32_t number)
+{
+    struct stat status;
+    return fstatat(packs->directory, name_of(number).text, &status, 0) ? 0 : (uint64_t)status.st_size;
 }
 
 void pack_remove(struct pack_files *packs, uint32_t number)

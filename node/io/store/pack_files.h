@@ -17,11 +17,6 @@ struct pack_files {
     uint32_t end_bytes, batch_start_bytes;
 };
 
-struct pack_file {
-    uint32_t number;
-    uint64_t size_bytes;
-};
-
 void pack_files_open(struct pack_files *packs, int directory, uint64_t size_max_bytes);
 void pack_files_close(struct pack_files *packs); // between batches; a further chunk begins a new pack
 
@@ -35,8 +30,9 @@ int pack_end_batch(struct pack_files *packs, int outcome) WARN_UNUSED;
 // descriptors or memory.
 int pack_read(const struct pack_files *packs, const struct effect_extent *extent,
               struct buffer *out) WARN_UNUSED;
-struct pack_file *pack_list(const struct pack_files *packs,
-                            size_t *ret_count) WARN_UNUSED; // the caller frees it
+uint32_t *pack_list(const struct pack_files *packs,
+                    size_t *ret_count) WARN_UNUSED;                        // the caller frees it
+uint64_t pack_size_bytes(const struct pack_files *packs, uint32_t number); // 0 if it is missing
 void pack_remove(struct pack_files *packs, uint32_t number);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/io/store/content_table.h"
 #include "node/io/store/delivery_table.h"
 #include "node/io/store/row_writer.h"
 #include "node/io/store/schema.h"
@@ -456,9 +457,10 @@ static int measure_shared(struct database *database, const struct prune_progress
                           uint64_t *ret_bytes)
 {
     int64_t bytes = 0;
-    const int outcome = database_number(
-        database, "SELECT TOTAL(2 * length(envelope) + 128) + " DELIVERY_TABLE_SIZE " FROM record", NULL,
-        &bytes);
+    const int outcome = database_number(database,
+                                        "SELECT TOTAL(2 * length(envelope) + 128) + " DELIVERY_TABLE_SIZE
+                                        " + " CONTENT_TABLE_SIZE " FROM record",
+                                        NULL, &bytes);
     *ret_bytes = MIN_OF((uint64_t)bytes, progress->spare_bytes);
     return outcome;
 }

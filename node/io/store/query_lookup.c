@@ -5,6 +5,7 @@
 
 #include "node/io/store/backlog_table.h"
 #include "node/io/store/chunk_table.h"
+#include "node/io/store/content_table.h"
 #include "node/io/store/delivery_table.h"
 #include "node/io/store/job_records.h"
 #include "node/io/store/prune_storage.h"
@@ -158,6 +159,8 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct result_
             BACKLOG_META);
     if (!outcome)
         outcome = delivery_table_load(&set);
+    if (!outcome)
+        outcome = emit_meta(&set, "SELECT ?1, job FROM content_use GROUP BY job", EFFECT_FILES_META);
     if (!outcome)
         outcome = emit_meta(&set,
                             "SELECT ?1, encoded FROM delivery d WHERE NOT is_done AND EXISTS (SELECT 1 FROM "
@@ -631,7 +634,9 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
     case EFFECT_QUERY_CHUNK:
         return chunk_table_read(set, query);
     case EFFECT_QUERY_CONTENT:
-        return chunk_table_read_content(set, query);
+        return content_table_read(set, query);
+    case EFFECT_QUERY_FILES:
+        return content_table_list(set, query);
     case EFFECT_QUERY_BACKLOG:
         return backlog_table_read(set, query);
     case EFFECT_QUERY_SPACE: // handled in store.c

@@ -56,6 +56,7 @@ bool redo_entry_encode(const struct effect_write *write, struct buffer *out)
         buffer_add_u32(out, write->extent.pack);
         buffer_add_u32(out, write->extent.offset);
         buffer_add_u32(out, write->extent.size);
+        buffer_add_u8(out, write->is_file);
         return true;
     case EFFECT_WRITE_META:
         add_text(out, write->key);
@@ -101,6 +102,7 @@ bool redo_entry_decode(struct reader *reader, struct effect_write *ret_write)
         write.extent.pack = reader_u32(reader);
         write.extent.offset = reader_u32(reader);
         write.extent.size = reader_u32(reader);
+        write.is_file = reader_u8(reader);
         break;
     case EFFECT_WRITE_META:
         write.key = read_text(reader);

@@ -4,6 +4,7 @@
 
 #include "node/io/store/backlog_table.h"
 #include "node/io/store/chunk_table.h"
+#include "node/io/store/content_table.h"
 #include "node/io/store/decoded_record.h"
 #include "node/io/store/delivery_table.h"
 #include "node/io/store/job_records.h"
@@ -27,6 +28,7 @@ struct item {
     int64_t started_ms; // of a range: that of its first run, plus the greatest further delay of any run
     uint64_t output_bytes;
     struct bytes cause_record;
+    struct content_ref files;
 };
 
 static int64_t latest_start_ms(const struct ledger_result *result)
@@ -60,6 +62,7 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
         ret_item->root_ms = row.is.result.root.time_ms;
         ret_item->started_ms = latest_start_ms(&row.is.result);
         ret_item->output_bytes = row.is.result.output_bytes;
+        ret_item->files = row.is.result.files;
     } else {
         ret_item->count = (uint32_t)MIN_OF(row.is.skip.count, UINT32_MAX);
         ret_item->root_ms = row.is.skip.root.time_ms;
@@ -86,8 +89,9 @@ static int add_item(struct database *database, const struct decoded_record *reco
 {
     static const char sql[] =
         "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
-        ", node, root, late, output) VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, ?5, ?6, "
-        "?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20)";
+        ", node, root, late, output, files) VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, "
+        "?5, ?6, "
+        "?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20, ?21)";
     struct item item;
     item_of(record, index, &item);
     int outcome = assign_due_time(database, &item);
@@ -101,9 +105,14 @@ static int add_item(struct database *database, const struct decoded_record *reco
                    SQL_NUMBER(record->envelope.kind), item.has_run ? SQL_ID(item.run) : SQL_NULL,
                    SQL_NUMBER(item.count), SQL_NUMBER(MAX_OF(item.step_ms, 1)), SQL_NUMBER(item.status),
                    SQL_NUMBER(item.at_ms), SQL_NUMBER(run_seek_node_tag(&item.node)),
-                   SQL_NUMBER(item.root_ms), SQL_NUMBER(item.started_ms), SQL_NUMBER(item.output_bytes)));
-    if (sqlite3_changes(database->connection))
+                   SQL_NUMBER(item.root_ms), SQL_NUMBER(item.started_ms), SQL_NUMBER(item.output_bytes),
+                   item.files.size_bytes ? SQL_ID(item.files.hash) : SQL_NULL));
+    const bool is_new = !outcome && sqlite3_changes(database->connection);
+    if (is_new)
         digests_forget(&database->digests, item.series.first.job);
+    if (is_new && item.files.size_bytes)
+        outcome =
+            content_table_add_result(database, item.series.first.job, &item.files, &item.node, item.at_ms);
     const bool settles_cause =
         item.has_run ? item.status != LEDGER_OPEN && !hash_is_zero(&item.series.first.cause) : true;
     return outcome || !settles_cause ? outcome : backlog_table_settle(database, &item.series);
@@ -411,7 +420,8 @@ static int forget_job(struct database *database, const char *job)
         "DELETE FROM item WHERE job = ?1",
         "DELETE FROM cursor WHERE job = ?1",
         "DELETE FROM hold WHERE job = ?1",
-        "DELETE FROM chunk WHERE job = ?1",
+        "DELETE FROM chunk WHERE copy = 0 AND job = ?1",
+        "UPDATE content_use SET copy = NULL, is_pinned = 0 WHERE job = ?1",
         "DELETE FROM tombstone WHERE job = ?1",
         "DELETE FROM backlog WHERE job = ?1",
         "DELETE FROM pruned WHERE job = ?1",
@@ -459,8 +469,11 @@ int writer_perform(struct database *database, const struct effect_write *write)
     case EFFECT_WRITE_CHUNK:
         return chunk_table_write(database, write);
     case EFFECT_WRITE_CONTENT:
+        return content_table_reserve(database, write);
     case EFFECT_WRITE_CONTENT_COMPLETE:
-        return chunk_table_write_content(database, write);
+        return content_table_complete(database, write);
+    case EFFECT_WRITE_CONTENT_PIN:
+        return content_table_pin(database, write);
     case EFFECT_WRITE_TOMBSTONE:
         return tombstone_table_write(database, write->value);
     case EFFECT_WRITE_RETAIN:

@@ -5,6 +5,7 @@
 #include "node/io/store/salvage.h"
 
 #include "crdt/node_directory.h"
+#include "node/io/store/content_table.h"
 #include "node/io/store/decoded_record.h"
 #include "node/io/store/row_writer.h"
 
@@ -78,6 +79,20 @@ static bool matches_id(const struct signers *signers, const struct decoded_recor
     return hash_equal(&id.hash, &record->id);
 }
 
+// Notes the record's collected files again, in case that row was lost. content_table_mend() undoes it for
+// pruned items.
+static int restore_files(struct database *database, const struct decoded_record *record)
+{
+    int outcome = 0;
+    for (size_t i = 0; !outcome && record->envelope.kind == ENVELOPE_RESULT && i < record->items.count; i++) {
+        const struct ledger_result *result = &record->items.results[i];
+        if (result->files.size_bytes)
+            outcome = content_table_add_result(database, result->occurrence.job, &result->files,
+                                               &record->envelope.signer, 0);
+    }
+    return outcome;
+}
+
 // Deletes the damaged ledger records, and indexes those whose items or segments were lost. Lost cursors are
 // not derived again, because a clock jump may have undone them.
 static int verify_ledger(struct salvage *salvage, const struct signers *signers)
@@ -97,6 +112,8 @@ static int verify_ledger(struct salvage *salvage, const struct signers *signers)
             outcome = drop_row(salvage, "DELETE FROM ledger WHERE row = ?1", rows);
         else if (record->envelope.kind != ENVELOPE_CURSOR && !sqlite3_column_int(rows, 3))
             outcome = writer_index(&salvage->to, record, sqlite3_column_int64(rows, 0));
+        else
+            outcome = restore_files(&salvage->to, record);
         decoded_record_release(record);
         database_report_progress(&salvage->to);
     }
@@ -126,5 +143,7 @@ int salvage_verify(struct salvage *salvage)
     authority_log_deinit(&signers.authority);
     if (!outcome)
         outcome = database_execute(&salvage->to, drop_halves);
+    if (!outcome)
+        outcome = content_table_mend(&salvage->to);
     return outcome || !salvage->has_lost ? outcome : database_execute(&salvage->to, drop_cursors);
 }

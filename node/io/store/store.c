@@ -23,7 +23,6 @@ static const uint64_t trim_after_ms[] = {5000, 15000};
 // While other queries keep coming, scans get a fifth of the thread's time. A search consists of hundreds of
 // short queries in a row, and would otherwise wait for a scan before each.
 enum { SCAN_PAUSE_FACTOR = 4, SCAN_QUIET_MS = 250 };
-enum { PACKS_PER_BUDGET = 32 };
 
 struct store {
     struct database database; // used only by the store thread once started
@@ -91,7 +90,10 @@ int store_open(const char *path, const struct store_options *options, struct sto
     store->commit.replies = &store->replies;
     store->commit.unswept = COMMIT_SWEEP_COUNT;
     store->commit.collect_ms = UINT64_MAX;
-    pack_files_open(&commit->packs, directory, commit->budget.content_bytes / PACKS_PER_BUDGET);
+    pack_files_open(&commit->packs, directory, commit->budget.pack_bytes);
+    store->database.files = (struct database_files){
+        .budget_bytes = options->files_bytes ? options->files_bytes : commit->budget.files_bytes,
+        .spared_bytes = 2 * commit->budget.store_reserve_bytes + commit->budget.wal_bytes};
     store->database.packs = &commit->packs;
     *ret_store = store;
     return 0;

@@ -33,6 +33,7 @@ enum { STORE_GATHER_MS = 3000 };
 struct store_options {
     const char *vfs;           // SQLite VFS name, or NULL for the default; tests use a recording VFS
     uint64_t size_max_bytes;   // database size limit, or 0 for that of disk_budget.h
+    uint64_t files_bytes;      // the same for attached and collected files
     uint32_t checkpoint_pages; // WAL length that triggers a checkpoint, or 0 for the default
     uint32_t redo_log_bytes;   // size of the redo log, or 0 for the default
     void (*on_progress)(void); // called very often while store_open migrates or repairs; may be NULL

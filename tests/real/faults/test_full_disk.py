@@ -59,6 +59,31 @@ class Disk(fleet_case.FleetCase):
     def free_space(self):
         os.remove(os.path.join(self.net, "filler"))
 
+    def test_files_make_way_for_each_other_and_never_fill_the_disk(self):
+        one, path = self.node, self.fleet.path("data")
+
+        def attach(size, *command, status=fleet.DONE):
+            with open(path, "wb") as file:
+                file.write(os.urandom(size << 10))
+            return one.run(*command, *fleet.USER, "--attach", path, "--", "true", status=status)
+
+        def codes():
+            return {finding["text_code"] for finding in one.status()["findings"]}
+
+        one.stop()
+        one.start("--files-size", "1G")
+        for _ in range(4):  # each must wait until the last one is deleted
+            attach(2600, "exec")
+        attach(1500, "add", "kept", "--event", "x")
+        attach(3500, "add", "large", "--event", "x", status=fleet.FAILED)
+        one.add("out", "--event", "x", "--collect", "out", "--shell", "head -c 1200K /dev/urandom > out")
+        for _ in range(5):
+            one.run("run", "out", "--wait")
+        one.run("run", "kept", "--wait")
+        fleet.wait_until(lambda: "finding_files_dropped" in codes(), 30, "the loss is reported")
+        self.assertIn("--files-size", one.run("doctor", status=None).stdout)
+        self.assertNotIn("disk is full", one.log_text())
+
     def test_full_disk_refuses_new_work_but_allows_stopping_jobs(self):
         for name in ("one", "two", "three"):
             self.node.add(name, "--every", "30d", "--", "true")

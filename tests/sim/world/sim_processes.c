@@ -239,6 +239,7 @@ static void end(struct sim_runner *runner, struct sim_run *run)
                                 .status = run->end_status,
                                 .exit_code = run->end_exit,
                                 .signal = run->end_signal,
+                                .files = runner->collected,
                                 .frozen_ms = run->frozen_ms};
     if (ledger_status_is(run->end_status, LEDGER_IS_COMMAND_FAILURE) ||
         (run->end_status == LEDGER_OK && run->is_judged))

@@ -102,6 +102,7 @@ struct sim_runner {
     uint64_t gap_ms, gap_end_ns; // length and end of the last long pause
     uint64_t synced_ms;          // true time up to which the journal is durable
     bool is_dirty;
+    struct content_ref collected; // by the runs that end from now on
     int32_t pid;
     struct sim_transit *held_first, *held_last; // owned; frames that arrived while stopped
     struct sim_run **runs;                      // owned; all runs since the simulation started

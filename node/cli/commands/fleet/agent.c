@@ -22,10 +22,10 @@ enum { NUMBER_SIZE = 24, KEEP_RUNS_MAX = 100000, KEEP_MS_MIN = 3600 * 1000 };
 
 struct args {
     // Command line for the network process: each option is followed by its value.
-    const char *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + AUTH_NAME_COUNT_MAX + 8)];
+    const char *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + AUTH_NAME_COUNT_MAX + 9)];
     size_t count;
     char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_SIZE + RESOURCES_TEXT_SIZE];
-    char store_bytes[NUMBER_SIZE], keep_ms[NUMBER_SIZE], keep_runs[NUMBER_SIZE];
+    char store_bytes[NUMBER_SIZE], files_bytes[NUMBER_SIZE], keep_ms[NUMBER_SIZE], keep_runs[NUMBER_SIZE];
 };
 
 static void add_option(struct args *args, const char *option, const char *value)
@@ -146,16 +146,21 @@ static int add_storage(const struct command_line *line, struct args *args)
 {
     const char *size = command_line_find(line, "store-size"), *age = command_line_find(line, "keep-for");
     const uint64_t size_bytes = size ? resources_parse_size(size, 1024, UINT64_C(64) << 30) : 0;
+    const char *files = command_line_find(line, "files-size");
+    const uint64_t files_bytes = files ? resources_parse_size(files, 1024, UINT64_C(1) << 50) : 0;
     uint64_t keep_ms = 0;
     uint32_t keep_runs = 0;
     if (size && size_bytes < DISK_BUDGET_DATABASE_MIN_BYTES)
         return print_usage("--store-size %.40s: expected a size from 256K to 64G, like 20M", size);
+    if (files && !files_bytes)
+        return print_usage("--files-size %.40s: expected a size, like 500M or 20G", files);
     RETURN_IF_ERROR(option_duration(line, "keep-for", &keep_ms));
     if (age && keep_ms < KEEP_MS_MIN)
         return print_usage(
             "--keep-for %.40s: must be at least 1h, because a failover needs the recent history", age);
     RETURN_IF_ERROR(option_count(line, "keep-runs", KEEP_RUNS_MAX, &keep_runs));
     add_number(args, "--store-bytes", size_bytes, args->store_bytes);
+    add_number(args, "--files-bytes", files_bytes, args->files_bytes);
     add_number(args, "--keep-ms", keep_ms, args->keep_ms);
     add_number(args, "--keep-runs", keep_runs, args->keep_runs);
     return COMMAND_DONE;

@@ -291,6 +291,9 @@ static void print_summary(struct backup *backup)
     }
     print_notice("backed up fleet %s: %s", backup->session.trust.log.genesis.name,
                  inventory_print(&backup->inventory).text);
+    if (backup->inventory.attaching)
+        print_notice("the files attached to %s are not backed up: keep their originals",
+                     print_count(backup->inventory.attaching, "job").text);
     print_key_notes(backup);
 }
 

@@ -152,7 +152,7 @@ static bool has_left(const char *directory)
     return is_left;
 }
 
-static int notify_fleet(struct client *client, bool is_erased)
+static int notify_fleet(struct client *client, bool is_erased, bool is_forced)
 {
     int error = agent_dir_request_leave(client->directory);
     if (error)
@@ -160,8 +160,9 @@ static int notify_fleet(struct client *client, bool is_erased)
                              strerror(-error));
     client->awaited =
         "other nodes to copy this node's records; once they are notified, Ctrl-C does not cancel";
-    if (client_execute(client, &(struct control_request){.kind = CONTROL_LEAVE, .erase = is_erased}) !=
-        COMMAND_DONE)
+    if (client_execute(client, &(struct control_request){.kind = CONTROL_LEAVE,
+                                                         .erase = is_erased,
+                                                         .local = is_forced}) != COMMAND_DONE)
         agent_dir_cancel_leave(client->directory);
     return client_end(client);
 }
@@ -191,7 +192,7 @@ static int leave(const struct command_line *line, const char *directory, bool is
     if (!had_left) {
         RETURN_IF_ERROR(client_open(line, &client));
         const bool was_voter = is_voter(&client);
-        RETURN_IF_ERROR(notify_fleet(&client, is_erased));
+        RETURN_IF_ERROR(notify_fleet(&client, is_erased, command_line_has(line, "force")));
         if (was_voter)
             print_notice("this node was a voter for at-most-once jobs, and no node inherits its vote; "
                          "`katydid voters` on another node shows how to replace it");

@@ -407,6 +407,10 @@ static void print_screen(const struct restoring *restoring, json_t *missing, con
                    KEYSTORE_OPERATOR_FILE);
     if (restoring->inventory.secrets)
         print_line("secrets    not sealed to this node yet; once the agent runs: katydid secret sync");
+    if (restoring->inventory.attaching)
+        print_line(
+            "files      a backup holds none; unless a node that has them rejoins, attach those of %s again",
+            print_count(restoring->inventory.attaching, "job").text);
     if (voter_list_current(&restoring->session.trust.log).count)
         print_line("voters     a backup holds no votes, so this node is no voter; once the agent runs: "
                    "katydid voters");

@@ -40,6 +40,11 @@ static int fetch(struct sim_node *node)
     return await(node);
 }
 
+static void on_cut(void *contents, struct bytes chunk)
+{
+    content_put_chunk(contents, &request, chunk);
+}
+
 // Uploads the noise on the first node, and then defines a job with it.
 static void attach(struct sim *sim, const char *job)
 {
@@ -48,10 +53,12 @@ static void attach(struct sim *sim, const char *job)
         .name = name_short_job(job), .waits = &EVENT, .workers = DEFINITION_WORKERS_YES};
     scenario_define(sim->nodes[0], &definition);
     sim_run(sim, SECONDS(20));
-    request = (struct content_request){.job = job,
-                                       .ref = content_put(contents_of(sim->nodes[0]),
-                                                          jobs_find(&sim->nodes[0]->core->jobs, job),
-                                                          bytes_of(noise, sizeof noise))};
+    struct content_builder builder = {.on_chunk = on_cut, .context = contents_of(sim->nodes[0])};
+    const struct content_ref ref = content_ref_of(bytes_of(noise, sizeof noise));
+    request = (struct content_request){.job = job, .ref = ref, .whole = ref.hash};
+    content_state_write(builder.context, EFFECT_WRITE_CONTENT, &request);
+    content_builder_add(&builder, bytes_of(noise, sizeof noise));
+    content_builder_finish(&builder);
     assert_int_equal(fetch(sim->nodes[0]), CONTENT_FOUND);
     definition.files.attached = request.ref;
     scenario_define(sim->nodes[0], &definition);

@@ -1,0 +1,301 @@
+#include "node/io/store/content_table.h"
+
+#include <stdio.h>
+
+#include "node/io/store/pack_files.h"
+#include "node/os/disk_budget.h"
+
+static_assert(EFFECT_CONTENT_RESERVED == 1 && EFFECT_CONTENT_COMPLETE == 2 && LEDGER_LOST == 5,
+              "the SQL hard-codes these");
+
+// ?1 job, ?2 hash, ?3 size, ?4 owner, ?5 account, ?6 time, ?7 hashes in use, ?8 copy, ?9 cost
+#define VALUES_OF(write, copy)                                                                               \
+    SQL_VALUES(SQL_TEXT((write)->job), SQL_ID((write)->content), SQL_NUMBER((write)->size_bytes),            \
+               node_id_is_zero(&(write)->signer) ? SQL_NULL : SQL_ID((write)->signer),                       \
+               SQL_NODE((write)->account), SQL_NUMBER((write)->after_ms), SQL_BYTES((write)->value),         \
+               SQL_NUMBER(copy), SQL_NUMBER(cost_of(write)))
+#define THIS_USE  " job = ?1 AND hash = ?2 "
+#define THIS_COPY " (SELECT copy FROM content_use WHERE" THIS_USE ") "
+#define ADD_USE   "INSERT OR IGNORE INTO content_use (job, hash, size) SELECT ?1, ?2, ?3 WHERE ?3"
+#define SET_OWNER                                                                                            \
+    "UPDATE content SET owner = ?4, account = ?5 WHERE row =" THIS_COPY                                      \
+    "AND ?4 IS NOT NULL AND (owner IS NOT ?4 OR account <> ?5)"
+#define RUN_ALL(database, values, ...) run_all(database, values, (const char *const[]){__VA_ARGS__, NULL})
+
+static int run_all(struct database *database, const struct sql_value *values, const char *const *statements)
+{
+    int outcome = 0;
+    while (!outcome && *statements)
+        outcome = database_run(database, *statements++, values);
+    return outcome;
+}
+
+static int64_t cost_of(const struct effect_write *write)
+{
+    return (int64_t)MIN_OF(write->size_bytes, CONTENT_SIZE_MAX) + CONTENT_TABLE_ROW_BYTES;
+}
+
+// --- making space ---
+
+// Collected files with a `dropped_ms` are reported, and are not fetched again.
+static int drop(struct database *database, int64_t copy, int64_t dropped_ms)
+{
+    database->files.has_garbage = true;
+    return RUN_ALL(
+        database, SQL_VALUES(SQL_NUMBER(copy), SQL_NUMBER(dropped_ms)),
+        "UPDATE content_use SET copy = NULL, is_complete = 0, dropped = nullif(?2, 0) WHERE copy = ?1",
+        "UPDATE content SET state = 0, cost = 0, owner = NULL WHERE row = ?1");
+}
+
+// Walks the (row, cost) of `sql` until `*bytes` are covered, and subtracts the costs. Drops the copies unless
+// it `is_trial`.
+static int displace(struct database *database, const char *sql, const struct effect_write *write,
+                    bool is_trial, int64_t *bytes)
+{
+    int outcome = 0;
+    sqlite3_stmt *row = database_prepare(database, sql, VALUES_OF(write, 0));
+    while (!outcome && *bytes > 0 && database_next(database, row, &outcome)) {
+        *bytes -= sqlite3_column_int64(row, 1);
+        if (!is_trial)
+            outcome = drop(database, sqlite3_column_int64(row, 0), write->after_ms);
+    }
+    sqlite3_reset(row);
+    return outcome;
+}
+
+struct shortage { // in bytes; 0 or less if there is none
+    int64_t budget, share, disk;
+};
+
+// The disk must hold the content twice, because it is unpacked too. It must also hold the transfers in
+// progress, and the database once more, or the history would be cut (commit_batches.c).
+static int measure(struct database *database, const struct effect_write *write, struct shortage *ret)
+{
+    static const char sql[] = "SELECT total(held), total(needed << (account = ?5)), (SELECT total(cost) FROM "
+                              "content WHERE state < 2 AND instr(?7, hash)) FROM content_share";
+    const struct database_files *files = &database->files;
+    const int64_t cost = cost_of(write),
+                  limit = files->budget_bytes ? (int64_t)files->budget_bytes : INT64_MAX;
+    const int64_t free_bytes =
+        database->packs ? (int64_t)disk_budget_free_bytes(database->packs->directory) : INT64_MAX;
+    int64_t pages = 0;
+    int outcome = database_number(database, "PRAGMA page_count", NULL, &pages);
+    sqlite3_stmt *row = database_prepare(database, sql, VALUES_OF(write, 0));
+    while (!outcome && database_next(database, row, &outcome))
+        *ret = (struct shortage){
+            .budget = sqlite3_column_int64(row, 0) + cost - limit,
+            .share = node_id_is_zero(&write->account) ? 0 : (sqlite3_column_int64(row, 1) - limit) / 2 + cost,
+            .disk = sqlite3_column_int64(row, 2) + 2 * cost + pages * DATABASE_PAGE_SIZE +
+                    (int64_t)files->spared_bytes - free_bytes};
+    return outcome;
+}
+
+// Drops nothing unless that is enough. How much of the disk it frees is known only afterwards, so the
+// reservation is then deferred.
+static int make_space(struct database *database, const struct effect_write *write, bool *ret_fits)
+{
+    // An upload has 10 s to be named by a definition or result.
+    static const char cached[] =
+        "SELECT row, cost FROM content WHERE need = 0 AND state > 0 AND NOT instr(?7, hash) AND (owner IS "
+        "NOT NULL OR state = 1 OR abs(?6 - used) > 10000) ORDER BY used";
+    static const char own[] = "SELECT row, cost FROM content WHERE need = 1 AND account = ?5 AND ?5 <> x'' "
+                              "AND NOT instr(?7, hash) ORDER BY used";
+    struct database_files *files = &database->files;
+    struct shortage lack = {0};
+    int outcome = measure(database, write, &lack);
+    bool is_possible = lack.disk <= 0 || !files->has_garbage;
+    for (int pass = 0; pass < 2 && is_possible && !outcome; pass++) {
+        const int64_t share = MAX_OF(lack.share, INT64_C(0));
+        int64_t bytes = MAX_OF(lack.budget, lack.disk) - share;
+        outcome = displace(database, cached, write, pass == 0, &bytes);
+        bytes = MAX_OF(bytes, INT64_C(0)) + share;
+        outcome = outcome ? outcome : displace(database, own, write, pass == 0, &bytes);
+        is_possible = bytes <= 0;
+    }
+    files->has_deferred = files->has_garbage && (files->has_deferred || lack.disk > 0);
+    *ret_fits = is_possible && lack.disk <= 0;
+    return outcome;
+}
+
+// ?3 is the age. The time of a clock that ran ahead counts as old too.
+static const char EXPIRED[] =
+    "SELECT row, 1 FROM content WHERE need = 0 AND state > 0 AND abs(?6 - used) > ?3";
+
+static struct effect_write expiry_at(const struct database *database, int64_t wall_ms)
+{
+    const bool is_full =
+        database->packs && disk_budget_free_bytes(database->packs->directory) < database->files.spared_bytes;
+    return (struct effect_write){
+        .job = "", .size_bytes = is_full ? 60 * 1000 : CONTENT_TABLE_CACHE_MS, .after_ms = wall_ms};
+}
+
+int content_table_review(struct database *database, int64_t wall_ms)
+{
+    const struct effect_write expiry = expiry_at(database, wall_ms);
+    int64_t count = 1;
+    const int outcome = displace(database, EXPIRED, &expiry, true, &count);
+    database->files.has_garbage |= !count;
+    return outcome;
+}
+
+int content_table_expire(struct database *database, int64_t wall_ms)
+{
+    const struct effect_write expiry = expiry_at(database, wall_ms);
+    return displace(database, EXPIRED, &expiry, false, &(int64_t){BOUND(64, 1)});
+}
+
+// --- writes ---
+
+// Content that is needed and complete causes no write, because each run reserves its files.
+int content_table_reserve(struct database *database, const struct effect_write *write)
+{
+    static const char find[] = "SELECT row FROM content WHERE size = ?3 AND (row =" THIS_COPY
+                               "OR hash = ?2 AND owner = ?4) ORDER BY state DESC, row =" THIS_COPY "DESC";
+    static const char link[] =
+        "UPDATE content_use SET copy = ?8, size = ?3, dropped = NULL, is_complete = (SELECT state = 2 FROM "
+        "content WHERE row = ?8) WHERE" THIS_USE "AND copy IS NOT ?8 AND NOT is_complete";
+    static const char charge[] =
+        "UPDATE content SET state = max(state, 1), cost = ?9, used = ?6 WHERE row = ?8 AND (state = 0 OR "
+        "need = 0 AND abs(?6 - used) > iif(owner IS NULL, 1000, 3600000))";
+    int64_t copy = 0;
+    bool fits = false;
+    int outcome = database_number(database, find, VALUES_OF(write, 0), &copy);
+    if (!outcome && !copy)
+        outcome = make_space(database, write, &fits);
+    if (!outcome && fits) {
+        outcome = database_run(database, "INSERT INTO content (hash, size, account) VALUES (?2, ?3, ?5)",
+                               VALUES_OF(write, 0));
+        copy = sqlite3_last_insert_rowid(database->connection);
+    }
+    return outcome || !copy ? outcome
+                            : RUN_ALL(database, VALUES_OF(write, copy), ADD_USE, link, charge, SET_OWNER);
+}
+
+int content_table_complete(struct database *database, const struct effect_write *write)
+{
+    static const char seal[] = "UPDATE content SET state = 2, used = ?6, chunks = (SELECT count(*) FROM "
+                               "chunk WHERE copy = content.row) WHERE row =" THIS_COPY;
+    return RUN_ALL(database, VALUES_OF(write, 0), seal,
+                   "UPDATE content_use SET is_complete = 1 WHERE copy =" THIS_COPY);
+}
+
+#define OTHER_PINS " content_use INDEXED BY use_pinned WHERE is_pinned AND job = ?1 AND hash <> ?2"
+
+int content_table_pin(struct database *database, const struct effect_write *write)
+{
+    static const char age[] = "UPDATE content SET used = ?6 WHERE row IN (SELECT copy FROM" OTHER_PINS ")";
+    static const char unpin[] =
+        "UPDATE content_use SET is_pinned = 0 WHERE row IN (SELECT row FROM" OTHER_PINS ")";
+    static const char pin[] = "UPDATE content_use SET is_pinned = 1 WHERE" THIS_USE "AND NOT is_pinned";
+    return RUN_ALL(database, VALUES_OF(write, 0), age, unpin, ADD_USE, pin, SET_OWNER);
+}
+
+int content_table_add_result(struct database *database, const char *job, const struct content_ref *files,
+                             const struct node_id *executor, int64_t at_ms)
+{
+    static const char name[] = "UPDATE content_use SET executor = ?4, dropped = NULL WHERE" THIS_USE;
+    static const char touch[] = "UPDATE content SET used = max(used, ?6) WHERE row =" THIS_COPY;
+    const struct effect_write write = {.job = job,
+                                       .content = files->hash,
+                                       .size_bytes = files->size_bytes,
+                                       .signer = *executor,
+                                       .after_ms = at_ms};
+    return RUN_ALL(database, VALUES_OF(&write, 0), ADD_USE, name, touch);
+}
+
+int content_table_admit(struct database *database, const struct effect_write *write, bool *ret_is_admitted)
+{
+    static const char sql[] = "SELECT copy FROM content_use WHERE" THIS_USE "AND NOT (?8 AND is_complete)";
+    const bool is_full =
+        disk_budget_free_bytes(database->packs->directory) < database->files.spared_bytes + write->value.size;
+    int64_t copy = 0;
+    const int outcome = database_number(database, sql, VALUES_OF(write, is_full), &copy);
+    *ret_is_admitted = copy && !is_full;
+    return copy && is_full ? drop(database, copy, 0) : outcome;
+}
+
+// A copy that may lack a chunk is dropped, because a piece's manifest vouches for its chunks. The core pins
+// again at its start.
+int content_table_mend(struct database *database)
+{
+    return database_execute(
+        database, "UPDATE content SET state = 0, cost = 0, owner = NULL"
+                  " WHERE chunks IS NOT (SELECT count(*) FROM chunk WHERE copy = content.row);"
+                  "DELETE FROM chunk WHERE copy > 0 AND copy NOT IN (SELECT row FROM content);"
+                  "UPDATE content SET need = 0;"
+                  "UPDATE content_use SET (copy, is_complete) ="
+                  " (SELECT max(c.row), count(*) FROM content c WHERE c.row = copy AND state = 2),"
+                  " executor = (SELECT executor FROM item i WHERE files = hash AND i.job = content_use.job);"
+                  "DELETE FROM content_share;"
+                  "INSERT INTO content_share SELECT account, sum(cost), sum(iif(need, cost, 0)) FROM content"
+                  " WHERE cost GROUP BY account");
+}
+
+// --- queries ---
+
+static int emit(struct result_set *set, struct bytes list)
+{
+    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
+    return 0;
+}
+
+int content_table_read(struct result_set *set, const struct effect_query *query)
+{
+    CLEANUP(buffer_deinit) struct buffer list = {0};
+    int64_t number = set->database->files.has_deferred ? EFFECT_CONTENT_DEFERRED : EFFECT_CONTENT_ABSENT;
+    int outcome = database_number(set->database, "SELECT state FROM content WHERE row =" THIS_COPY,
+                                  SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause)), &number);
+    buffer_add_u8(&list, (uint8_t)number);
+    for (struct reader ids = reader_of(query->ids); !outcome && ids.rest.size;) {
+        const struct bytes hash = reader_bytes(&ids, HASH_SIZE);
+        outcome =
+            database_number(set->database, "SELECT count(*) FROM chunk WHERE hash = ?3 AND copy =" THIS_COPY,
+                            SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause), SQL_BYTES(hash)), &number);
+        buffer_add_u8(&list, (uint8_t)number);
+    }
+    return outcome ? outcome : emit(set, buffer_view(&list));
+}
+
+static void read_name(sqlite3_stmt *row, int column, char ret[NAME_JOB_SIZE])
+{
+    const char *name = (const char *)sqlite3_column_text(row, column);
+    snprintf(ret, NAME_JOB_SIZE, "%s", name ? name : "");
+}
+
+#define SELECT_FILES "SELECT row, job, hash, size, executor FROM content_use "
+
+int content_table_list(struct result_set *set, const struct effect_query *query)
+{
+    static const char summary[] = "SELECT (SELECT is_complete FROM content_use WHERE" THIS_USE "), * FROM "
+                                  "(SELECT total(target = x''), count(DISTINCT nullif(target, x'')) FROM "
+                                  "item WHERE cause = ?3 AND +job = ?1 AND status NOT IN (0, 5)), "
+                                  "(SELECT max(dropped), job FROM content_use WHERE dropped IS NOT NULL)";
+    static const char missing[] =
+        SELECT_FILES "INDEXED BY use_missing WHERE job = ?1 AND NOT is_complete AND dropped IS NULL AND "
+                     "executor IS NOT NULL AND row > ?4 ORDER BY row LIMIT ?5";
+    static const char held[] = SELECT_FILES
+        "WHERE is_complete AND (is_pinned OR executor IS NOT NULL) AND row > ?4 ORDER BY row LIMIT ?5";
+    struct effect_files files = {0};
+    const struct sql_value *values =
+        SQL_VALUES(SQL_TEXT(query->job), SQL_BYTES(query->ids), SQL_HASH(query->cause),
+                   SQL_NUMBER(query->since_ms), SQL_NUMBER(COUNT_OF(files.items)));
+    int outcome = 0;
+    sqlite3_stmt *row = database_prepare(set->database, summary, values);
+    while (database_next(set->database, row, &outcome)) {
+        files.is_complete = sqlite3_column_int(row, 0);
+        files.run_count = (uint32_t)sqlite3_column_int(row, 1);
+        files.task_count = (uint32_t)sqlite3_column_int(row, 2);
+        files.dropped_ms = sqlite3_column_int64(row, 3);
+        read_name(row, 4, files.dropped_job);
+    }
+    row = database_prepare(set->database, query->job[0] ? missing : held, values);
+    while (!outcome && database_next(set->database, row, &outcome)) {
+        struct effect_file *file = &files.items[files.count++];
+        file->row = sqlite3_column_int64(row, 0);
+        read_name(row, 1, file->job);
+        database_column_id(row, 2, &file->ref.hash, HASH_SIZE);
+        file->ref.size_bytes = (uint64_t)sqlite3_column_int64(row, 3);
+        database_column_id(row, 4, &file->executor, NODE_ID_SIZE);
+    }
+    return outcome ? outcome : emit(set, bytes_of(&files, sizeof files));
+}

@@ -1,0 +1,237 @@
+// scenario_kept_files.c - which of five peers and two workers keep attached and collected files.
+#include "node/core/core_state.h"
+#include "proto/record/transient_job.h"
+#include "tests/sim/world/scenario.h"
+
+#include <stdio.h>
+
+enum { PEER_COUNT = 5, NODE_COUNT = 7, SIZE = 4096 };
+
+static const struct definition_trigger EVENT = {.kind = DEFINITION_EVENT, .name = "main/never"};
+static const struct label EDGE = {"site", "edge"};
+static const struct sim_job JOB = {
+    .name = "a", .waits = &EVENT, .where = {&EDGE, 1}, .workers = DEFINITION_WORKERS_YES};
+
+// The job runs on the first worker.
+static struct sim *begin(void)
+{
+    struct sim *sim =
+        scenario_begin_with_workers(1, PEER_COUNT, NODE_COUNT - PEER_COUNT, "2026-09-22 10:00:00");
+    scenario_relabel(sim->nodes[0], sim->nodes[5], true, EDGE);
+    sim_run(sim, MINUTES(1));
+    return sim;
+}
+
+static uint32_t request(struct sim_node *node, struct control_request request)
+{
+    struct sim_answer *answer = sim_client_send(node->sim, node, &request);
+    for (int i = 0; i < 900 && !answer->is_done; i++)
+        sim_run(node->sim, 100);
+    assert_true(answer->is_done);
+    const uint32_t status = answer->exit_status;
+    sim_client_hang_up(node->sim, answer);
+    return status;
+}
+
+static struct content_ref upload(struct sim_node *node, const char *name, uint8_t number)
+{
+    const uint8_t data[SIZE] = {number};
+    char job[NAME_JOB_SIZE];
+    name_join_job("main", name, job);
+    const struct content_ref ref = content_ref_of(bytes_of(data, SIZE));
+    const struct content_request wanted = {.job = job, .ref = ref, .whole = ref.hash};
+    content_state_write(&node->core->ledger.contents, EFFECT_WRITE_CONTENT, &wanted);
+    content_put_chunk(&node->core->ledger.contents, &wanted, bytes_of(data, SIZE));
+    assert_int_equal(request(node, (struct control_request){.kind = CONTROL_CONTENT,
+                                                            .action = CONTROL_CONTENT_FETCH,
+                                                            .job = job,
+                                                            .content = ref}),
+                     0);
+    return ref;
+}
+
+// Returns a bit for each node that is up and has `count` complete copies with this need (content_table.h).
+static unsigned holders(struct sim *sim, int need, int64_t count)
+{
+    unsigned bits = 0;
+    for (size_t i = 0; i < NODE_COUNT; i++) {
+        int64_t found = 0;
+        assert_int_equal(database_number(&sim->nodes[i]->disk.database,
+                                         "SELECT count(*) FROM content WHERE state = 2 AND need = ?1",
+                                         SQL_VALUES(SQL_NUMBER(need)), &found),
+                         0);
+        bits |= (unsigned)(sim->nodes[i]->core && found == count) << i;
+    }
+    return bits;
+}
+
+static unsigned replicas(struct sim *sim)
+{
+    unsigned bits = 0;
+    for (size_t i = 0; i < PEER_COUNT; i++) {
+        struct core *core = sim->nodes[i]->core;
+        bits |= (unsigned)(core && owner_is_replica(&core->jobs, core->jobs.items[0])) << i;
+    }
+    assert_int_equal(__builtin_popcount(bits), OWNER_REPLICA_COUNT);
+    return bits;
+}
+
+static struct sim_node *first_of(struct sim *sim, unsigned bits)
+{
+    return sim->nodes[__builtin_ctz(bits)];
+}
+
+static void clear_if_found(const struct control_reply *reply, void *code)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++)
+        if (reason_code(reply->is.status.findings[i].text) == *(enum reason_code *)code)
+            *(enum reason_code *)code = REASON_NONE;
+}
+
+static bool reports(struct sim_node *node, enum reason_code code)
+{
+    scenario_request(node, &(struct control_request){.kind = CONTROL_STATUS}, clear_if_found, &code);
+    return code == REASON_NONE;
+}
+
+static void attachments_follow_replicas_labels_and_edits(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    struct sim_job job = JOB;
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(10));
+    struct sim_node *origin = first_of(sim, ~replicas(sim));
+    assert_null(origin->core->ledger.contents.keeper);
+    job.files.attached = upload(origin, "a", 1);
+    scenario_define(origin, &job);
+    sim_run(sim, SECONDS(15));
+    assert_int_equal(holders(sim, 2, 1), replicas(sim) | 1 << 5);
+    assert_ptr_equal(first_of(sim, holders(sim, 0, 1)), origin);
+
+    sim_node_power_cut(first_of(sim, replicas(sim)));
+    scenario_relabel(origin, sim->nodes[6], true, EDGE);
+    scenario_relabel(origin, sim->nodes[5], true, (struct label){"site", "other"});
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(holders(sim, 2, 1), replicas(sim) | 1 << 6);
+
+    sim_node_power_cut(sim->nodes[6]);
+    job.files.attached = upload(origin, "a", 2);
+    scenario_define(origin, &job);
+    sim_node_switch_on(sim->nodes[6]);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(holders(sim, 2, 1) & holders(sim, 0, 1), replicas(sim) | 1 << 6);
+    scenario_delete(origin, "a");
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(holders(sim, 2, 1), 0);
+    scenario_end(sim);
+}
+
+static void any_peer_reports_what_a_node_cannot_get(void **state)
+{
+    (void)state;
+    struct sim *sim = begin();
+    struct sim_job job = JOB;
+    job.files.attached = upload(sim->nodes[0], "a", 1);
+    sim_node_power_cut(sim->nodes[0]);
+    sim->nodes[5]->disk.database.files.budget_bytes = SIZE;
+    scenario_define(sim->nodes[1], &job);
+    sim_run(sim, MINUTES(3));
+    struct sim_node *other = first_of(sim, ~replicas(sim) & ~1U);
+    assert_true(reports(other, REASON_FINDING_FILES_NO_SPACE) &&
+                reports(other, REASON_FINDING_FILES_UNAVAILABLE));
+    sim_node_switch_on(sim->nodes[0]);
+    sim_run(sim, MINUTES(1));
+    assert_false(reports(other, REASON_FINDING_FILES_UNAVAILABLE));
+    assert_int_equal(
+        database_execute(&scenario_owner(sim, "a")->disk.database, "UPDATE chunk SET data = x'00'"), 0);
+    sim->nodes[5]->disk.database.files.budget_bytes = 0;
+    sim_run(sim, MINUTES(6));
+    assert_true(!reports(other, REASON_FINDING_FILES_NO_SPACE) &&
+                reports(other, REASON_FINDING_FILES_DAMAGED));
+    scenario_end(sim);
+}
+
+static void a_command_is_kept_until_its_last_node_has_run_it(void **state)
+{
+    (void)state;
+    for (int is_rolling = 0; is_rolling < 2; is_rolling++) {
+        struct sim *sim = begin();
+        char name[NAME_SIZE];
+        transient_name(TRANSIENT_EXEC, 1, sim_wall_ms(sim) + (int64_t)HOURS(9), name);
+        sim_node_power_cut(sim->nodes[6]);
+        sim_run(sim, MINUTES(2));
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = name,
+                                                         .spread = is_rolling ? DEFINITION_SPREAD_ONE
+                                                                              : DEFINITION_SPREAD_ALL,
+                                                         .parts.kind = is_rolling ? SPREAD_ROLLING : 0,
+                                                         .workers = DEFINITION_WORKERS_YES,
+                                                         .files.attached = upload(sim->nodes[0], name, 1)});
+        scenario_run_now(sim->nodes[0], name);
+        sim_run(sim, MINUTES(3));
+        assert_int_equal(holders(sim, 2, 1), replicas(sim));
+        sim_node_switch_on(sim->nodes[6]);
+        sim_run(sim, MINUTES(3));
+        assert_int_equal(scenario_starts(sim, name), NODE_COUNT);
+        assert_int_equal(holders(sim, 2, 1), 0);
+        scenario_end(sim);
+    }
+}
+
+static void collect(struct sim *sim, uint8_t number)
+{
+    sim->nodes[5]->runner.collected = upload(sim->nodes[5], "a", number);
+    scenario_run_now(sim->nodes[0], "a");
+    sim_run(sim, SECONDS(5));
+}
+
+static void limit_peers(struct sim *sim, uint64_t budget_bytes)
+{
+    for (size_t i = 0; i < PEER_COUNT; i++)
+        sim->nodes[i]->disk.database.files.budget_bytes = budget_bytes;
+}
+
+static void collected_files_reach_the_replicas_before_their_node_leaves(void **state)
+{
+    (void)state;
+    enum { COUNT = 20 };
+    struct sim *sim = begin();
+    struct sim_job job = JOB;
+    job.files = (struct definition_files){.collect = (const char *[]){"out"}, .collect_count = 1};
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(10));
+    collect(sim, 0);
+    assert_int_equal(holders(sim, 1, 1), replicas(sim) | 1 << 5);
+    limit_peers(sim, 1);
+    for (unsigned i = 1; i < COUNT; i++)
+        collect(sim, (uint8_t)i);
+    assert_int_equal(request(sim->nodes[5], (struct control_request){.kind = CONTROL_LEAVE}), 1);
+
+    sim_node_power_cut(sim->nodes[5]);
+    limit_peers(sim, 0);
+    struct sim_node *replica = first_of(sim, replicas(sim));
+    sim_node_power_cut(replica);
+    sim_node_switch_on(replica);
+    sim_run(sim, MINUTES(15));
+    sim_node_switch_on(sim->nodes[5]);
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(holders(sim, 1, COUNT), replicas(sim) | 1 << 5);
+
+    limit_peers(sim, COUNT * (uint64_t)SIZE);
+    collect(sim, COUNT);
+    sim_run(sim, MINUTES(1));
+    assert_true(reports(first_of(sim, ~replicas(sim)), REASON_FINDING_FILES_DROPPED));
+    assert_int_equal(request(replica, (struct control_request){.kind = CONTROL_LEAVE}), 0);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(attachments_follow_replicas_labels_and_edits),
+        cmocka_unit_test(any_peer_reports_what_a_node_cannot_get),
+        cmocka_unit_test(a_command_is_kept_until_its_last_node_has_run_it),
+        cmocka_unit_test(collected_files_reach_the_replicas_before_their_node_leaves),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

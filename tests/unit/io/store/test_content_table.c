@@ -1,0 +1,214 @@
+// test_content_table.c - the budget for files on a real disk: what stays, what is displaced, and repairs.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "node/io/store/content_table.h"
+#include "node/os/clock.h"
+#include "tests/unit/support/store/support_store.h"
+
+enum { SIZE = 8192, ROOM_COUNT = 8 };
+
+static struct support_store *const fixture = &support_store_fixture;
+static int64_t now_ms;
+
+static void reopen(void)
+{
+    support_store_close(fixture);
+    support_store_open(fixture);
+}
+
+static int set_up(void **state)
+{
+    support_store_set_up(state);
+    fixture->options.files_bytes = ROOM_COUNT * (uint64_t)(SIZE + CONTENT_TABLE_ROW_BYTES);
+    now_ms = clock_wall_ms();
+    reopen();
+    return 0;
+}
+
+static void ask(struct effect_query query, void *out, size_t size)
+{
+    struct event event;
+    query.query = 1;
+    store_query(fixture->store, &query);
+    store_flush(fixture->store);
+    do {
+        support_store_wait(fixture, &event);
+        if (event.kind == EVENT_ROW && event.is.row.query == 1 && event.is.row.row.is.list.size)
+            memcpy(out, event.is.row.row.is.list.data, size);
+    } while (event.kind != EVENT_ROWS_DONE || event.is.rows_done.query != 1);
+    assert_false(event.is.rows_done.failed);
+}
+
+static bool has(const char *job, uint8_t number)
+{
+    uint8_t state = 0, first = 0;
+    ask((struct effect_query){.kind = EFFECT_QUERY_CONTENT, .job = job, .cause = {{number}}}, &state, 1);
+    ask((struct effect_query){.kind = EFFECT_QUERY_CHUNK, .job = job, .cause = {{number}}}, &first, 1);
+    assert_int_equal(first, state == EFFECT_CONTENT_COMPLETE ? number : 0);
+    return first;
+}
+
+static struct effect_files missing(const char *job)
+{
+    struct effect_files files = {0};
+    ask((struct effect_query){.kind = EFFECT_QUERY_FILES, .job = job}, &files, sizeof files);
+    return files;
+}
+
+// Content of one chunk, which is a minute newer than the last.
+static struct effect_write file(const char *job, uint8_t number, uint8_t account)
+{
+    return (struct effect_write){.class = EFFECT_WRITE_MUST,
+                                 .job = job,
+                                 .content = {{number}},
+                                 .record = {{number}},
+                                 .size_bytes = number ? SIZE : 0,
+                                 .account = {{account}},
+                                 .after_ms = now_ms += 60000,
+                                 .is_file = true};
+}
+
+static void submit(struct effect_write write, enum effect_write_kind kind)
+{
+    write.kind = kind;
+    support_store_write(fixture, &write);
+}
+
+static bool put(struct effect_write write)
+{
+    const uint8_t data[SIZE] = {write.content.b[0]};
+    submit(write, EFFECT_WRITE_CONTENT);
+    write.value = bytes_of(data, sizeof data);
+    submit(write, EFFECT_WRITE_CHUNK);
+    submit(write, EFFECT_WRITE_CONTENT_COMPLETE);
+    return has(write.job, data[0]);
+}
+
+static void add_result(const char *name, uint8_t number)
+{
+    const struct ledger_occurrence due = support_due(name, SUPPORT_WALL_MS + number * INT64_C(1000));
+    struct ledger_result result = support_result(&due, LEDGER_OK);
+    result.files = (struct content_ref){{{number}}, SIZE};
+    support_store_result(fixture, &result);
+}
+
+static void await_pack_bytes(uint64_t size_bytes)
+{
+    for (int i = 0; i < 6000 && support_store_pack_bytes(fixture) != size_bytes; i++)
+        usleep(20 * 1000);
+    assert_int_equal(support_store_pack_bytes(fixture), size_bytes);
+}
+
+static void the_oldest_unused_cache_makes_way_but_not_in_vain(void **state)
+{
+    (void)state;
+    submit(file("main/a", 1, 0), EFFECT_WRITE_CONTENT_PIN);
+    for (uint8_t i = 1; i <= ROOM_COUNT + 1; i++) {
+        struct effect_write write = file("main/a", i, 0);
+        write.value = bytes_of(&(struct hash){{2}}, HASH_SIZE);
+        assert_true(put(write));
+    }
+    struct effect_write large = file("main/a", 99, 0);
+    large.size_bytes *= ROOM_COUNT;
+    assert_false(put(large));
+    for (uint8_t i = 1; i <= ROOM_COUNT + 1; i++)
+        assert_int_equal(has("main/a", i), i != 3);
+}
+
+static void an_account_displaces_only_its_own_files(void **state)
+{
+    (void)state;
+    add_result("b", 50);
+    assert_true(put(file("main/b", 50, 2)));
+    for (uint8_t i = 1; i <= 10; i++) {
+        add_result("a", i);
+        assert_int_equal(missing("main/a").count, 1);
+        assert_true(put(file("main/a", i, 1)));
+    }
+    for (uint8_t i = 1; i <= 10; i++)
+        assert_int_equal(has("main/a", i), i > 7);
+    assert_true(has("main/b", 50) && put(file("main/b", 51, 2)));
+    assert_string_equal(missing("main/b").dropped_job, "main/a");
+}
+
+static void the_jobs_of_one_key_share_a_copy(void **state)
+{
+    (void)state;
+    struct effect_write write = file("main/a", 1, 0);
+    assert_true(put(write));
+    write.signer.b[0] = 1;
+    submit(write, EFFECT_WRITE_CONTENT_PIN);
+    write.job = "main/b";
+    submit(write, EFFECT_WRITE_CONTENT);
+    submit(file("main/a", 0, 0), EFFECT_WRITE_FORGET);
+    write.job = "main/c";
+    write.signer.b[0] = 2;
+    submit(write, EFFECT_WRITE_CONTENT);
+    assert_true(!has("main/a", 1) && has("main/b", 1) && !has("main/c", 1));
+}
+
+static void files_go_with_their_result_and_the_cache_after_a_day(void **state)
+{
+    (void)state;
+    now_ms -= 2 * (int64_t)CONTENT_TABLE_CACHE_MS;
+    for (uint8_t i = 1; i <= 4; i++) {
+        add_result("a", i);
+        assert_true(put(file("main/a", i, 1)));
+    }
+    submit(file("main/b", 5, 0), EFFECT_WRITE_CONTENT_PIN);
+    assert_true(put(file("main/b", 5, 0)));
+    submit(file("main/b", 0, 0), EFFECT_WRITE_CONTENT_PIN);
+    now_ms = clock_wall_ms();
+    assert_true(put(file("main/b", 6, 0)));
+    submit((struct effect_write){.job = "main/a", .keep_runs = 1}, EFFECT_WRITE_RETAIN);
+    while (missing("").count > 1)
+        usleep(1000);
+    reopen();
+    await_pack_bytes(2 * (uint64_t)SIZE);
+    assert_true(has("main/a", 4) && has("main/b", 6));
+    assert_int_equal(missing("main/a").dropped_ms, 0);
+}
+
+static void a_repair_asks_again_for_what_has_lost_a_row(void **state)
+{
+    (void)state;
+    char command[sizeof fixture->path + 32];
+    for (uint8_t i = 1; i <= 4; i++) {
+        add_result("a", i);
+        assert_true(put(file("main/a", i, 1)));
+    }
+    support_store_close(fixture);
+    support_store_execute(fixture, "DELETE FROM chunk WHERE row = 1; DELETE FROM content WHERE row = 2; "
+                                   "DELETE FROM content_use WHERE row = 3");
+    snprintf(command, sizeof command, "touch '%s-repair'", fixture->path);
+    assert_int_equal(system(command), 0);
+    support_store_open(fixture);
+    assert_int_equal(missing("main/a").count, 3);
+    for (uint8_t i = 1; i <= 3; i++)
+        assert_true(put(file("main/a", i, 1)));
+    assert_true(has("main/a", 4));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_oldest_unused_cache_makes_way_but_not_in_vain, set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(an_account_displaces_only_its_own_files, set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(the_jobs_of_one_key_share_a_copy, set_up, support_store_tear_down),
+        cmocka_unit_test_setup_teardown(files_go_with_their_result_and_the_cache_after_a_day, set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_repair_asks_again_for_what_has_lost_a_row, set_up,
+                                        support_store_tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
