@@ -36,6 +36,7 @@ struct permission_request permission_for_definition(const struct definition *def
                                        .user = definition->user,
                                        .labels = &definition->where,
                                        .priority = definition_priority(definition),
+                                       .needs_unrestricted = definition->is_upgrade,
                                        .stamp = definition->stamp,
                                        .authority_number = definition->authority_number};
 }

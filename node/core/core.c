@@ -87,6 +87,7 @@ static void boot(struct core *core, const struct event_boot *boot)
     self->features = features_of_build();
     if (boot->only_user)
         features_limit_user(&self->features, boot->only_user);
+    features_add_platform(&self->features, boot->platform);
     snprintf(self->confined_text, sizeof self->confined_text, "%s", boot->confined_text);
     snprintf(self->version, sizeof self->version, "%s", boot->version);
     random_init(&core->self.random, boot->seed);

@@ -9,6 +9,7 @@
 
 #include "proto/local/control_protocol.h"
 #include "proto/local/runner_frame.h"
+#include "proto/record/features.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/member_records.h"
 
@@ -132,6 +133,7 @@ struct event_boot {
     enum member_confined confined;
     const char *confined_text; // sandboxing features that the kernel lacks, or ""
     const char *version;
+    enum features_platform platform;
     const char *only_user;       // the agent's user if it cannot run commands as others, otherwise NULL
     int64_t built_ms;            // wall time at which this program was built, or 0 if unknown
     const struct address *seeds; // last known addresses of peers

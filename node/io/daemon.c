@@ -24,6 +24,7 @@
 #include "node/io/runner_peer.h"
 #include "node/io/store/store.h"
 #include "node/io/timer.h"
+#include "node/os/agent_program.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/idle_memory.h"
@@ -84,6 +85,7 @@ struct daemon {
     uv_timer_t listen_timer;
     struct confine_report confined;
     char only_user[NAME_SIZE]; // see struct event_boot; or ""
+    enum features_platform platform;
     size_t stream_count_max;
     unsigned drain_polls;
     bool is_loaded;
@@ -495,6 +497,7 @@ static void boot(struct daemon *daemon, uint64_t generation)
     boot->confined = daemon->confined.confined;
     boot->confined_text = daemon->confined.missing;
     boot->version = KATYDID_VERSION;
+    boot->platform = daemon->platform;
     boot->only_user = daemon->only_user[0] ? daemon->only_user : NULL;
     boot->built_ms = KATYDID_BUILT_S * INT64_C(1000);
     boot->capacity = (struct resources){options->resources, options->resource_count};
@@ -653,6 +656,7 @@ int daemon_main(int argc, char **argv)
     const struct passwd *user = owner_of_control() ? getpwuid(owner_of_control()) : NULL; // the runner's
     snprintf(daemon.only_user, sizeof daemon.only_user, "%s", user ? user->pw_name : "");
     daemon.stream_count_max = tcp_stream_budget();
+    daemon.platform = program_platform();
     confine(&daemon.confined);
     if (daemon.confined.confined != MEMBER_CONFINED_FULL)
         process_log(EFFECT_WARNING, "the network process is not fully sandboxed; missing: %s",

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -82,5 +83,17 @@ int file_update_write(struct file_update *update, struct bytes content, mode_t m
     error = file_update_finish(update, error);
     if (update->fd >= 0)
         close(update->fd);
+    return error;
+}
+
+int file_update_copy(struct file_update *update, int source, mode_t mode, uid_t user, gid_t group)
+{
+    int error = file_update_begin(update);
+    for (ssize_t size = 1; !error && size; error = size < 0 ? -errno : 0)
+        size = sendfile(update->fd, source, NULL, 1 << 30);
+    if (!error && (fchmod(update->fd, mode) != 0 || fchown(update->fd, user, group) != 0))
+        error = -errno;
+    error = file_update_finish(update, error);
+    file_close_fd(&update->fd);
     return error;
 }

@@ -32,5 +32,8 @@ int file_update_finish(struct file_update *update, int error) WARN_UNUSED;
 // Creates, writes and installs the file in one call. A `user` of (uid_t)-1 keeps the default owner and group.
 int file_update_write(struct file_update *update, struct bytes content, mode_t mode, uid_t user,
                       gid_t group) WARN_UNUSED;
+// The same with the content of the file `source`, in constant memory.
+int file_update_copy(struct file_update *update, int source, mode_t mode, uid_t user,
+                     gid_t group) WARN_UNUSED;
 
 #endif

@@ -156,6 +156,8 @@
     ROW(POLICY_NOT_TEXT, OTHER, "policy: {path} is too long or not a text file, so no job can start") \
     ROW(POLICY_WRITABLE, OTHER, "policy: {path} is writable by other users, so no job can start") \
     ROW(POLICY_DENIED, OTHER, "policy: denied by line {line:number} of {path}") \
+    ROW(POLICY_UPGRADE_NOT_ALLOWED, OTHER, \
+        "policy: {path} restricts this node, so an upgrade needs the line `allow upgrade *`") \
     ROW(POLICY_SETTING_NOT_ALLOWED, OTHER, \
         "policy: {path} allows this command, but the job also needs the line `allow {subject} {value}`") \
     ROW(RUNNER_SUSPENDED, OTHER, "the runner was suspended for {gap_ms:number} ms") \

@@ -408,6 +408,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_TEXTS(803, struct definition, files.collect, files.collect_count, DEFINITION_PATH_COUNT_MAX,
                 LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(804, struct definition, files.takes_upstream),
+    CODEC_ANY(820, struct definition, is_upgrade),
 
     CODEC_PARTS(40, struct definition, blackouts, blackout_count, LIMIT_BLACKOUT_COUNT_MAX,
                 struct definition_blackout, &BLACKOUT),

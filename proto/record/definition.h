@@ -258,6 +258,9 @@ struct definition {
     // files cannot express it. `needs` then lists FEATURES_BINARY_STDIN.
     struct bytes binary_input;
     struct definition_files files;
+    // The command is the step of `katydid upgrade`. Its attachment is no archive, and is neither staged nor
+    // prefetched.
+    bool is_upgrade;
 
     struct conditions when;
     struct labels where;

@@ -2,7 +2,7 @@
 
 #include "proto/record/definition.h"
 
-enum { ONE_USER_TAG = 4 };
+enum { ONE_USER_TAG = 4, PLATFORM_TAG_STEP = 16 };
 
 static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_FAIR_SHARES,
@@ -20,8 +20,8 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
 #endif
                                         NULL};
 
-_Static_assert(COUNT_OF(SUPPORTED) + 1 <= FEATURES_COUNT_MAX,
-               "an alive record must hold all features and a user");
+_Static_assert(COUNT_OF(SUPPORTED) + 2 <= FEATURES_COUNT_MAX,
+               "an alive record must hold all features, a user and a platform");
 
 // Hashes a name with FNV-1a, which is fast enough for owner ranking. Never returns 0.
 static uint32_t tag_of(const char *name)
@@ -102,4 +102,20 @@ const char *features_find_missing(const struct features *features, const struct 
     // A definition that has not been encoded yet does not list this one.
     return definition_has_files(definition) && !features_has(features, FEATURES_FILES) ? FEATURES_FILES
                                                                                        : NULL;
+}
+
+void features_add_platform(struct features *features, enum features_platform platform)
+{
+    size_t count = 0;
+    while (features->tags[count])
+        count++;
+    features->tags[count] = PLATFORM_TAG_STEP * (uint32_t)platform;
+}
+
+enum features_platform features_get_platform(const struct features *features)
+{
+    enum features_platform platform = FEATURES_PLATFORM_COUNT - 1;
+    while (platform && !features_has_tag(features, PLATFORM_TAG_STEP * (uint32_t)platform))
+        platform--;
+    return platform;
 }

@@ -49,4 +49,18 @@ bool features_has_tag(const struct features *features, uint32_t tag);
 bool features_set_tag(struct features *features, uint32_t tag, bool is_set);
 uint32_t features_problem_tag(unsigned kind); // see node/core/content/file_problems.h
 
+// The binary of `katydid upgrade` that a node takes. It is announced as one more even tag.
+enum features_platform {
+    FEATURES_OTHER_PLATFORM,
+    FEATURES_PACKAGED, // none, because a package manager has installed the program
+    FEATURES_AMD64,
+    FEATURES_ARM64,
+    FEATURES_ARMHF,
+    FEATURES_RISCV64,
+    FEATURES_PLATFORM_COUNT,
+};
+
+void features_add_platform(struct features *features, enum features_platform platform);
+enum features_platform features_get_platform(const struct features *features);
+
 #endif

@@ -107,6 +107,7 @@ int check_run_request(struct check *check)
         permission_for_run_request(request->namespace_name, user, request->stamp, request->authority_number);
     permission.record = &check->request->id;
     permission.labels = &check->self->labels;
+    permission.needs_unrestricted = check->definition.is_upgrade;
     int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->request->signer, &permission);
     return outcome || !run_request_changes_command(request) ? outcome : change_command(check, request);
 }

@@ -14,6 +14,7 @@ enum subject {
     SUBJECT_COMMAND,
     SUBJECT_PRIVILEGES,
     SUBJECT_BACKGROUND,
+    SUBJECT_UPGRADE,
     // The remaining subjects are settings that can make an allowed command execute something else.
     SUBJECT_ENV,
     SUBJECT_DIRECTORY,
@@ -21,8 +22,8 @@ enum subject {
     SUBJECT_FILES,
 };
 
-static const char *const SUBJECT_NAMES[] = {"user", "namespace", "command", "privileges", "background",
-                                            "env",  "directory", "stdin",   "files"};
+static const char *const SUBJECT_NAMES[] = {"user",    "namespace", "command",   "privileges", "background",
+                                            "upgrade", "env",       "directory", "stdin",      "files"};
 
 struct policy_line {
     bool allows;
@@ -282,6 +283,20 @@ static bool allows(const struct policy *policy, const struct definition *definit
     return !evaluation.denial.packed[0];
 }
 
+// A new program could ignore the policy, so one that denies anything must allow upgrades expressly.
+static bool allows_upgrade(const struct policy *policy, struct reason *ret_reason)
+{
+    const struct policy_line *line = find_line(policy, SUBJECT_UPGRADE, "katydid");
+    bool is_open = true;
+    for (size_t i = 0; i < policy->line_count; i++)
+        is_open &= policy->lines[i].allows;
+    if (line ? line->allows : is_open)
+        return true;
+    *ret_reason = line ? reason_make(REASON_POLICY_DENIED, line->number, policy->path)
+                       : reason_make(REASON_POLICY_UPGRADE_NOT_ALLOWED, policy->path);
+    return false;
+}
+
 static const char *stream_command(const struct definition *definition)
 {
     const struct definition_trigger *stream = definition_find_stream(definition);
@@ -328,6 +343,8 @@ bool policy_allows(struct policy *policy, const struct definition *definition, s
         *ret_reason = policy->problem;
         return false;
     }
+    if (definition->is_upgrade)
+        return allows_upgrade(policy, ret_reason);
     struct definition condition = *definition, stream = *definition;
     stream.shell = stream_command(definition);
     condition.shell = conditions_command(&definition->when);

@@ -100,6 +100,8 @@ static void init_check(struct check *check, const struct check_context *context,
         return;
     identify_occurrence(check);
     check->command_hash = hash_command(&check->definition);
+    if (check->definition.is_upgrade) // its command downloads only what this node needs
+        check->definition.files = (struct definition_files){0};
 }
 
 void check_deinit(struct check *check)
@@ -187,6 +189,10 @@ static int verify_user(struct check *check)
 {
     const struct check_context *context = check->context;
     const char *name = check->definition.user;
+    if (check->definition.is_upgrade) { // it runs as the agent, whichever user that is
+        check->user = (struct account){.user = geteuid(), .group = getegid(), .home = "/"};
+        return 0;
+    }
     const struct account *account = account_find(context->accounts, name, context->now_ms);
     check->user_error = account ? REASON_NONE : context->accounts->error;
     check->is_user_pending = !account && context->accounts->is_pending;

@@ -6,6 +6,7 @@
 //       pin     0640  only with --group: a copy of runner/pin for its members
 //       runner/ 0700  runner only: pin authority node floors journal leaving left restart key ballast
 //                     watch-* *.spare
+//       bin/    0755  the programs of `katydid upgrade` (os/agent_program.h)
 //       scripts/ 0711 the scripts of runs in progress (exec/script_file.h)
 //       files/  0711  unpacked files of jobs (exec/staged_files.h)
 //       net/    0700  network process only: katydid.db katydid.db-redo mirror keys keys.spare ballast

@@ -22,6 +22,7 @@
 #include "node/runner/loop/runner_state.h"
 #include "node/runner/loop/stop_watchdog.h"
 #include "node/runner/trust/fleet_pin.h"
+#include "node/runner/upgrade/trial.h"
 #include "proto/reason/reason.h"
 
 // --- starting ----------------------------------------------------------------
@@ -552,6 +553,9 @@ static void tick(struct runner *runner)
         (!has_finite_run(&runner->processes) || now_ms >= runner->idle_by_ms))
         stop(runner);
     bool is_network_down = runner->child.state == CHILD_DOWN;
+    trial_checkpoint(false, runner->child.pid);
+    if (hot_upgrade_judge(&runner->upgrade, is_network_down || runner->child.starts > 1, now_ms))
+        child_stop(&runner->child, now_ms);
     if (hot_upgrade_tick(&runner->upgrade, is_exiting(runner), is_network_down, now_ms) &&
         !runner->is_stopping)
         child_resume(&runner->child);
@@ -656,6 +660,7 @@ static void run(struct runner *runner)
 {
     child_init(&runner->child, &runner->dir, runner->control, runner->recovery, runner->ports);
     update_addresses(runner);
+    trial_checkpoint(false, 0);
     children_reap(&runner->children); // Reap any commands that exited during a hot upgrade.
     while (!has_stopped(runner) && !(runner->is_stopping && clock_now_ms() >= runner->stop_at_ms))
         poll_once(runner);
@@ -681,6 +686,7 @@ int runner_main(const struct runner_options *options)
         run(runner);
         status = runner->exit_status;
     }
+    trial_abort();
     close_all(runner);
     return status;
 }

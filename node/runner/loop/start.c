@@ -26,10 +26,10 @@ static struct bytes input_of(const struct check *check)
     return check->definition.event_input ? check_event_data(check) : (struct bytes){0};
 }
 
-// Sets KATYDID_PROGRAM and KATYDID_DIR for a job that delivers alerts, because such a job runs katydid to
+// Sets KATYDID_PROGRAM and KATYDID_DIR for an upgrade or an alert channel, because such a job runs katydid to
 // query this agent. KATYDID_PROGRAM refers to the executable by an open descriptor, because another user may
 // have replaced the file at its usual path.
-static void set_channel_variables(const struct runner *runner, struct environment *environment)
+static void set_agent_variables(const struct runner *runner, struct environment *environment)
 {
     char path[32], directory[PATH_MAX] = "";
     environment_set(environment, "KATYDID_PROGRAM", SPAWN_OWN_PROGRAM);
@@ -74,8 +74,8 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
         environment_set(&environment, "KATYDID_FENCE", fence);
     }
     bool is_channel = strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
-    if (is_channel)
-        set_channel_variables(runner, &environment);
+    if (is_channel || definition->is_upgrade)
+        set_agent_variables(runner, &environment);
     struct shebang shebang = {0};
     AUTO_FREE char *script_path =
         definition->script

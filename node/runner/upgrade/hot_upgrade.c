@@ -12,6 +12,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
+#include "node/runner/upgrade/trial.h"
 
 // Environment variable that tells the new program which descriptor holds the old runner's state
 static const char VARIABLE[] = "KATYDID_BEQUEST";
@@ -81,6 +82,7 @@ static struct hot_upgrade_message load_command_line(void)
 
 static void disconnect(struct hot_upgrade *upgrade)
 {
+    trial_end();
     file_close_fd(&upgrade->requester);
     hot_upgrade_deinit_message(&upgrade->request);
     upgrade->program = NULL;
@@ -97,6 +99,7 @@ PRINTF_LIKE(2, 3) static void refuse(struct hot_upgrade *upgrade, const char *fo
     char why[PROCESS_LOG_SIZE_MAX / 2];
     FORMAT_TEXT(why, format);
     process_log(EFFECT_WARNING, "restart refused: %s", why);
+    trial_abort(); // a failed program must go, even at the cost of the runs
     send_answer(upgrade, "refused", why);
 }
 
@@ -132,6 +135,39 @@ static void accept_request(struct hot_upgrade *upgrade, const char *format, cons
     }
 }
 
+static bool go_back(struct hot_upgrade *upgrade, const char *why)
+{
+    process_log(EFFECT_ERROR, "going back to the previous program: %s", why);
+    hot_upgrade_send(upgrade->requester, (const char *[]){"failed", why}, HOT_UPGRADE_ANSWER_COUNT);
+    upgrade->program = trial_old_program();
+    upgrade->until_ms = UINT64_MAX;
+    return true;
+}
+
+static bool read_health(struct hot_upgrade *upgrade)
+{
+    CLEANUP(hot_upgrade_deinit_message) struct hot_upgrade_message health = {0};
+    if (!hot_upgrade_receive(upgrade->requester, &health))
+        return go_back(upgrade, "the upgrade was cancelled");
+    if (strcmp(health.text, HOT_UPGRADE_HEALTHY) != 0)
+        return go_back(upgrade, health.text);
+    const int error = trial_commit();
+    if (error)
+        return go_back(upgrade, strerror(-error));
+    process_log(EFFECT_INFO, "%s has proved healthy and stays in use", upgrade->build);
+    send_answer(upgrade, HOT_UPGRADE_HEALTHY, "");
+    return false;
+}
+
+bool hot_upgrade_judge(struct hot_upgrade *upgrade, bool has_failed, uint64_t now_ms)
+{
+    if (!trial_is_open() || upgrade->program)
+        return false;
+    if (has_failed)
+        return go_back(upgrade, "its network process ended; see the agent's log");
+    return now_ms >= upgrade->until_ms && go_back(upgrade, "it did not become healthy in time");
+}
+
 int hot_upgrade_descriptor(const struct hot_upgrade *upgrade)
 {
     return upgrade->program ? -1 : upgrade->requester >= 0 ? upgrade->requester : upgrade->listener;
@@ -140,6 +176,8 @@ int hot_upgrade_descriptor(const struct hot_upgrade *upgrade)
 bool hot_upgrade_read(struct hot_upgrade *upgrade, bool is_exiting)
 {
     struct hot_upgrade_message *request = &upgrade->request;
+    if (trial_is_open())
+        return read_health(upgrade);
     if (upgrade->requester < 0) {
         upgrade->requester = accept4(upgrade->listener, NULL, NULL, SOCK_CLOEXEC);
         upgrade->until_ms = clock_now_ms() + HOT_UPGRADE_REQUEST_MS;
@@ -157,20 +195,11 @@ bool hot_upgrade_read(struct hot_upgrade *upgrade, bool is_exiting)
 
 // --- before exec ---
 
-// Writes the upgrade state to an in-memory file. Returns a descriptor that survives exec, or -1 with errno
-// set.
-static int write_state(const struct upgrade_state *state)
-{
-    CLEANUP(buffer_deinit) struct buffer encoded = {0};
-    upgrade_state_encode(state, &encoded);
-    return file_open_memfd(buffer_view(&encoded), true);
-}
-
 // Execs the new program. Returns only on failure, with the errno value. Signals stay blocked and are
 // delivered to the new runner.
 static int exec_program(struct hot_upgrade *upgrade)
 {
-    int file = write_state(&upgrade->state);
+    int file = upgrade_state_write(&upgrade->state);
     if (file < 0)
         return errno;
     struct hot_upgrade_message line = load_command_line();
@@ -179,7 +208,8 @@ static int exec_program(struct hot_upgrade *upgrade)
     const char **words = at < request->count ? request->words + at : line.words;
     setenv(VARIABLE, number_of((size_t)file).text, 1);
     upgrade_state_keep_open(&upgrade->state, true);
-    // The cast is safe, because exec does not modify the strings.
+    alarm(0); // that of a trial would outlive the exec
+              // The cast is safe, because exec does not modify the strings.
     execv(upgrade->program, (char *const *)(uintptr_t)words);
     int error = errno;
     upgrade_state_keep_open(&upgrade->state, false);
@@ -191,11 +221,21 @@ static int exec_program(struct hot_upgrade *upgrade)
 
 static void try_upgrade(struct hot_upgrade *upgrade)
 {
+    const char *kind = upgrade->request.count > HOT_UPGRADE_REQUEST_COUNT
+                           ? upgrade->request.words[HOT_UPGRADE_REQUEST_COUNT]
+                           : "";
+    const bool migrates = strcmp(kind, HOT_UPGRADE_MIGRATION) == 0,
+               is_trial = migrates || strcmp(kind, HOT_UPGRADE_TRIAL) == 0;
     int error = journal_sync(upgrade->journal, clock_wall_ms());
     if (error && upgrade->state.processes->live_count)
         refuse(upgrade, "cannot write the agent's journal: %s", strerror(-error));
+    else if (is_trial && (error = trial_prepare(upgrade->state.dir, migrates)))
+        refuse(upgrade, "cannot keep a copy of the old program%s: %s", migrates ? " and database" : "",
+               strerror(-error));
     else
         refuse(upgrade, "cannot execute %.500s: %s", upgrade->program, strerror(exec_program(upgrade)));
+    if (is_trial)
+        trial_undo(upgrade->state.dir);
 }
 
 // Returns true if a run or stream command is still starting. The upgrade state cannot hold its request.
@@ -214,7 +254,9 @@ bool hot_upgrade_tick(struct hot_upgrade *upgrade, bool is_exiting, bool is_netw
     bool was_accepted = upgrade->program != NULL;
     if (upgrade->requester < 0)
         return false;
-    if (upgrade->program && is_exiting)
+    if (trial_is_open() && is_exiting) // the next start goes back
+        send_answer(upgrade, "failed", "the agent is stopping");
+    else if (upgrade->program && is_exiting)
         refuse(upgrade, "the agent is stopping");
     else if (!upgrade->program && now_ms >= upgrade->until_ms)
         disconnect(upgrade);
@@ -243,6 +285,8 @@ bool hot_upgrade_inherit(struct hot_upgrade *upgrade)
     CLEANUP(legacy_output_deinit) struct legacy_output legacy = {0};
     const char *number = getenv(VARIABLE);
     int file = number ? atoi(number) : -1;
+    upgrade->line = load_command_line();
+    const bool is_trial = trial_begin(&upgrade->state, file, upgrade->line.words);
     unsetenv(VARIABLE);
     bool is_read = file > STDERR_FILENO && file_read(file, SIZE_MAX - 1, &encoded) == 0 &&
                    upgrade_state_decode(buffer_view(&encoded), &upgrade->state, &legacy);
@@ -250,18 +294,22 @@ bool hot_upgrade_inherit(struct hot_upgrade *upgrade)
         process_log(EFFECT_ERROR, "cannot read the previous runner's state from $%s", VARIABLE);
         return false;
     }
-    close(file);
+    if (!is_trial)
+        close(file);
     upgrade_state_keep_open(&upgrade->state, false);
     sodium_memzero(encoded.data, encoded.size);
     legacy_output_resume(&legacy);
     children_guard_legacy(upgrade->state.children);
     cleanup_process_renew(&upgrade->state.processes->shared.cleanup, &upgrade->state.processes->shared.tree);
+    trial_checkpoint(true, 0);
     return true;
 }
 
 void hot_upgrade_open(struct hot_upgrade *upgrade)
 {
     size_t count = upgrade->state.processes->live_count;
+    if (!trial_is_open())
+        trial_undo(upgrade->state.dir);
     upgrade->listener = agent_dir_listen(upgrade->state.dir, HOT_UPGRADE_SOCKET, SOCK_SEQPACKET);
     if (upgrade->listener < 0)
         process_log(EFFECT_WARNING, "cannot listen for `katydid restart`: %s", strerror(-upgrade->listener));
@@ -269,12 +317,18 @@ void hot_upgrade_open(struct hot_upgrade *upgrade)
         return;
     process_log(EFFECT_INFO, "restarted with %s; %zu run%s running", upgrade->build, count,
                 count == 1 ? " keeps" : "s keep");
-    send_answer(upgrade, HOT_UPGRADE_DONE, number_of(count).text);
+    upgrade->until_ms = clock_now_ms() + HOT_UPGRADE_TRIAL_MS;
+    if (trial_is_open())
+        hot_upgrade_send(upgrade->requester, (const char *[]){HOT_UPGRADE_TRIAL, ""},
+                         HOT_UPGRADE_ANSWER_COUNT);
+    else
+        send_answer(upgrade, HOT_UPGRADE_DONE, number_of(count).text);
 }
 
 void hot_upgrade_close(struct hot_upgrade *upgrade)
 {
     disconnect(upgrade);
+    hot_upgrade_deinit_message(&upgrade->line);
     if (upgrade->listener < 0)
         return;
     close(upgrade->listener);

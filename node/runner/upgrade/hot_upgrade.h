@@ -15,14 +15,25 @@
 // A message is one packet of zero-terminated strings. All versions must understand it, so strings are only
 // ever added: at the end, or before the empty string that precedes a command line.
 // Nothing is lost before the exec: after a refusal the runner continues with a new network process.
+//
+// For `katydid upgrade`, the request names a kind of trial (trial.h), which lasts as long as the connection:
+//
+//     ANSWER   "trial", from the new runner         ->
+//                                                  <-  "healthy", or why it is not
+//     ANSWER   "healthy" after the commit           ->
+//              or "failed" and why, and then "done" from the old program
 #ifndef NODE_RUNNER_UPGRADE_HOT_UPGRADE_H
 #define NODE_RUNNER_UPGRADE_HOT_UPGRADE_H
 
 #include "node/runner/exec/start_journal.h"
 #include "node/runner/upgrade/upgrade_state.h"
 
-#define HOT_UPGRADE_SOCKET "runner/restart"
-#define HOT_UPGRADE_DONE   "done"
+#define HOT_UPGRADE_SOCKET    "runner/restart"
+#define HOT_UPGRADE_DONE      "done"
+#define HOT_UPGRADE_TRIAL     "trial"
+#define HOT_UPGRADE_MIGRATION "migration" // a trial of a program with a newer database version
+#define HOT_UPGRADE_HEALTHY   "healthy"
+#define HOT_UPGRADE_STEP      "upgrade-process" // first argument of the command of an upgrade job
 
 enum {
     HOT_UPGRADE_OLDEST,
@@ -42,6 +53,7 @@ enum {
     HOT_UPGRADE_REQUEST_MS = 30000, // how long to wait for the client's request
     // How long to wait for commands that are still starting, once the network process has exited
     HOT_UPGRADE_START_MS = 1000,
+    HOT_UPGRADE_TRIAL_MS = 10 * 60000, // includes the migration of a large database
 };
 
 struct hot_upgrade_message {
@@ -69,6 +81,7 @@ struct hot_upgrade {
     size_t store_version;               // schema version of this program's database
     int listener, requester;            // sockets, or -1
     struct hot_upgrade_message request; // owned; the client's request
+    struct hot_upgrade_message line;    // owned; the command line, after a hot upgrade
     const char *program;                // path of the new program once the request is accepted, else NULL
     uint64_t until_ms;                  // deadline of the current wait
 };
@@ -93,5 +106,9 @@ bool hot_upgrade_read(struct hot_upgrade *upgrade, bool is_exiting) WARN_UNUSED;
 // process.
 bool hot_upgrade_tick(struct hot_upgrade *upgrade, bool is_exiting, bool is_network_down,
                       uint64_t now_ms) WARN_UNUSED;
+
+// During a trial, starts to go back if the network process `has_failed` or time is up. Returns true like
+// hot_upgrade_read.
+bool hot_upgrade_judge(struct hot_upgrade *upgrade, bool has_failed, uint64_t now_ms) WARN_UNUSED;
 
 #endif

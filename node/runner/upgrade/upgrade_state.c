@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include "node/os/file.h"
 #include "proto/codec/wire.h"
 
 // Kind 5 is retired.
@@ -287,6 +288,13 @@ void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out)
     for (size_t i = 0; i < state->children->count; i++)
         if (is_released(state->children->items[i]))
             ADD_SECTION(wire, SECTION_RELEASED, supervision(wire, state->children->items[i]));
+}
+
+int upgrade_state_write(const struct upgrade_state *state)
+{
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
+    upgrade_state_encode(state, &encoded);
+    return file_open_memfd(buffer_view(&encoded), true);
 }
 
 // ---- reading ----

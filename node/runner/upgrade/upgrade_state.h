@@ -33,6 +33,8 @@ struct upgrade_state { // all borrowed
 
 // Serializes the upgrade state. No run may be frozen or still starting.
 void upgrade_state_encode(const struct upgrade_state *state, struct buffer *out);
+// Writes the state to an in-memory file. Returns a descriptor that survives exec, or -1 with errno set.
+int upgrade_state_write(const struct upgrade_state *state) WARN_UNUSED;
 // Restores the upgrade state into the empty objects that `state` points to. Returns false if the input is
 // truncated or has an unsupported format version. `legacy` receives the forwarders that format 1 needs.
 bool upgrade_state_decode(struct bytes input, const struct upgrade_state *state,

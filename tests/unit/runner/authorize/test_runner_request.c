@@ -133,6 +133,29 @@ static void trigger_only_key_cannot_start_a_transient_job(void **state)
     support_attack_denied(runner, &start, 2, "permissions do not allow");
 }
 
+static void only_an_unrestricted_key_defines_or_starts_an_upgrade(void **state)
+{
+    static const char *const namespaces[] = {"main"};
+    struct support_runner *runner = *state;
+    const struct envelope_signer carol = support_signer(&runner->trust.fleet, SUPPORT_CAROL);
+    struct scope scope = support_scope_all();
+    scope.namespaces = namespaces;
+    grant_carol(runner, &scope);
+    struct definition definition = support_runner_definition(runner, "plain", "true");
+    definition.authority_number = authority_log_get_head(&runner->trust.log).number;
+    support_runner_define(runner, &carol, &definition);
+    assert_true(runner->got.frame.ok);
+    strcpy(definition.name, "job");
+    definition.is_upgrade = true;
+    support_runner_define(runner, &carol, &definition);
+    assert_false(runner->got.frame.ok);
+    struct frame_start start = support_attack_define(runner, &definition);
+    assert_true(submit(runner, SUPPORT_CAROL, plain_request(runner), &start));
+    support_attack_denied(runner, &start, 2, "permissions do not allow");
+    assert_true(submit(runner, SUPPORT_ALICE, plain_request(runner), &start));
+    support_attack_started(runner, &start);
+}
+
 static void user_and_node_have_to_be_in_scope(void **state)
 {
     static const char *const www[] = {"www"};
@@ -219,10 +242,14 @@ int main(int argc, char **argv)
         return 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(trigger_only_key_cannot_override_the_command),  TEST(user_and_node_have_to_be_in_scope),
-        TEST(the_policy_sees_the_command_as_it_will_run),    TEST(invalid_overrides_are_malformed),
-        TEST(override_is_encoded_as_a_separate_action),      TEST(expired_transient_job_is_denied),
+        TEST(trigger_only_key_cannot_override_the_command),
+        TEST(user_and_node_have_to_be_in_scope),
+        TEST(the_policy_sees_the_command_as_it_will_run),
+        TEST(invalid_overrides_are_malformed),
+        TEST(override_is_encoded_as_a_separate_action),
+        TEST(expired_transient_job_is_denied),
         TEST(trigger_only_key_cannot_start_a_transient_job),
+        TEST(only_an_unrestricted_key_defines_or_starts_an_upgrade),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
