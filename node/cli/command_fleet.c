@@ -66,6 +66,23 @@ static const struct command_option AGENT[] = {
      .default_text = "each job's keep.runs"},
 };
 
+static const struct command_option UPGRADE[] = {
+    {"node", "PATTERN", .help = "upgrade the nodes whose name matches; * and ? are wildcards",
+     .is_repeatable = true},
+    {"not-node", "PATTERN", .help = "leave out the nodes whose name matches", .is_repeatable = true},
+    {"where", "K=V", .help = "upgrade only nodes that have this label; K!=V leaves those out",
+     .is_repeatable = true},
+    {"dry-run", NULL, .help = "list the nodes, but change nothing"},
+    {"within", "DUR", .help = "also upgrade offline nodes that return within this time; at most 7d"},
+    {"canary", "N", .help = "upgrade this many nodes first", .default_text = "1"},
+    {"rolling", "N|P%", .help = "then upgrade this many at a time", .default_text = "25%"},
+    {"rolling-wait", "DUR", .help = "wait this long between batches"},
+    {"max-failures", "P%", .help = "after the canaries, go on until more than this share has failed",
+     .default_text = "0%"},
+    {"time-limit", "DUR", .help = "give up on a node after this long, including its download",
+     .default_text = "1h"},
+};
+
 static const struct command_option INVITE[] = {
     {"label", "K=V", .help = "give the new node this label, like site=berlin", .is_repeatable = true},
     {"worker", NULL,
@@ -186,6 +203,12 @@ static const struct command COMMANDS[] = {
         .details =
             "The binary that runs this command replaces the running agent. Options after `--` replace all "
             "of the agent's current options."),
+    COMMAND("upgrade", commands_upgrade, "DIR", 1, 1, "roll new katydid binaries out to the fleet",
+            .example = "upgrade ./release --within 7d", COMMAND_OPTIONS(UPGRADE),
+            .details = "DIR has the static binaries of a release, like katydid-arm64. Running jobs continue. "
+                       "A node whose new version fails goes back by itself, and the rollout stops. Nodes "
+                       "that were installed from a package, run 1.0 or have no binary in DIR are named and "
+                       "left alone. Needs an unrestricted key, and exits like `exec`."),
     COMMAND("invite", commands_invite, "", 0, 0, "create a token that lets a new node join the fleet",
             .example = "invite --label site=berlin | ssh gw-1 katydid join -", COMMAND_OPTIONS(INVITE)),
     COMMAND("join", commands_join, "-|FILE", 1, 1, "join a fleet with an invite token",

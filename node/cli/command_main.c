@@ -2,15 +2,20 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "node/cli/client/directory_location.h"
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/fleet/upgrade_step.h"
 #include "node/cli/files/destination.h"
 #include "node/cli/files/files_process.h"
 #include "node/cli/output/print.h"
 #include "node/io/daemon.h"
+#include "node/os/agent_program.h"
 #include "node/runner/exec/supervisor.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
+#include "node/runner/upgrade/hot_upgrade.h"
 #include "node/runner/watch/watch_and_debounce.h"
+#include "proto/base/text.h"
 
 static const struct command_group *const GROUPS[] = {&command_fleet, &command_jobs, &command_batches,
                                                      &command_history, &command_program};
@@ -22,6 +27,21 @@ static int flush_output(int status)
     if (fflush(stdout) == 0 && !ferror(stdout))
         return status;
     return status ? status : print_failure("the output could not be written: is the disk full?");
+}
+
+// Lets the program of `katydid upgrade` run the command. This version may be unable to parse it, so only
+// --dir is read.
+static void defer_to_upgrade(char **argv)
+{
+    const char *given = NULL;
+    for (char **word = argv; *word && strcmp(*word, "--") != 0 && !given; word++)
+        given = strcmp(*word, "--dir") == 0 ? word[1] : text_after(*word, "--dir=");
+    AUTO_FREE char *directory = given ? base_copy_text(given) : location_agent(&(struct command_line){0});
+    const int error = hot_upgrade_is_resuming() ? 0 : program_defer(directory, argv);
+    if (error)
+        print_notice("cannot execute the upgraded program in %s/" PROGRAM_FOLDER
+                     ", so version " KATYDID_VERSION " runs: %s",
+                     directory, strerror(-error));
 }
 
 int command_main(int argc, char **argv)
@@ -39,6 +59,9 @@ int command_main(int argc, char **argv)
         files_process_main();
     if (argc > 1 && strcmp(argv[1], DESTINATION_ARGUMENT) == 0)
         return destination_main(argc - 2, argv + 2);
+    if (argc > 1 && strcmp(argv[1], HOT_UPGRADE_STEP) == 0)
+        return flush_output(upgrade_step_main(argc - 2, argv + 2));
+    defer_to_upgrade(argv);
     int status = command_line_parse(&command_table, argc, argv, &line);
     if (status == 0)
         status = line.wants_help ? commands_help(&line) : line.command->run(&line);

@@ -25,6 +25,7 @@ int commands_edit(const struct command_line *line);
 int commands_exec(const struct command_line *line);
 int commands_cp(const struct command_line *line);
 int commands_fetch(const struct command_line *line);
+int commands_upgrade(const struct command_line *line);
 int commands_emit(const struct command_line *line);
 int commands_expel(const struct command_line *line);
 int commands_export(const struct command_line *line);

@@ -24,7 +24,7 @@ KNOWN = {
     "KATYDID_BATCH", "KATYDID_TASK", "KATYDID_GPUS",
     "KATYDID_ALERT", "KATYDID_NEWS_KIND", "KATYDID_NEWS_SUBJECT", "KATYDID_PROGRAM",  # set for alert channels
     "KATYDID_OPTIONS",  # read by the service, not by the program
-    "KATYDID_BEQUEST",  # passed to the new binary in a hot upgrade
+    "KATYDID_BEQUEST", "KATYDID_REHEARSAL",  # passed to the new binary in a hot upgrade
     "KATYDID_EVENT", "KATYDID_",
 }
 

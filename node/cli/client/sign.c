@@ -182,6 +182,11 @@ int sign_fit_definition(const struct signer *signer, struct definition *definiti
     char full[NAME_JOB_SIZE];
     name_join_job(definition->namespace_name, definition->name, full);
     const char *job = name_short_job(full);
+    if (definition->is_upgrade && !scope_is_unrestricted(scope))
+        return print_failure(
+            "the key of %s is restricted, and only a key without restrictions may upgrade nodes; "
+            "choose one from `katydid key list` with --operator FILE",
+            signer->operator_->name);
     RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
     if (!definition->priority && !scope_has_priority(scope, DEFINITION_PRIORITY_DEFAULT))
         definition->priority = scope->max_priority;

@@ -85,6 +85,11 @@ static const char *find_obstacle(struct session *session)
     return is_worker ? "this node is a worker; use a peer from `katydid members`" : NULL;
 }
 
+static bool produce_bytes(void *content, content_stream_consumer *consume, void *sink)
+{
+    return consume(sink, *(const struct bytes *)content);
+}
+
 static bool produce_stored(void *stream, content_stream_consumer *consume, void *sink)
 {
     return content_stream_download(stream, consume, sink) == 0;
@@ -112,8 +117,9 @@ static int store(const struct attachment *attachment, struct client *client,
     const struct content_stream stream = stream_of(attachment, client, &transfer);
     struct archive_source source =
         origin.prefix ? source_of(files, origin.prefix, &arena) : (struct archive_source){0};
-    const int outcome =
-        origin.prefix ? content_stream_upload(&stream, archive_pack, &source) : reuse(&stream, origin);
+    const int outcome = origin.content.size ? content_stream_upload(&stream, produce_bytes, &origin.content)
+                        : origin.prefix     ? content_stream_upload(&stream, archive_pack, &source)
+                                            : reuse(&stream, origin);
     const int status = report(outcome, files, &source, client);
     if (outcome && !origin.prefix && !origin.job)
         print_notice("%s: remove `content` from `attach` to read the paths", name_short_job(attachment->job));

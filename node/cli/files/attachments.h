@@ -27,6 +27,7 @@ int attachments_check_kept(const struct job_schema_job *job, const struct defini
 
 struct attachments_origin {
     const char *prefix;         // the job's attach_prefix
+    struct bytes content;       // if not empty, this is attached instead of an archive
     struct content_ref present; // what the job's present version has attached
     // Without a prefix: another job that has the files, or NULL, and whether another key has signed that
     const char *job;

@@ -144,12 +144,18 @@ struct download {
     const struct content_stream *stream;
     content_stream_consumer *consume;
     void *context;
-    uint64_t done_bytes;
+    uint64_t done_bytes, from, to;
     struct buffer levels[CONTENT_DEPTH];
 };
 
 static int read_part(struct download *download, struct content_ref part, size_t depth)
 {
+    const uint64_t start = download->done_bytes, from = MAX_OF(download->from, start),
+                   to = MIN_OF(download->to, start + part.size_bytes);
+    if (from >= to) {
+        download->done_bytes += part.size_bytes;
+        return 0;
+    }
     struct buffer *data = &download->levels[depth];
     unsigned try_count = 0;
     int outcome;
@@ -164,7 +170,10 @@ static int read_part(struct download *download, struct content_ref part, size_t 
         if (!content_ref_matches(&part, buffer_view(data)))
             return CONTENT_STREAM_CORRUPT;
         report(download->stream, download->done_bytes += data->size);
-        return download->consume(download->context, buffer_view(data)) ? 0 : CONTENT_STREAM_STOPPED;
+        return download->consume(download->context,
+                                 bytes_of(data->data + (from - start), (size_t)(to - from)))
+                   ? 0
+                   : CONTENT_STREAM_STOPPED;
     }
     const struct hash hash = content_chunk_hash(buffer_view(data));
     if (!hash_equal(&hash, &part.hash) || !content_manifest_is_valid(buffer_view(data), part.size_bytes) ||
@@ -178,7 +187,14 @@ static int read_part(struct download *download, struct content_ref part, size_t 
 int content_stream_download(const struct content_stream *stream, content_stream_consumer *consume,
                             void *context)
 {
-    struct download download = {.stream = stream, .consume = consume, .context = context};
+    return content_stream_download_range(stream, 0, UINT64_MAX, consume, context);
+}
+
+int content_stream_download_range(const struct content_stream *stream, uint64_t from, uint64_t to,
+                                  content_stream_consumer *consume, void *context)
+{
+    struct download download = {
+        .stream = stream, .from = from, .to = to, .consume = consume, .context = context};
     const int outcome = read_part(&download, stream->ref, 0);
     for (size_t i = 0; i < CONTENT_DEPTH; i++)
         buffer_deinit(&download.levels[i]);

@@ -42,6 +42,9 @@ int content_stream_await(const struct content_stream *stream, enum control_conte
 // fetch.
 int content_stream_download(const struct content_stream *stream, content_stream_consumer *consume,
                             void *context) WARN_UNUSED;
+// Reads the bytes [from, to), and only the pieces that contain them.
+int content_stream_download_range(const struct content_stream *stream, uint64_t from, uint64_t to,
+                                  content_stream_consumer *consume, void *context) WARN_UNUSED;
 
 // Returns the cause of a failure, for people.
 const char *content_stream_explain(const struct client *client, int outcome);

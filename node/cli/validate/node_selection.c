@@ -82,7 +82,8 @@ int node_selection_check(struct session *session, const struct definition *defin
         RETURN_IF_ERROR(check_name("not-node", definition->not_nodes[i], nodes));
     for (size_t i = 0; i < definition->where.count; i++)
         RETURN_IF_ERROR(check_label(&(struct labels){&definition->where.items[i], 1}, nodes));
-    return check_features(&session->signer, definition, nodes);
+    return definition->is_upgrade ? COMMAND_DONE // it leaves older nodes alone
+                                  : check_features(&session->signer, definition, nodes);
 }
 
 // --- selectors that a definition cannot hold ---
@@ -97,7 +98,8 @@ static bool is_narrowing(const struct command_line *line, const struct command_v
     if (is_option(value, "where"))
         return strncmp(value->text + strcspn(value->text, "!="), "!=", 2) == 0;
     if (is_option(value, "node"))
-        return strpbrk(value->text, "*?") || command_line_find_nth(line, "node", 1);
+        return strpbrk(value->text, "*?") || command_line_find_nth(line, "node", 1) ||
+               command_line_has(line, "rolling");
     return is_option(value, "not-node") && strpbrk(value->text, "*?");
 }
 

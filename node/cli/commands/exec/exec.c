@@ -93,10 +93,13 @@ static int request_run(struct session *session, const struct exec_report *report
     const size_t count_max = sign_target_count_max();
     size_t count = 0;
     for (size_t i = 0; i < nodes->count; i++)
-        if (!nodes->items[i].is_offline || report->awaits_offline) {
+        if (!nodes->items[i].excuse && (!nodes->items[i].is_offline || report->awaits_offline)) {
             nodes->items[i].request = nodes->is_listed ? count / count_max : 0;
             targets[count++] = nodes->items[i].id;
         }
+    if (!count && exec_nodes_count(nodes, EXEC_LEFT_ALONE))
+        return print_failure(
+            "all nodes that can be upgraded are offline; --within 7d upgrades them on return");
     if (!count)
         return print_failure("%s%s offline, so nothing was run; --within 7d runs the command on return",
                              nodes->items[0].name,
@@ -145,7 +148,9 @@ static int close_run(struct session *session, const struct exec_report *report, 
     for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
         is_open |= node->state == EXEC_OFFLINE && (report->awaits_offline || node->task.has_run);
     // A cancellation could overtake the result of a rollout whose last task has just succeeded.
-    if (is_open || (is_rolling && exec_nodes_count(nodes, EXEC_OK) == nodes->count))
+    if (is_open ||
+        (is_rolling &&
+         exec_nodes_count(nodes, EXEC_OK) + exec_nodes_count(nodes, EXEC_LEFT_ALONE) == nodes->count))
         return report->awaits_offline ? COMMAND_DONE : cancel_offline(session, nodes, is_rolling);
     transient_run_cancel(session, nodes->job);
     return session_put(session);
@@ -252,7 +257,16 @@ static int select_nodes(const struct command_line *line, struct session *session
     return COMMAND_DONE;
 }
 
-int exec_run(const struct command_line *line, exec_callback *on_ended, void *context)
+// Reports a command that leaves all its nodes alone, without signing it.
+static int report_nothing(struct exec_report *report)
+{
+    report->nodes->has_ended = true;
+    exec_report_progress(report);
+    return exec_report_finish(report);
+}
+
+static int run(const struct command_line *line, const struct exec_upgrade *upgrade, exec_callback *on_ended,
+               void *context)
 {
     CLEANUP(attachments_deinit) struct attachments attachments = {0};
 
@@ -267,6 +281,14 @@ int exec_run(const struct command_line *line, exec_callback *on_ended, void *con
     struct definition definition;
     struct transient_span span;
     RETURN_IF_ERROR(read_definition(&options, &arena, &definition));
+    struct attachments_origin origin = {.prefix = ""};
+    if (upgrade) {
+        definition.is_upgrade = true;
+        definition.files.attached = upgrade->ref;
+        origin.content = upgrade->attached;
+        nodes.excuse = upgrade->excuse;
+        nodes.excuse_context = upgrade->context;
+    }
     RETURN_IF_ERROR(read_span(line, &definition, &span));
     if (!is_dry && (standard_input_is_requested(line) || standard_input_is_available(line)))
         RETURN_IF_ERROR(transient_run_read_input(line, &definition, &arena));
@@ -276,11 +298,15 @@ int exec_run(const struct command_line *line, exec_callback *on_ended, void *con
         exec_report_selection(&report);
         return COMMAND_DONE;
     }
-    transient_run_define(&session, &definition, nodes.is_listed ? TRANSIENT_EXEC_LISTED : TRANSIENT_EXEC,
+    if (exec_nodes_count(&nodes, EXEC_LEFT_ALONE) == nodes.count)
+        return report_nothing(&report);
+    transient_run_define(&session, &definition,
+                         nodes.is_listed ? TRANSIENT_EXEC_LISTED
+                         : upgrade       ? "upgrade"
+                                         : TRANSIENT_EXEC,
                          span);
     name_join_job(definition.namespace_name, definition.name, nodes.job);
-    RETURN_IF_ERROR(
-        attachments_upload(&attachments, &session, &definition, (struct attachments_origin){.prefix = ""}));
+    RETURN_IF_ERROR(attachments_upload(&attachments, &session, &definition, origin));
     handle_signals(&nodes, on_signal);
     RETURN_IF_ERROR(request_run(&session, &report, span.within_ms));
     if (follow(&session, &report, &attachments) != COMMAND_DONE)
@@ -295,6 +321,16 @@ int exec_run(const struct command_line *line, exec_callback *on_ended, void *con
         status = on_ended(context, &nodes);
     const int outcome = exec_report_finish(&report);
     return status == COMMAND_DONE ? outcome : status;
+}
+
+int exec_run(const struct command_line *line, exec_callback *on_ended, void *context)
+{
+    return run(line, NULL, on_ended, context);
+}
+
+int exec_run_upgrade(const struct command_line *line, const struct exec_upgrade *upgrade)
+{
+    return run(line, upgrade, NULL, NULL);
 }
 
 void exec_add_option(struct command_line *line, const char *option, const char *text, struct arena *arena)

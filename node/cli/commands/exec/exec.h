@@ -14,4 +14,13 @@ int exec_run(const struct command_line *line, exec_callback *on_ended, void *con
 // `arena`.
 void exec_add_option(struct command_line *line, const char *option, const char *text, struct arena *arena);
 
+struct exec_upgrade { // what makes the command an upgrade
+    struct bytes attached;
+    struct content_ref ref; // of `attached`
+    exec_excuse *excuse;
+    const void *context;
+};
+
+int exec_run_upgrade(const struct command_line *line, const struct exec_upgrade *upgrade);
+
 #endif

@@ -109,6 +109,8 @@ int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definit
         *node = (struct exec_node){.id = member->node};
         snprintf(node->name, sizeof node->name, "%s", member->name);
         note_member(node, member);
+        node->excuse = nodes->excuse ? nodes->excuse(nodes->excuse_context, member) : NULL;
+        node->state = node->excuse ? EXEC_LEFT_ALONE : EXEC_OPEN;
         is_unsure |= member->state == CONTROL_UNCONFIRMED;
     }
     RETURN_IF_ERROR(client_end(nodes->client));
@@ -212,9 +214,11 @@ static void finish_output(struct exec_nodes *nodes, struct exec_node *node)
     node->is_incomplete |= reason_find(node->reason.packed, REASON_OUTPUT_INCOMPLETE) != NULL;
     if (!node->task.has_run || (has_size && node->offset >= node->task.output_bytes))
         return;
-    request_output(nodes, node, nodes->client);
-    while (client_next(nodes->client, CONTROL_REPLY_LOG, &reply))
-        add_chunk(nodes, node, &reply.is.log);
+    do {
+        request_output(nodes, node, nodes->client);
+        while (client_next(nodes->client, CONTROL_REPLY_LOG, &reply))
+            add_chunk(nodes, node, &reply.is.log);
+    } while (nodes->client->is_truncated); // the network process is restarting
     node->is_incomplete |= node->offset < node->task.output_bytes;
 }
 
@@ -292,7 +296,8 @@ int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms)
     nodes->has_ended = have_all_ended;
     read_members(nodes);
     for (size_t i = 0; i < nodes->count; i++)
-        is_awaited |= !nodes->items[i].is_offline && state_of(nodes, &nodes->items[i]) == EXEC_OPEN;
+        is_awaited |= !nodes->items[i].excuse && !nodes->items[i].is_offline &&
+                      state_of(nodes, &nodes->items[i]) == EXEC_OPEN;
     nodes->has_ended |= !is_awaited;
     for (size_t i = 0; i < nodes->count; i++) {
         struct exec_node *node = &nodes->items[i];

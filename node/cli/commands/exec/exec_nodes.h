@@ -15,6 +15,7 @@ enum exec_state {
     EXEC_CANCELLED,
     EXEC_NOT_RUN,
     EXEC_OFFLINE,
+    EXEC_LEFT_ALONE, // the command does not apply to the node, which is no failure
     EXEC_STATE_COUNT,
 };
 
@@ -34,6 +35,7 @@ struct exec_node {
     size_t request;          // otherwise, the index of its request
     uint64_t silent_ms;      // time since the node was last heard from
     struct control_run task; // the latest row, or zeroed; its texts are not valid
+    const char *excuse;      // why the node is left alone, or NULL
     struct reason reason;
     struct client follower; // owned; open while it streams the output of `task`
     uint64_t offset;        // how much of that output has arrived
@@ -47,11 +49,16 @@ struct exec_node {
         *next_alike; // list of the nodes whose pending output may fold with this one's
 };
 
+// Returns a static text if the node is to be left alone, otherwise NULL.
+typedef const char *exec_excuse(const void *context, const struct control_member *member);
+
 struct exec_nodes {
     struct client *client; // borrowed
     char job[NAME_JOB_SIZE];
     struct record_id *requests; // owned; several if one cannot name all nodes
     size_t request_count, request_capacity;
+    exec_excuse *excuse; // may be NULL
+    const void *excuse_context;
     enum exec_style style;
     bool is_collecting; // output is read only at the end
     bool is_listed;     // the definition selects more nodes than these, so the run request must name them

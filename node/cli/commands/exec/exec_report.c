@@ -28,6 +28,7 @@ static const struct {
     [EXEC_CANCELLED] = {"cancelled", "cancelled", TERMINAL_YELLOW},
     [EXEC_NOT_RUN] = {"not run", "not_run", TERMINAL_YELLOW},
     [EXEC_OFFLINE] = {"offline", "offline", TERMINAL_YELLOW},
+    [EXEC_LEFT_ALONE] = {"left alone", "left_alone", TERMINAL_YELLOW},
 };
 
 struct block { // lines that several nodes have in common
@@ -77,6 +78,8 @@ static void add_explanation(const struct exec_report *report, struct exec_node *
                           node->task.has_run       ? "it had accepted the command; the outcome is unknown"
                           : report->awaits_offline ? "runs it on return"
                                                    : "--within 7d runs it on return");
+    } else if (node->excuse) {
+        buffer_add_format(out, "%s\n", node->excuse);
     } else if (has_remark(node)) {
         buffer_add_format(out, "[%s]\n", reason_text(node->reason.packed).text);
     }
@@ -126,8 +129,10 @@ static void link_alike(struct exec_nodes *nodes)
         node->first_alike = node->next_alike = NULL;
         if (!has_pending(node))
             continue;
-        const uint64_t key =
-            node->state == EXEC_OPEN ? 0 : short_hash(nodes->requests->hash.b, buffer_view(node->output));
+        const uint64_t key = node->state == EXEC_OPEN
+                                 ? 0
+                                 : short_hash(nodes->requests ? nodes->requests->hash.b : nodes->items->id.b,
+                                              buffer_view(node->output));
         hash_index_put(&firsts, key, i + 1);
         node->first_alike = &nodes->items[hash_index_get(&firsts, key) - 1];
     }
@@ -241,6 +246,8 @@ static json_t *node_document(const struct exec_node *node)
                                              "stdout", document_bytes(buffer_view(&node->output[0])),
                                              "stderr", document_bytes(buffer_view(&node->output[1])),
                                              "output_incomplete", node->is_incomplete));
+    if (node->excuse)
+        json_object_set_new(object, "reason", document_text(node->excuse));
     return object;
 }
 
@@ -282,6 +289,10 @@ void exec_report_selection(const struct exec_report *report)
     const struct exec_nodes *nodes = report->nodes;
     json_auto_t *list = json_array();
     for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++) {
+        if (node->excuse) {
+            print_notice("%s would be left alone: %s", node->name, node->excuse);
+            continue;
+        }
         const char *offline =
             report->awaits_offline ? "  offline; would run it on return" : "  offline; would be left out";
         if (nodes->style == EXEC_JSON)
@@ -293,7 +304,8 @@ void exec_report_selection(const struct exec_report *report)
     if (nodes->style == EXEC_JSON)
         document_print(json_pack("{s:b, s:O}", "dry_run", true, "nodes", list));
     fflush(stdout);
-    print_notice("dry run: %s selected; nothing was run", print_count(nodes->count, "node").text);
+    print_notice("dry run: %s selected; nothing was run",
+                 print_count(nodes->count - exec_nodes_count(nodes, EXEC_LEFT_ALONE), "node").text);
 }
 
 // Returns the exit status that a shell would give for the failed command, or 0 if there is none.
@@ -343,7 +355,8 @@ int exec_report_finish(const struct exec_report *report)
                      nodes->request_count > 1 ? "runs" : "logs", job, job);
     if (nodes->count == 1 && nodes->style != EXEC_JSON && shell_status(nodes->items))
         return shell_status(nodes->items);
-    if (exec_nodes_count(nodes, EXEC_OK) + offline_count < nodes->count)
+    if (exec_nodes_count(nodes, EXEC_OK) + exec_nodes_count(nodes, EXEC_LEFT_ALONE) + offline_count <
+        nodes->count)
         return COMMAND_FAILED;
     return offline_count || incomplete_count ? COMMAND_PARTIAL : COMMAND_DONE;
 }

@@ -8,6 +8,7 @@
 
 #include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/fleet/upgrade_step.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/core/queue/discipline_setting.h"
@@ -245,5 +246,5 @@ int commands_agent(const struct command_line *line)
                                      .build = KATYDID_VERSION,
                                      .store_version = schema_version()};
     RETURN_IF_ERROR(read_options(line, &args, &options));
-    return runner_main(&options);
+    return upgrade_step_answer_rehearsal() ? COMMAND_DONE : runner_main(&options);
 }

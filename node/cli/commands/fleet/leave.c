@@ -105,7 +105,8 @@ int commands_drain(const struct command_line *line)
 // else.
 static int erase(const char *directory)
 {
-    static const char *const ENTRIES[] = {"net", "runner", "scripts", "files", "control", "pin", "lock"};
+    static const char *const ENTRIES[] = {"net", "runner",  "scripts", "files",
+                                          "bin", "control", "pin",     "lock"};
     int descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = descriptor < 0 ? -errno : 0;
     for (size_t i = 0; i < COUNT_OF(ENTRIES) && !error; i++) {
         error = file_remove_tree(descriptor, ENTRIES[i]);

@@ -14,7 +14,9 @@
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/io/store/schema.h"
+#include "node/os/agent_program.h"
 #include "node/os/clock.h"
+#include "node/os/file.h"
 #include "node/runner/upgrade/hot_upgrade.h"
 #include "node/runner/upgrade/upgrade_state.h"
 
@@ -137,7 +139,9 @@ static void warn_service_path(const struct restart *restart)
 {
     char started[PATH_MAX];
     const char *first = restart->agent_line[0];
-    if (first[0] == '/' && realpath(first, started) && strcmp(started, restart->program) != 0)
+    CLEANUP(file_close_fd) int folder = program_open_folder(restart->client.directory);
+    if (!program_is_running(folder, PROGRAM_CURRENT) && first[0] == '/' && realpath(first, started) &&
+        strcmp(started, restart->program) != 0)
         print_notice("the agent was first started as %s; a service will go back to that binary at the next "
                      "boot unless you run `%s service install`",
                      first, restart->program);

@@ -1,0 +1,111 @@
+// the `upgrade` command: a rolling `exec` of upgrade_step.h, with the binaries attached.
+#include <errno.h>
+#include <sodium.h>
+#include <string.h>
+
+#include "node/cli/commands.h"
+#include "node/cli/commands/exec/exec.h"
+#include "node/cli/commands/fleet/upgrade_step.h"
+#include "node/cli/output/arena_text.h"
+#include "node/cli/output/print.h"
+#include "node/os/file.h"
+#include "node/runner/exec/spawn.h"
+#include "node/runner/upgrade/hot_upgrade.h"
+
+enum { HEAD_COUNT = 4, RELEASE_SIZE_MAX = 512 << 20 };
+
+struct release {
+    const char *folder;
+    struct arena arena;
+    struct buffer sums, content;
+    bool has_binary[FEATURES_PLATFORM_COUNT];
+    const char *words[HEAD_COUNT + 3 * FEATURES_PLATFORM_COUNT]; // the step's command
+    size_t word_count;
+};
+
+static void release_deinit(struct release *release)
+{
+    arena_deinit(&release->arena);
+    buffer_deinit(&release->sums);
+    buffer_deinit(&release->content);
+}
+
+// Appends a file of the release to `out`. The file may be absent.
+static int load(struct release *release, const char *name, struct buffer *out)
+{
+    const char *path = arena_text_format(&release->arena, "%s/%s", release->folder, name);
+    const size_t before = out->size;
+    int error = file_load(path, RELEASE_SIZE_MAX, out);
+    if (!error)
+        error = out->size > RELEASE_SIZE_MAX ? -EFBIG : out->size == before ? -ENODATA : 0;
+    return error && error != -ENOENT ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
+}
+
+static int add_binary(struct release *release, enum features_platform platform)
+{
+    const char *name = upgrade_step_binary(platform);
+    struct buffer *content = &release->content;
+    const size_t offset = content->size;
+    uint8_t sum[crypto_hash_sha256_BYTES];
+    RETURN_IF_ERROR(load(release, name, content));
+    const size_t size = content->size - offset;
+    if (!size)
+        return COMMAND_DONE;
+    crypto_hash_sha256(sum, content->data + offset, size);
+    if (release->sums.size &&
+        !memmem(release->sums.data, release->sums.size, print_hex(sum, sizeof sum).text, 2 * sizeof sum))
+        return print_failure("%s/%s does not match SHA256SUMS; download it again", release->folder, name);
+    release->has_binary[platform] = true;
+    release->words[release->word_count++] = name;
+    release->words[release->word_count++] = arena_text_format(&release->arena, "%zu", offset);
+    release->words[release->word_count++] = arena_text_format(&release->arena, "%zu", size);
+    // Nodes download whole pieces. These zeroes, which compress to nothing, keep the next binary out of them.
+    for (size_t i = 0; i < CONTENT_PIECE_SIZE_MAX; i++)
+        buffer_add_u8(content, 0);
+    return COMMAND_DONE;
+}
+
+// Keeps the nodes that would do nothing from being the canary. For one that has not been seen, the step
+// decides.
+static const char *excuse(const void *context, const struct control_member *member)
+{
+    const struct release *release = context;
+    const enum features_platform platform = features_get_platform(&member->features);
+    if (member->has_unknown_features || release->has_binary[platform])
+        return NULL;
+    return features_has(&member->features, FEATURES_FILES)
+               ? upgrade_step_excuse(platform)
+               : "its version is too old; run `katydid service install` there with the new binary";
+}
+
+int commands_upgrade(const struct command_line *line)
+{
+    // The runner replaces the user with the agent's own.
+    static const char *const DEFAULTS[][2] = {
+        {"--canary", "1"}, {"--rolling", "25%"}, {"--user", "root"}, {"--workers", ""}, {"--no-stdin", ""}};
+    CLEANUP(release_deinit)
+    struct release release = {.folder = command_line_argument(line, 0),
+                              .arena.ceiling = SIZE_MAX,
+                              .words = {SPAWN_OWN_PROGRAM, HOT_UPGRADE_STEP},
+                              .word_count = HEAD_COUNT};
+    RETURN_IF_ERROR(load(&release, "SHA256SUMS", &release.sums));
+    for (enum features_platform platform = FEATURES_AMD64; platform < FEATURES_PLATFORM_COUNT; platform++)
+        RETURN_IF_ERROR(add_binary(&release, platform));
+    if (!release.content.size)
+        return print_failure("%s has no binaries; expected names like katydid-amd64 or katydid-arm64",
+                             release.folder);
+    const struct bytes content = buffer_view(&release.content);
+    const struct exec_upgrade upgrade = {content, content_ref_of(content), excuse, &release};
+    const struct print_text hash = print_hex(&upgrade.ref.hash, HASH_SIZE),
+                            size = print_format("%zu", content.size);
+    release.words[2] = hash.text;
+    release.words[3] = size.text;
+
+    struct command_line exec = *line;
+    exec.rest = release.words;
+    exec.rest_count = release.word_count;
+    for (size_t i = 0; i < COUNT_OF(DEFAULTS); i++)
+        if (!command_line_has(line, DEFAULTS[i][0] + 2))
+            exec_add_option(&exec, DEFAULTS[i][0], DEFAULTS[i][1], &release.arena);
+    return exec_run_upgrade(&exec, &upgrade);
+}

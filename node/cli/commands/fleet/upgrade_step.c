@@ -1,0 +1,260 @@
+#include "node/cli/commands/fleet/upgrade_step.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "node/cli/files/content_stream.h"
+#include "node/cli/output/print.h"
+#include "node/io/store/schema.h"
+#include "node/os/agent_program.h"
+#include "node/os/atomic_file_update.h"
+#include "node/os/clock.h"
+#include "node/os/file.h"
+#include "node/runner/upgrade/hot_upgrade.h"
+
+#define REHEARSAL "KATYDID_REHEARSAL"
+#define UNCHANGED "; " KATYDID_VERSION " keeps running"
+
+enum {
+    REHEARSAL_S = HOT_UPGRADE_REQUEST_MS / 2000,
+    HEALTHY_MS = 10 * 1000, // for which the new agent must work
+    CONTACT_MS = 2 * 60000, // within which it must reach another node
+    RETRY_S = 5,
+};
+
+struct step {
+    struct client client;
+    int folder, socket; // DIR/bin; the connection to the runner
+    char *program;      // owned; the path of PROGRAM_TRIAL
+    struct buffer binary;
+    struct hot_upgrade_message message; // the runner's latest
+    char version[32];                   // of the new program
+    bool migrates;                      // its database version is newer
+};
+
+const char *upgrade_step_binary(enum features_platform platform)
+{
+    static const char *const NAMES[FEATURES_PLATFORM_COUNT] = {[FEATURES_AMD64] = "katydid-amd64",
+                                                               [FEATURES_ARM64] = "katydid-arm64",
+                                                               [FEATURES_ARMHF] = "katydid-armhf",
+                                                               [FEATURES_RISCV64] = "katydid-riscv64"};
+    return NAMES[platform] ? NAMES[platform] : "";
+}
+
+const char *upgrade_step_excuse(enum features_platform platform)
+{
+    return platform == FEATURES_PACKAGED ? "installed from a package; upgrade it with its package manager"
+                                         : "the folder has no binary for its architecture";
+}
+
+// --- in the new program ---
+
+bool upgrade_step_answer_rehearsal(void)
+{
+    if (!getenv(REHEARSAL))
+        return false;
+    print_line("ready %d %d %zu " KATYDID_VERSION, UPGRADE_STATE_FORMAT_MIN, UPGRADE_STATE_FORMAT_MAX,
+               schema_version());
+    return true;
+}
+
+static bool has_contact(const struct control_status *status)
+{
+    return status->members_alive > 1 && !status->isolated;
+}
+
+// Watches the agent on trial, and returns the message for its runner.
+static const char *check_health(struct client *client, bool needs_contact)
+{
+    struct control_reply reply;
+    for (uint64_t began_ms = 0; client_query_self(client, &reply) == COMMAND_DONE; sleep(1)) {
+        began_ms = began_ms ? began_ms : clock_now_ms();
+        if (clock_now_ms() >= began_ms + HEALTHY_MS && (!needs_contact || has_contact(&reply.is.status)))
+            return HOT_UPGRADE_HEALTHY;
+        if (clock_now_ms() >= began_ms + CONTACT_MS)
+            return "it reaches no other node";
+    }
+    return "it does not answer `katydid status`";
+}
+
+// --- in the old program ---
+
+static bool add_bytes(void *binary, struct bytes data)
+{
+    buffer_add(binary, data.data, data.size);
+    return true;
+}
+
+// Resumes after each interruption, until the job's time limit.
+static int download(struct step *step, char **content, char **range)
+{
+    struct content_stream stream = {.client = &step->client,
+                                    .job = getenv("KATYDID_JOB"),
+                                    .ref.size_bytes = strtoull(content[1], NULL, 10)};
+    const uint64_t offset = strtoull(range[0], NULL, 10), end = offset + strtoull(range[1], NULL, 10);
+    if (!hex_decode(content[0], stream.ref.hash.b, HASH_SIZE))
+        return print_usage("%s is not a hash", content[0]);
+    for (bool is_noticed = false;; is_noticed = true, sleep(RETRY_S)) {
+        const int outcome =
+            content_stream_download_range(&stream, offset + step->binary.size, end, add_bytes, &step->binary);
+        if (!outcome)
+            return COMMAND_DONE;
+        if (outcome == CONTENT_STREAM_CORRUPT)
+            return print_failure("the downloaded binary differs from the signed one" UNCHANGED);
+        if (!is_noticed)
+            print_notice("waiting for the binary: %s", step->client.end.text);
+    }
+}
+
+static bool is_own_program(struct bytes binary)
+{
+    CLEANUP(buffer_deinit) struct buffer own = {0};
+    return file_load("/proc/self/exe", binary.size, &own) == 0 && bytes_equal(buffer_view(&own), binary);
+}
+
+static int write_binary(struct step *step)
+{
+    AUTO_FREE char *folder = print_new("%s/" PROGRAM_FOLDER, step->client.directory);
+    umask(022);
+    (void)mkdir(folder, 0755);
+    step->folder = program_open_folder(step->client.directory);
+    if (step->folder < 0)
+        return print_failure("%s: %s" UNCHANGED, folder, strerror(errno));
+    struct file_update update = {.directory = step->folder, .path = PROGRAM_TRIAL, .is_sole_writer = true};
+    const int error = file_update_write(&update, buffer_view(&step->binary), 0755, (uid_t)-1, (gid_t)-1);
+    step->program = print_new("%s/" PROGRAM_TRIAL, folder);
+    return error ? print_failure("cannot write %s: %s" UNCHANGED, step->program, strerror(-error))
+                 : COMMAND_DONE;
+}
+
+// Starts the new program with `output` as its standard output. Returns its pid, or -1.
+static pid_t spawn(const struct step *step, const char *const *argv, int output, unsigned limit_s)
+{
+    const pid_t pid = fork();
+    if (pid)
+        return pid;
+    alarm(limit_s);
+    dup2(output, STDOUT_FILENO);
+    execv(step->program, (char *const *)(uintptr_t)argv); // the cast is safe, because exec modifies nothing
+    _exit(print_failure("cannot execute %s: %s", step->program, strerror(errno)));
+}
+
+// Waits for the runner's next message. Returns its first word, or "" if there is none.
+static const char *receive(struct step *step)
+{
+    hot_upgrade_deinit_message(&step->message);
+    poll(&(struct pollfd){.fd = step->socket, .events = POLLIN}, 1, -1);
+    return hot_upgrade_receive(step->socket, &step->message) &&
+                   step->message.count >= HOT_UPGRADE_ANSWER_COUNT
+               ? step->message.text
+               : "";
+}
+
+// Runs the new program with the agent's command line, up to the point from which a trial can go back.
+static int rehearse(struct step *step)
+{
+    CLEANUP(file_close_fd) int output = file_open_memfd((struct bytes){0}, false);
+    char answer[128] = "";
+    int status = 0, oldest, newest, store;
+    const int old_store = atoi(step->message.words[HOT_UPGRADE_STORE]);
+
+    setenv(REHEARSAL, "1", 1);
+    const size_t line = hot_upgrade_find_line(&step->message, HOT_UPGRADE_OFFER_COUNT);
+    waitpid(spawn(step, step->message.words + line, output, REHEARSAL_S), &status, 0);
+    (void)!pread(output, answer, sizeof answer - 1, 0);
+    if (WIFSIGNALED(status))
+        return print_failure("the new program does not start: %s" UNCHANGED,
+                             WTERMSIG(status) == SIGALRM ? "it hangs" : strsignal(WTERMSIG(status)));
+    if (status || sscanf(answer, "ready %9d %9d %9d %31s", &oldest, &newest, &store, step->version) != 4)
+        return print_failure("the new program does not start: it exits with %d" UNCHANGED,
+                             WEXITSTATUS(status));
+    if (oldest > UPGRADE_STATE_FORMAT_MAX || newest < UPGRADE_STATE_FORMAT_MAX || store < old_store)
+        return print_failure("%s cannot take over this node's database or running jobs" UNCHANGED,
+                             step->version);
+    step->migrates = store > old_store;
+    return COMMAND_DONE;
+}
+
+static int run_trial(struct step *step, bool needs_contact)
+{
+    const struct print_text format = print_format("%d", UPGRADE_STATE_FORMAT_MAX);
+    const char *const request[] = {format.text, step->program,
+                                   step->migrates ? HOT_UPGRADE_MIGRATION : HOT_UPGRADE_TRIAL};
+    const char *const check[] = {"katydid", HOT_UPGRADE_STEP, needs_contact ? "connected" : "alone", NULL};
+    hot_upgrade_send(step->socket, request, COUNT_OF(request));
+    const char *answer = receive(step);
+    if (strcmp(answer, HOT_UPGRADE_TRIAL) == 0) {
+        const pid_t checker = spawn(step, check, step->socket, 0);
+        answer = receive(step);
+        if (checker > 0 && kill(checker, SIGKILL) == 0)
+            waitpid(checker, NULL, 0);
+    }
+    if (strcmp(answer, HOT_UPGRADE_HEALTHY) == 0) {
+        print_line("upgraded from " KATYDID_VERSION " to %s", step->version);
+        return COMMAND_DONE;
+    }
+    const bool has_reason = answer[0] && strcmp(answer, HOT_UPGRADE_DONE) != 0;
+    const int status = print_failure("%s failed, so the node stays on " KATYDID_VERSION ": %s", step->version,
+                                     has_reason ? step->message.words[HOT_UPGRADE_DETAIL]
+                                                : "it ended while starting; see the agent's log");
+    (void)receive(step); // until the old program is back
+    return status;
+}
+
+static int upgrade(struct step *step)
+{
+    struct control_reply before;
+    if (is_own_program(buffer_view(&step->binary))) {
+        print_line("already runs this binary of " KATYDID_VERSION);
+        return COMMAND_DONE;
+    }
+    RETURN_IF_ERROR(client_query_self(&step->client, &before));
+    // The runner serves one connection at a time, which makes that the lock of DIR/bin.
+    if (client_connect(step->client.directory, HOT_UPGRADE_SOCKET, SOCK_SEQPACKET, &step->socket) ||
+        !*receive(step))
+        return print_failure("the agent is busy with another restart or upgrade; try again");
+    RETURN_IF_ERROR(write_binary(step));
+    if (rehearse(step) == COMMAND_DONE)
+        return run_trial(step, has_contact(&before.is.status));
+    unlink(step->program);
+    return COMMAND_FAILED;
+}
+
+static void step_close(struct step *step)
+{
+    client_close(&step->client);
+    file_close_fd(&step->folder);
+    file_close_fd(&step->socket);
+    free(step->program);
+    buffer_deinit(&step->binary);
+    hot_upgrade_deinit_message(&step->message);
+}
+
+int upgrade_step_main(int argc, char **argv)
+{
+    CLEANUP(step_close) struct step step = {.folder = -1, .socket = -1};
+    const enum features_platform platform = program_platform();
+    RETURN_IF_ERROR(client_open(&(struct command_line){0}, &step.client));
+    step.client.no_timeout = true;
+    if (argc == 1) { // started by run_trial()
+        const char *health = check_health(&step.client, strcmp(argv[0], "connected") == 0);
+        hot_upgrade_send(STDOUT_FILENO, &health, 1);
+        return COMMAND_DONE;
+    }
+    for (int i = 2; i + 2 < argc; i += 3)
+        if (strcmp(argv[i], upgrade_step_binary(platform)) == 0) {
+            RETURN_IF_ERROR(download(&step, argv, argv + i + 1));
+            return upgrade(&step);
+        }
+    print_line("left alone: %s", upgrade_step_excuse(platform));
+    return COMMAND_DONE;
+}

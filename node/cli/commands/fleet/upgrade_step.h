@@ -1,0 +1,21 @@
+// upgrade_step.h - the command that `katydid upgrade` runs on each node, as the agent's user and from the
+// agent's program.
+//
+// The step downloads the node's binary, rehearses its start, and has the runner try it
+// (runner/upgrade/trial.h). Being a job, it outlives both programs and reports the outcome. Its arguments are
+// the hash and size of the attachment, and then NAME OFFSET SIZE for each binary in it. They and the
+// rehearsal's answer pass between versions, and must stay as they are.
+#ifndef NODE_CLI_COMMANDS_FLEET_UPGRADE_STEP_H
+#define NODE_CLI_COMMANDS_FLEET_UPGRADE_STEP_H
+
+#include "proto/record/features.h"
+
+const char *
+upgrade_step_binary(enum features_platform platform); // returns the name that tools/package gives it, or ""
+const char *
+upgrade_step_excuse(enum features_platform platform); // says why a node without a binary is left alone
+int upgrade_step_main(int argc, char **argv);
+// Call when `katydid agent` has accepted its options. In a rehearsal, prints the answer and returns true.
+bool upgrade_step_answer_rehearsal(void);
+
+#endif

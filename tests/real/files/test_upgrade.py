@@ -1,0 +1,191 @@
+# test_upgrade.py - `katydid upgrade`. New versions, good and faulty, are copies of the program with altered strings.
+import contextlib
+import glob
+import json
+import os
+import re
+import shutil
+import signal
+import sqlite3
+import subprocess
+import unittest
+from pathlib import Path
+
+import fleet
+import fleet_case
+import guide
+import processes
+import released
+from chaos_faults import cut_power
+from fleet import DONE, FAILED, wait_until
+
+OWN = "katydid-" + subprocess.check_output(["dpkg", "--print-architecture"], text=True).strip()
+FOREIGN = "katydid-armhf" if OWN != "katydid-armhf" else "katydid-amd64"
+OLD = re.search(r"\d+\.\d+\.\d+", subprocess.check_output([fleet.BINARY, "version"], text=True))[0]
+NEW = "9" + OLD[1:]
+RUNNER_FAILS = ("random/boot_id", "random/boot_xx")
+NETWORK_FAILS = ("PRAGMA user_version", "PRAGMX user_version")
+STAYS_ON_TRIAL = ("upgrade-process", "upgrade-nothing")
+MIGRATES = ("ready %d %d %zu", "ready %d %d 999")
+NOBODY = 65534
+
+
+def version_of(node):
+    return node.status()["version"]
+
+
+def states(answer):
+    return {row["node"]: row["state"] for row in answer["nodes"]}
+
+
+class Upgrade(fleet_case.FleetCase):
+    def release(self, *changes, content=None, name=OWN):
+        """Writes a binary of version NEW, and returns its folder."""
+        path = Path(self.fleet.path("scratch"), "release", name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        if not content:
+            subprocess.run(["strip", "-o", path, fleet.BINARY], check=True)
+            content = path.read_bytes()
+            for old, new in ((f"{OLD}\0", f"{NEW}\0"), *changes):
+                self.assertTrue(old.encode() in content, old)
+                content = content.replace(old.encode(), new.encode())
+        path.write_bytes(content)
+        return str(path.parent)
+
+    def install(self, prefix):
+        os.makedirs(self.fleet.path(f"{prefix}/bin"))
+        return shutil.copy(fleet.BINARY, self.fleet.path(f"{prefix}/bin/katydid"))
+
+    def await_fleet(self, node):
+        wait_until(lambda: node.status()["members"]["alive"] == len(self.fleet.nodes)
+                   and all(row["version"] for row in node.ask("members")["items"]), 60, "all nodes are alive")
+
+    @contextlib.contextmanager
+    def surviving_run(self, node):
+        gate = self.fleet.path("gate")
+        node.add("long", "--every", "1w", "--node", node.name, "--shell", f"echo before; mkfifo {gate}; cat {gate}")
+        node.run("run", "long")
+        wait_until(lambda: os.path.exists(gate), 60, "the run starts")
+        yield
+        self.assertFalse(node.ended("long"))
+        Path(gate).write_text("after\n")
+        row, = wait_until(lambda: node.ended("long"), 60, "the run ends")
+        self.assertEqual((row["outcome"], node.run("logs", row["run"]).stdout), ("ok", "before\nafter\n"))
+
+    def begin_trial(self, origin, node, *changes):
+        command = subprocess.Popen(origin.command("--json", "upgrade", self.release(STAYS_ON_TRIAL, *changes)),
+                                   env=self.fleet.environment, stdout=subprocess.PIPE)
+        wait_until(lambda: processes.executable_of(node.runner).endswith(".trial") and version_of(node) == NEW, 60, "the trial begins")
+        return command
+
+    def test_recipe_keeps_jobs_and_lasts_over_a_reboot(self):
+        one = self.fleet.first_node("one", self.install("local"))
+        worker = self.fleet.join("worker", one, "--worker")
+        packaged = self.fleet.join("apt", one, binary=self.install("usr"), start=False)
+        os.makedirs(self.fleet.path("usr/lib/systemd/system"))
+        Path(self.fleet.path("usr/lib/systemd/system/katydid.service")).touch()
+        packaged.start()
+        self.await_fleet(one)
+        folder = self.release(MIGRATES)
+        with self.surviving_run(one):
+            self.assertRegex(guide.follow("docs/upgrades.md", one), "apt .*package manager")
+        self.assertEqual([version_of(node) for node in (one, worker, packaged)], [NEW, NEW, OLD])
+        self.assertEqual(one.status()["problems"], [])
+        self.assertFalse(os.path.exists(f"{one.directory}/net/katydid.db-old"))
+        self.assertEqual(states(one.ask("upgrade", folder)), {"apt": "left_alone", "one": "ok", "worker": "ok"})
+        self.assertIn(OLD, subprocess.check_output([f"{one.directory}/bin/katydid.old", "version"], text=True))
+
+        cut_power(one)
+        one.start()
+        self.assertEqual(one.run("restart").stderr, "")  # as a service's reload does
+        self.assertEqual(version_of(one), NEW)
+        os.utime(one.binary, (1, 1))  # as if installed anew
+        one.run("restart")
+        self.assertEqual(version_of(one), OLD)
+
+    def test_a_faulty_canary_goes_back_with_its_jobs_and_stops_the_rollout(self):
+        canary = self.fleet.first_node("canary")
+        other = self.fleet.join("other", canary)
+        self.await_fleet(other)
+        with self.surviving_run(canary):
+            for changes, content in (([], b"#!/bin/sh\n"), ([], b"garbage"), ([RUNNER_FAILS], None), ([NETWORK_FAILS], None)):
+                answer = other.ask("upgrade", self.release(*changes, content=content), "--rolling", "100%", status=FAILED)
+                self.assertEqual(states(answer), {"canary": "failed", "other": "not_run"})
+                self.assertEqual((answer["nodes"][0]["exit_code"], version_of(canary)), (1, OLD))
+                self.assertFalse(os.path.exists(f"{canary.directory}/bin/katydid.trial"))
+                self.assertIn(answer["name"], [item["name"] for item in other.status()["one_off"]["items"]])
+            command = self.begin_trial(other, canary)
+            command.send_signal(signal.SIGINT)
+            command.communicate()
+            wait_until(lambda: version_of(canary) == OLD, 60, "a cancelled trial goes back")
+        command = self.begin_trial(other, canary)
+        os.kill(canary.runner, signal.SIGSEGV)
+        self.assertEqual(states(json.loads(command.communicate()[0])), {"canary": "failed", "other": "not_run"})
+        self.assertEqual(version_of(canary), OLD)
+        other.run("exec", *fleet.USER, "--", "true")
+
+    def test_a_power_cut_undoes_the_trial_and_its_migration(self):
+        one = self.fleet.first_node()
+        one.add("before", "--every", "1w", "--", "true")
+        one.run("run", "before", "--wait")
+        command = self.begin_trial(one, one, MIGRATES)
+        one.add("during", "--every", "1w", "--", "true")
+        cut_power(one)
+        command.communicate()
+        database = f"{one.directory}/net/katydid.db"
+        for path in (database, *glob.glob(f"{database}-wal")):
+            os.remove(path)
+        with contextlib.closing(sqlite3.connect(database)) as migrated:
+            migrated.execute("PRAGMA user_version = 999")
+        one.start()
+        self.assertEqual(version_of(one), OLD)
+        self.assertEqual(len(one.ended("before", "ok")), 1)
+        one.run("run", "during", "--wait")
+        wait_until(lambda: any(item["tasks_failed"] for item in one.status()["one_off"]["items"]), 60, "status lists the upgrade")
+
+    @unittest.skipUnless(os.geteuid() == 0, "switching users requires root")
+    def test_an_offline_worker_without_root_gets_only_its_binary(self):
+        one = self.fleet.first_node()
+        worker = self.fleet.join("worker", one, "--worker", binary=self.install("local"), start=False)
+        subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", worker.directory], check=True)
+        worker.prefix = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "--pdeathsig=keep"]
+        foreign = os.urandom(2 * os.path.getsize(f"{self.release()}/{OWN}"))
+        one.run("upgrade", self.release(content=foreign, name=FOREIGN), "--node", "worker", "--within", "1h", status=fleet.PARTIAL)
+        peer = one.network_process()
+
+        def written_bytes():
+            return int(re.search(r"wchar: (\d+)", Path(f"/proc/{peer}/io").read_text())[1])
+        before = written_bytes()
+        worker.start()
+        wait_until(lambda: os.path.exists(f"{worker.directory}/bin/katydid.old"), 120, "the worker is upgraded")
+        self.assertTrue(len(foreign) / 20 < written_bytes() - before < len(foreign), (written_bytes() - before, len(foreign)))
+        self.assertIn(NEW, worker.run("version").stdout)
+        worker.prefix = []
+        self.assertIn(OLD, worker.run("version").stdout)  # root does not execute another user's file
+
+    def test_refusals(self):
+        one, policy = self.fleet.node("one"), Path(self.fleet.path("policy"))
+        policy.touch(0o600)
+        one.agent_options = ["--policy", str(policy)]
+        self.fleet.first_node()
+        self.assertEqual(states(one.ask("upgrade", self.release(content=b"x", name=FOREIGN))), {"one": "left_alone"})
+        folder = self.release(content=b"#!/bin/sh\n")
+        for text, code in (("deny upgrade *", "policy_denied"), ("deny user x", "policy_upgrade_not_allowed"),
+                           ("deny command *\nallow upgrade *", "exit")):
+            policy.write_text(text)
+            answer = one.ask("upgrade", folder, status=FAILED)
+            self.assertIn(f'"{code}"', json.dumps(answer["nodes"][0]))
+        key = one.operator("anna", "--namespace", "main", "--user", "root")
+        self.assertIn("restricted", one.run("upgrade", folder, "--operator", key, status=FAILED).stderr)
+        Path(folder, "SHA256SUMS").write_text(f"{'0' * 64}  {OWN}\n")
+        self.assertIn("SHA256SUMS", one.run("upgrade", folder, status=FAILED).stderr)
+
+    def test_a_node_of_1_0_is_left_alone(self):
+        one = self.fleet.first_node()
+        self.fleet.join("elder", one, binary=released.binary("1.0.0"))
+        self.await_fleet(one)
+        self.assertEqual(states(one.ask("upgrade", self.release(), status=DONE)), {"elder": "left_alone", "one": "ok"})
+
+
+if __name__ == "__main__":
+    fleet_case.main()
