@@ -122,6 +122,12 @@ class Chaos(unittest.TestCase):
         for job, change in (("voted-slow", {"fence": 0}), ("voted-calendar", {"fence": 1 << 62}), ("voted-frequent", {"started": 1 << 40})):
             self.check_found(chaos_rules.fences_out_of_order, lambda: first_execution(self.evidence, job).update(change))
 
+    def test_a_wrong_or_missing_file_and_a_faulty_upgrade_are_found(self):
+        transfer = self.evidence["transfers"][0]
+        self.check_found(chaos_rules.wrong_files, lambda: transfer.update(hash=""))
+        self.check_found(chaos_rules.lost_transfers, transfer["seen"].clear)
+        self.check_found(chaos_rules.unstopped_upgrades, lambda: self.evidence["upgrades"][0].append("failed"))
+
     def test_a_job_that_never_ran_is_found(self):
         self.check_found(chaos_rules.jobs_never_run, lambda: self.forget("voted-request"))
 

@@ -28,6 +28,7 @@ import network
 import processes
 import released
 from chaos_network import FilteredNetwork
+from chaos_transfers import Transfers
 from chaos_workload import Workload, read_witness
 from fleet import DONE, PATIENCE, Fleet, wait_until
 
@@ -49,6 +50,7 @@ class Chaos:
         behind_nat = range(node_count - nat_count + 1, node_count + 1)
         self.fleet = Fleet("chaos", functools.partial(FilteredNetwork, behind_nat))
         self.workload = Workload(self.fleet, random.Random(seed))
+        self.transfers = Transfers(self.fleet, random.Random(seed))
         self.profiles = {f"n{number + 1}": profiles[number % len(profiles)] for number in range(node_count)}
         self.old_binary = old_binary  # for the nodes with even numbers; the memory rule watches n1
         self.faults, self.memory, self.crashes, self.censuses = [], [], [], []
@@ -131,11 +133,18 @@ class Chaos:
                 next_request = time.time() + REQUEST_INTERVAL_MIN_S * self.rng.uniform(1, 2.5 if self.load == "quiet" else 1.2)
             time.sleep(max(0, until - time.time()))
 
+        def send_files():
+            if self.load in ("busy", "workers") and not self.old_binary:
+                self.transfers.send()
+
         names = [name for name in names if self.load == "workers" or chaos_faults.BY_NAME[name] not in chaos_faults.WORKER_FAULTS]
+        send_files()
         wait(25)  # the first requested runs end more than 10 s before the first fault
         for faults in chaos_faults.draw(names, self.rng):
             if time.time() >= deadline:
                 break
+            send_files()
+            time.sleep(self.transfers.rng.uniform(0, 0.5))  # so that some faults hit the transfer
             active = [self._inject(fault) for fault in faults]
             wait(self.rng.choice(FAULT_SECONDS[self.load]), [name for record, _ in active for name in record["disabled"]])
             for record, undo in reversed(active):
@@ -169,6 +178,7 @@ class Chaos:
         return view
 
     def _collect(self):
+        transfers = self.transfers.evidence()
         finished = [execution["run"] for execution in read_witness(self.workload.witness)
                     if execution["outcome"] and execution["due"] <= self.end]
         samples = [self.rng.sample(finished, min(len(finished), LOG_SAMPLE_COUNT)) for _ in self.nodes]
@@ -182,7 +192,7 @@ class Chaos:
         return {"nodes": list(self.fleet.nodes), "begin": self.begin, "end": self.end, "faults": list(self.faults),
                 "executions": read_witness(self.workload.witness), "jobs": self.workload.jobs, "voters": self.first_voters,
                 "requests": self.workload.requests, "views": views, "memory": self.memory, "profiles": self.profiles,
-                "censuses": self.censuses}
+                "censuses": self.censuses, **transfers}
 
     def evidence(self):
         """Lets the fleet heal and returns the evidence. Asks again while there are violations that time can mend."""

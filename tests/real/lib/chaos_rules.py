@@ -12,6 +12,8 @@
 #   requests     [{job, token, at}]: acknowledged commands that must lead to a run
 #   views        {node: {problems, incomplete: job names, rows: {job: rows of `runs`}, duplicates: run ids, logs}}.
 #                Workers have no history here. Attached ones have held: job names.
+#   transfers    [{at, hash, seen: [node, the hash that its command saw]}]
+#   upgrades     for each upgrade to a program that exits at once, the states of its nodes
 #   memory       [{at, bytes}]: private memory of the first node's agent
 import collections
 import itertools
@@ -333,10 +335,31 @@ def minority_errors(evidence):
             yield f"{describe(execution)} started without a majority"
 
 
+def wrong_files(evidence):
+    for number, transfer in enumerate(evidence["transfers"]):
+        yield from (f"{node} saw other bytes in transfer {number}" for node, seen in transfer["seen"] if seen != transfer["hash"])
+
+
+def lost_transfers(evidence):
+    """A file reaches every node, unless the next fault disables that node, which may kill or skip the command."""
+    for number, transfer in enumerate(evidence["transfers"]):
+        excused = {name for fault in evidence["faults"] for name in fault["disabled"]
+                   if fault["kind"] != "machine_stall" and 0 <= fault["begin"] - transfer["at"] < SETTLE_S}
+        for node in sorted(set(evidence["nodes"]) - excused - {node for node, _ in transfer["seen"]}):
+            yield f"transfer {number} did not reach {node}"
+
+
+def unstopped_upgrades(evidence):
+    """No node accepts the faulty program. The first upgrade meets no fault, and must stop at its canary."""
+    for number, states in enumerate(evidence["upgrades"]):
+        if "ok" in states or (number == 0 and states.count("failed") != 1):
+            yield f"upgrade {number} ended with: {' '.join(states)}"
+
+
 RULES = [repeated_runs, missed_runs, lost_requests, unlisted_duplicates, false_history, unhealed, memory_growth,
          second_starts, missed_retries, fences_out_of_order, jobs_never_run, minority_errors, wrong_copies,
-         misplaced_runs, wrong_views]
-MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed", "wrong_views"]
+         misplaced_runs, wrong_views, wrong_files, lost_transfers, unstopped_upgrades]
+MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed", "wrong_views", "lost_transfers"]
 
 
 def violations(evidence):
@@ -357,4 +380,6 @@ def summary(evidence):
             + f"\n  at most once: {len(voted_executions(evidence))} executions, {len(overtaken_runs(evidence))} overtaken by a newer run, "
             f"{sum(old != new for old, new in itertools.pairwise(lists))} list changes, "
             f"{sum('restored' in fault for fault in faults)} restored voters, "
-            f"{len(required_minority_runs(evidence))} ordinary runs required in a minority")
+            f"{len(required_minority_runs(evidence))} ordinary runs required in a minority"
+            f"\n  files: {len(evidence['transfers'])} transfers, {sum(len(item['seen']) for item in evidence['transfers'])} copies seen, "
+            f"{len(evidence['upgrades'])} faulty upgrades")
