@@ -218,6 +218,7 @@ struct effect_query {
     bool failed;     // return only finished due times that never succeeded
     // First return a list row that says where the history ends (ledger/history_end.h), if any was pruned
     bool wants_end;
+    bool is_collected; // for EFFECT_QUERY_CHUNK: only a part of files that a result of the job names
     bool
         skips_digests; // for EFFECT_QUERY_DIGESTS: find only the start of the history, and report it as empty
 };

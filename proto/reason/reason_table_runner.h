@@ -289,7 +289,8 @@
     ROW(FILES_NO_SPACE, OTHER, "no space for the files on this node|; free some on the agent's disk") \
     ROW(FILES_NOT_UNPACKED, OTHER, "cannot unpack the files: {error}") \
     ROW(FILES_WITHOUT_UPSTREAM, OTHER, "the job takes the files of an upstream run, but none has started it|; run the upstream job") \
-    ROW(FILES_CHANGED, OTHER, "$KATYDID_FILES was changed|, so it is unpacked again for the next run") \
+    ROW(FILES_FOREIGN, OTHER, "cannot take the files of {job:job}: it is no upstream job in the same namespace") \
+    ROW(FILES_CHANGED, OTHER, "$KATYDID_FILES was changed|, which is undone before the next run") \
     ROW(COLLECT_NO_MATCH, OTHER, "no file to collect matches {pattern}") \
     ROW(COLLECT_FAILED, OTHER, "cannot collect the files: {error}") \
     ROW(COLLECT_NO_SPACE, OTHER, "no space for the collected files on this node") \

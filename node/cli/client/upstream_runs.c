@@ -59,6 +59,7 @@ static void consider(const struct upstream_trigger *of, const struct control_run
                                   .status = run_status_of_reply(row),
                                   .run = row->has_run && row->count <= 1 ? row->run : (struct run_id){{0}},
                                   .listed_ms = row->due_ms,
+                                  .files = row->files,
                                   .due_ms = has_due_time ? MAX_OF(row->due_ms, key->root.time_ms) : 0,
                                   .ended_ms = row->ended_ms ? row->ended_ms : row->last_due_ms};
     snprintf(best->job, sizeof best->job, "%s", row->job);

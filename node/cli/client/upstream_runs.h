@@ -15,6 +15,7 @@ struct upstream_run {
     int64_t listed_ms;         // the time under which the history lists it
     int64_t due_ms;            // 0 if it has no due time
     int64_t ended_ms;
+    struct content_ref files;
 };
 
 struct upstream_runs {

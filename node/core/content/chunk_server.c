@@ -139,9 +139,11 @@ bool chunk_server_on_want(struct contents *contents, const struct node_id *from,
     struct want want = {0};
     if (!chunk_message_decode(body, &want.message))
         return false;
-    if (worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_WANT, want.message.job))
+    const bool is_taker = worker_only_takes_files(contents->jobs, from, want.message.job);
+    if (is_taker || worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_WANT, want.message.job))
         start_read(contents, from, want,
-                   (struct effect_query){.kind = EFFECT_QUERY_CHUNK, .cause = want.message.hash});
+                   (struct effect_query){
+                       .kind = EFFECT_QUERY_CHUNK, .cause = want.message.hash, .is_collected = is_taker});
     return true;
 }
 

@@ -626,7 +626,11 @@ bool swarm_on_map(struct contents *contents, const struct node_id *from, struct 
     struct chunk_map map;
     if (!chunk_map_decode(body, &map))
         return false;
-    if (!contents->self->is_loaded || !worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_MAP, map.job))
+    if (!contents->self->is_loaded)
+        return true;
+    const bool is_taker =
+        map.kind != CHUNK_MAP_OFFER && worker_only_takes_files(contents->jobs, from, map.job);
+    if (!is_taker && !worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_MAP, map.job))
         return true;
     const struct node_id owner =
         map.kind == CHUNK_MAP_OFFER ? owner_of(contents->jobs, map.job, &map.content) : (struct node_id){{0}};

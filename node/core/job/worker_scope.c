@@ -6,6 +6,7 @@
 #include "node/core/job/signer_check.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/arena.h"
 #include "proto/record/definition.h"
@@ -102,4 +103,18 @@ bool worker_may_read(const struct jobs *jobs, const struct node_id *node, uint8_
             return false;
     }
     return true;
+}
+
+bool worker_only_takes_files(const struct jobs *jobs, const struct node_id *node, const char *job)
+{
+    if (worker_may_speak(jobs, node, MESSAGE_CHUNK_WANT, job))
+        return false;
+    for (size_t i = 0; i < jobs->count; i++) {
+        const struct job *taker = jobs->items[i];
+        if (taker->spec.takes_upstream_files && taker->row && !taker->spec.is_denied &&
+            upstream_gives_files(jobs_definition(jobs, taker), job) &&
+            worker_may_speak(jobs, node, MESSAGE_CHUNK_WANT, taker->name))
+            return true;
+    }
+    return false;
 }

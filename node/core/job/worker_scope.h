@@ -29,4 +29,7 @@ bool worker_may_be_asked(const struct jobs *jobs, const struct node_id *node, ui
 // are pinned to it. It never gets another node's output.
 bool worker_may_read(const struct jobs *jobs, const struct node_id *node, uint8_t type, struct bytes record);
 
+// Returns true if `node` is a worker that may not run `job`, but may run one that takes its collected files.
+bool worker_only_takes_files(const struct jobs *jobs, const struct node_id *node, const char *job);
+
 #endif

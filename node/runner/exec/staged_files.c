@@ -21,6 +21,7 @@ enum {
     HELPER_COUNT = 4,       // at a time, for unpacking the files of one key, and for removing
     REPEAT_MS = 900,        // a problem is also the answer for this long after it was first given
     MISSING_MS = 20 * 1000, // files that no node has may still be on their way to the replicas
+    RETRY_BYTES_PER_MS = 1000,
     // How long a copy is kept after a run last asked for it
     OBSOLETE_MS = 10 * 1000,
     INCOMPLETE_MS = 10 * 60 * 1000,
@@ -34,7 +35,8 @@ struct staged_copy {
     struct hash definition;  // the job's current one at that time
     struct hash fingerprint;
     struct files_helper helper;
-    struct reason problem;                                  // of the last try
+    struct reason problem; // of the last try
+    uint64_t pause_ms;     // before the next try, so that one which fails late does not wear the disk out
     uint64_t wanted_ms, answered_ms, missing_ms, remove_ms; // monotonic, or 0
 };
 
@@ -252,6 +254,8 @@ static void on_change(void *context, const struct children_entry *child)
     while (copy->helper.child != child)
         copy++;
     const struct files_report report = files_helper_end(&copy->helper);
+    copy->pause_ms =
+        report.outcome == FILES_UNREACHABLE ? child->report.written_bytes / RETRY_BYTES_PER_MS : 0;
     if (copy->state == COPY_INCOMPLETE)
         apply_report(staged, copy, &report, clock_now_ms());
     const bool awaits_space = report.outcome == FILES_NO_SPACE && !copy->problem.packed[0];
@@ -309,7 +313,7 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
         copy->state = COPY_INCOMPLETE;
     if (copy->state != COPY_INCOMPLETE)
         return (struct staged_answer){.state = STAGED_READY, .copy = copy->id};
-    if (copy->answered_ms && now_ms >= copy->answered_ms + REPEAT_MS) {
+    if (copy->answered_ms && now_ms >= copy->answered_ms + REPEAT_MS + copy->pause_ms) {
         copy->problem = (struct reason){0};
         copy->answered_ms = 0;
     }

@@ -1,9 +1,11 @@
 // start_files.c - holds back an authorized START until its files are unpacked, and tells the command where
 // they are.
 #include "node/runner/loop/runner_state.h"
+#include "proto/base/text.h"
 #include "proto/record/transient_job.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static void add_source(struct files_task *task, const char *job, const struct content_ref *content,
@@ -18,17 +20,51 @@ static void add_source(struct files_task *task, const char *job, const struct co
     files_task_grant(task, job, content);
 }
 
-// The subfolder has the job's name, with "NAMESPACE:" before it if that is another one.
-static void add_upstream(struct files_task *task, const struct check *check,
-                         const struct proofs_result *result)
+static void add_upstream(struct files_task *task, struct check *check, const struct proofs_result *result)
 {
-    char namespace_name[NAME_SIZE], name[NAME_SIZE], subfolder[NAME_JOB_SIZE];
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
     const struct directory_node *node = verified_node(check->context->verified, &result->signer);
-    if (!result->files.size_bytes || !name_split_job(result->job, namespace_name, name))
+    if (!result->files.size_bytes)
         return;
-    snprintf(subfolder, sizeof subfolder, "%s:%s", namespace_name, name);
-    add_source(task, result->job, &result->files, node ? node->name : "",
-               strcmp(namespace_name, check->definition.namespace_name) == 0 ? name : subfolder);
+    if (name_split_job(result->job, namespace_name, name) &&
+        upstream_gives_files(&check->definition, result->job))
+        add_source(task, result->job, &result->files, node ? node->name : "", name);
+    else
+        check->files_failure = reason_make(REASON_FILES_FOREIGN, result->job);
+}
+
+static const char *find_context(const struct check *check, const char *prefix)
+{
+    const char *value = NULL;
+    for (size_t i = 0; !value && check->request && i < check->request->request.context_count; i++)
+        value = text_after(check->request->request.context[i], prefix);
+    return value;
+}
+
+// Takes the upstream runs from the verified results, or from the signed request of a retry.
+static void add_upstreams(struct files_task *task, struct check *check)
+{
+    const char *jobs = find_context(check, "KATYDID_UPSTREAM_JOB="),
+               *files = find_context(check, FILES_RETRY_CONTEXT);
+    size_t count = 0;
+    for (; count < check->upstream_count; count++)
+        add_upstream(task, check, check->upstream->results[count]);
+    for (; jobs && files && count < LIMIT_UPSTREAM_COUNT_MAX; count++) {
+        struct proofs_result result = {0};
+        char hash[2 * HASH_SIZE + 1], size[12];
+        int used = 0;
+        if (sscanf(files, "%64[0-9a-f]:%11[0-9] %n", hash, size, &used) != 2 ||
+            !hex_decode(hash, &result.files.hash, HASH_SIZE))
+            break;
+        result.files.size_bytes = strtoull(size, NULL, 10);
+        snprintf(result.job, sizeof result.job, "%.*s", (int)strcspn(jobs, " "), jobs);
+        add_upstream(task, check, &result);
+        files += used;
+        jobs += strlen(result.job);
+        jobs += strspn(jobs, " ");
+    }
+    if (!count)
+        check->files_failure = reason_make(REASON_FILES_WITHOUT_UPSTREAM);
 }
 
 // A copy is shared only among the jobs of one key and user, so that knowing a hash gives no access to it. A
@@ -66,8 +102,10 @@ static bool request_copy(struct runner *runner, struct check *check, enum files_
     CLEANUP(files_task_deinit) struct files_task sources = {0};
     if (folder == FILES_ATTACHED)
         add_source(&sources, check->occurrence.job, &check->definition.files.attached, "", ".");
-    for (size_t i = 0; folder == FILES_UPSTREAM && i < check->upstream_count; i++)
-        add_upstream(&sources, check, check->upstream->results[i]);
+    else
+        add_upstreams(&sources, check);
+    if (check->files_failure.packed[0])
+        return false;
     const struct staged_wish wish = wish_of(check, folder, &sources);
     const struct staged_answer answer = staged_request(&runner->staged, &wish, &check->user, &sources);
     check->copies[folder] = answer.copy;
@@ -83,10 +121,7 @@ int start_files_check(struct runner *runner, struct check *check)
     const struct definition_files *files = &check->definition.files;
     if (check->user_error)
         return 0;
-    if (files->takes_upstream && !check->upstream) {
-        check->files_failure = reason_make(REASON_FILES_WITHOUT_UPSTREAM);
-        return 0;
-    }
+
     bool waits = files->attached.size_bytes && request_copy(runner, check, FILES_ATTACHED);
     waits |= files->takes_upstream && request_copy(runner, check, FILES_UPSTREAM);
     if (!waits || check->files_failure.packed[0])

@@ -1,17 +1,41 @@
 # test_staging.py - runs find their files complete and unchanged, and what they collect reaches their results.
+import contextlib
 import hashlib
 import os
 import pathlib
 import pwd
+import re
 import shutil
 import signal
 import subprocess
 
+import control
 import fleet
 import fleet_case
 import processes
 
 MEGABYTE = 1 << 20
+CONTENT, RESERVE, WRITE, FETCH, READ = 29, 0, 1, 2, 4  # proto/local/control_protocol.h
+MISSING = 3
+CONTENT_TEXT = r"([0-9a-f]{64})-(\d+)"
+
+
+def ask_content(node, job, actions, digest, size, *chunks):
+    fields = [(1, CONTENT), (2, f"main/{job}".encode()), *((4, chunk) for chunk in chunks), (801, digest), (802, size), (803, digest), (804, size)]
+    with contextlib.closing(control.Client(node)) as client:
+        return max(client.ask(b"".join(control.field(*field) for field in (*fields, (800, action))))[0] for action in actions)
+
+
+def attachment_of(node, job):
+    digest, size = re.search(CONTENT_TEXT, node.run("show", job).stdout).groups()
+    return bytes.fromhex(digest), int(size)
+
+
+def lose_content(node, *options):
+    node.stop()
+    for path in pathlib.Path(node.directory, "net").rglob("content-*"):
+        path.unlink()
+    node.start(*options)
 
 
 def codes_of(row):
@@ -45,11 +69,6 @@ class FilesCase(fleet_case.FleetCase):
     def need_root(self):
         if os.geteuid():
             self.skipTest("needs root")
-
-    def add_by_hash(self, node, name, content, *options):
-        text = f"jobs:\n  {name}:\n    command: ['true']\n    user: {pwd.getpwuid(os.geteuid()).pw_name}\n" \
-               f"    attach: {{paths: [x], content: {content}}}\n"
-        return node.run("apply", self.write("jobs.yaml", text.encode()), *options, status=None)
 
 
 class Staging(FilesCase):
@@ -189,6 +208,61 @@ class Collecting(FilesCase):
         os.chmod(secret := self.write("secret", b"x"), 0o600)
         one.run("add", "a", "--user", "nobody", "--event", "x", "--collect", secret, "--", "true")
         self.assertEqual(self.run_job(one, "a")["reason_code"], "collect_failed")
+
+
+class AmongNodes(FilesCase):
+    def add_on(self, peer, node, job, *options):
+        peer.add(job, "--node", node.name, "--workers", *options)
+        fleet.wait_until(lambda: node.run("show", job, status=None).returncode == 0, 60, f"{node} has {job}")
+
+    def test_a_worker_takes_the_files_of_another_and_a_retry_gets_the_same(self):
+        peer = self.fleet.first_node()
+        first, second = (self.fleet.join(name, peer, "--worker") for name in ("first", "second"))
+        self.add_on(peer, first, "up", "--event", "x", "--attach", self.write("data", os.urandom(2 * MEGABYTE)), "--collect", "*",
+                    "--shell", "echo $KATYDID_RUN > id")
+        self.add_on(peer, second, "down", "--after", "up", "--upstream-files", "--shell",
+                    f"cd $KATYDID_UPSTREAM_FILES/up && cmp data {self.fleet.path('copy')} && cat id && echo $KATYDID_UPSTREAM_RUNS")
+        peer.add("other/down", "--after", "main/up", "--upstream-files", "--", "true")
+        upstream = self.run_job(peer, "up")
+        self.assertEqual(self.await_end(peer, "down")["reason_code"], "exit")
+        self.assertEqual(self.await_end(peer, "other/down")["reason_code"], "files_foreign")
+        shutil.copy(self.fleet.path("data"), self.fleet.path("copy"))
+        peer.run("retry", "down")
+        self.assertEqual(self.output(peer, "down", self.await_end(peer, "down", 2)), [upstream["run"]] * 2)
+        self.assertEqual(self.run_job(peer, "down")["reason_code"], "files_without_upstream")
+        self.assertEqual(ask_content(second, "up", [READ], *attachment_of(peer, "up")), MISSING)
+
+    def test_a_run_waits_without_a_slot_for_an_offline_origin(self):
+        one = self.fleet.first_node()
+        two = self.fleet.join("two", one)
+        for job, *options in ("a",), ("cancelled",), ("limited", "--wait-limit", "1s"):
+            self.add_on(one, two, job, "--event", "x", "--attach", self.write("data", b"here"), *options, "--", "cat", "data")
+        two.add("plain", "--node", "two", "--event", "y", "--", "true")
+        one.stop()
+        lose_content(two, "--slots", "1")
+        two.run("emit", "x", status=None)
+        fleet.wait_until(lambda: two.run("--json", "queue", status=None).stdout.count('"waits_for_files"'), 60, "the run waits")
+        self.assertIn("its files", two.run("why", "a", status=None).stdout)
+        two.run("run", "plain", "--wait", status=None)
+        fleet.wait_until(lambda: "wait_limit_files" in two.run("--json", "runs", "limited", status=None).stdout, 90, "the limit passes")
+        two.run("cancel", "cancelled", status=None)
+        one.start()
+        self.assertEqual(self.output(two, "a", self.await_end(two, "a")), ["here"])
+        self.assertEqual([self.await_end(two, job)["outcome"] for job in ("plain", "cancelled")], ["ok", "cancelled"])
+
+    def test_lost_files_and_a_bad_archive_each_fail_one_run(self):
+        one = self.fleet.first_node()
+        one.add("lost", "--event", "x", "--attach", self.write("data", b"1"), "--", "true")
+        lose_content(one)
+        data = b"no archive"
+        digest = hashlib.blake2b(b"katydid-chunk-1\0" + data, digest_size=32).digest()
+        self.assertEqual(ask_content(one, "bad", (RESERVE, WRITE, FETCH), digest, len(data), data), 0)
+        text = re.sub(CONTENT_TEXT, f"{digest.hex()}-{len(data)}", one.run("export").stdout).replace("lost", "bad")
+        one.run("apply", self.write("bad.yaml", text.encode()))
+        one.run("emit", "x")
+        for job, code in ("bad", "files_not_unpacked"), ("lost", "files_missing"):
+            self.await_end(one, job)
+            self.assertEqual([(row["outcome"], row["reason_code"]) for row in one.ended(job)], [("failed", code)])
 
 
 if __name__ == "__main__":

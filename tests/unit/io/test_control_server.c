@@ -103,6 +103,33 @@ static void wait_until_closed(int client)
     assert_true(is_closed(client));
 }
 
+static void a_helper_may_do_only_what_it_was_granted(void **state)
+{
+    (void)state;
+    const struct content_ref own = {{{1}}, 9}, other = {{{2}}, 9};
+    const struct hash grants[] = {frame_grant("main/in", &own), frame_grant("main/out", NULL)};
+    const struct control_request refused[] = {
+        {.kind = CONTROL_JOB, .job = "main/out"},
+        {.kind = CONTROL_CONTENT, .job = "main/in", .action = CONTROL_CONTENT_READ, .content = other},
+        {.kind = CONTROL_CONTENT, .job = "main/in", .action = CONTROL_CONTENT_RESERVE, .content = own},
+        {.kind = CONTROL_CONTENT, .job = "main/out", .action = CONTROL_CONTENT_READ, .content = own},
+        {.kind = CONTROL_CONTENT, .job = "main/else", .action = CONTROL_CONTENT_FETCH, .content = own},
+    };
+    for (size_t i = 0; i < COUNT_OF(refused); i++) {
+        CLEANUP(buffer_deinit) struct buffer message = {0};
+        int ends[2];
+        assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+        control_server_adopt_helper(&server, ends[0], bytes_of(grants, sizeof grants));
+        buffer_add_u32(&message, 0);
+        control_request_encode(&refused[i], &message);
+        bytes_store(message.size - 4, message.data, 4);
+        assert_int_equal(write(ends[1], message.data, message.size), message.size);
+        wait_until_closed(ends[1]);
+        close(ends[1]);
+    }
+    assert_int_equal(server.client_count, 0);
+}
+
 static void request_is_delivered_and_replies_arrive_in_order(void **state)
 {
     (void)state;
@@ -349,6 +376,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(request_is_delivered_and_replies_arrive_in_order),
+        TEST(a_helper_may_do_only_what_it_was_granted),
         TEST(fragmented_request_is_reassembled),
         TEST(the_next_request_waits_for_the_last_reply),
         TEST(disconnect_during_request_is_reported),

@@ -25,6 +25,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
+#include "node/runner/exec/files_helper.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
 #include "proto/record/step_values.h"
@@ -288,6 +289,16 @@ static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstrea
     return COMMAND_DONE;
 }
 
+static void copy_upstream_files(struct repeat *repeat, const struct upstream_runs *upstream)
+{
+    const char *entry = FILES_RETRY_CONTEXT;
+    for (size_t i = 0; i < upstream->count; i++)
+        entry = arena_text_format(&repeat->arena, "%s%s:%llu ", entry,
+                                  print_hex(&upstream->items[i].files.hash, HASH_SIZE).text,
+                                  (unsigned long long)upstream->items[i].files.size_bytes);
+    repeat->context[repeat->request.context_count++] = entry;
+}
+
 static int copy_upstream(struct repeat *repeat)
 {
     static const char *const NAMES[] = {"KATYDID_UPSTREAM_JOB", "KATYDID_UPSTREAM_OUTCOME",
@@ -304,7 +315,7 @@ static int copy_upstream(struct repeat *repeat)
     int64_t ended_ms = 0;
     upstream_runs_find(&repeat->session.client, &query, &upstream);
     if (upstream.has_node_runs && !repeat->node && query.definition->spread == DEFINITION_SPREAD_ALL &&
-        query.definition->input_count)
+        (query.definition->input_count || query.definition->files.takes_upstream))
         return print_failure("each node of %s has its own inputs; repeat one node at a time with "
                              "`katydid retry %s --on NODE`",
                              repeat->job, repeat->typed);
@@ -327,6 +338,8 @@ static int copy_upstream(struct repeat *repeat)
         RETURN_IF_ERROR(copy_inputs(repeat, item));
     }
     add_due(repeat, ended_ms);
+    if (query.definition->files.takes_upstream)
+        copy_upstream_files(repeat, &upstream);
     for (size_t i = 0; i < COUNT_OF(NAMES); i++)
         add_context(repeat, NAMES[i], words[i]);
     return COMMAND_DONE;

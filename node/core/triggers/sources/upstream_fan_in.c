@@ -1,6 +1,7 @@
 #include "node/core/triggers/sources/upstream_fan_in.h"
 
 #include "node/calendar/join_window.h"
+#include "proto/base/text.h"
 #include "proto/record/transient_job.h"
 
 #include <string.h>
@@ -179,4 +180,16 @@ bool upstream_cause(const struct upstream_trigger *of, const struct upstream_res
             return false;
     *ret_cause = upstream_join_cause(of, &key);
     return true;
+}
+
+bool upstream_gives_files(const struct definition *downstream, const char *job)
+{
+    const char *rest = text_after(job, downstream->namespace_name);
+    if (!downstream->files.takes_upstream || !rest || rest[0] != '/')
+        return false;
+    for (size_t i = 0; i < downstream->trigger_count; i++)
+        if (downstream->triggers[i].kind == DEFINITION_AFTER &&
+            upstream_is_named(&downstream->triggers[i], "", job, false))
+            return true;
+    return false;
 }
