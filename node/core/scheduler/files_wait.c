@@ -42,6 +42,9 @@ void files_wait_hold(struct schedule *schedule, struct job *job, const struct ru
 void files_wait_on_ready(struct schedule *schedule)
 {
     const int64_t wall_ms = schedule->self->wall_ms;
+    for (size_t i = 0; i < schedule->runs->count; i++)
+        if (schedule->runs->items[i]->progress.state == ATTEMPT_REFUSED)
+            runs_check_now(schedule->runs, schedule->runs->items[i]);
     for (size_t i = 0; i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
         for (size_t k = 0; k < job->pending.count; k++) {

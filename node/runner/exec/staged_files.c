@@ -22,6 +22,8 @@ enum {
     REPEAT_MS = 900,        // a problem is also the answer for this long after it was first given
     MISSING_MS = 20 * 1000, // files that no node has may still be on their way to the replicas
     RETRY_BYTES_PER_MS = 1000,
+    RESTORE_MS = 1000, // a run keeps its slot for this long, or each task of a batch would lose its turn
+
     // How long a copy is kept after a run last asked for it
     OBSOLETE_MS = 10 * 1000,
     INCOMPLETE_MS = 10 * 60 * 1000,
@@ -37,7 +39,7 @@ struct staged_copy {
     struct files_helper helper;
     struct reason problem; // of the last try
     uint64_t pause_ms;     // before the next try, so that one which fails late does not wear the disk out
-    uint64_t wanted_ms, answered_ms, missing_ms, remove_ms; // monotonic, or 0
+    uint64_t wanted_ms, answered_ms, missing_ms, remove_ms, restore_ms; // monotonic, or 0
 };
 
 struct copy_name {
@@ -309,8 +311,10 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
     copy->wish = *wish;
     copy->definition = definition_of(staged, wish);
     copy->wanted_ms = now_ms;
-    if (copy->state == COPY_CHANGED)
+    if (copy->state == COPY_CHANGED) {
         copy->state = COPY_INCOMPLETE;
+        copy->restore_ms = now_ms;
+    }
     if (copy->state != COPY_INCOMPLETE)
         return (struct staged_answer){.state = STAGED_READY, .copy = copy->id};
     if (copy->answered_ms && now_ms >= copy->answered_ms + REPEAT_MS + copy->pause_ms) {
@@ -323,6 +327,8 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
         if (!copy->problem.packed[0])
             start_helper(staged, copy, user, sources);
     }
+    if (!copy->problem.packed[0] && now_ms < copy->restore_ms + RESTORE_MS)
+        return (struct staged_answer){.state = STAGED_PENDING};
     if (!copy->problem.packed[0])
         return (struct staged_answer){.state = STAGED_PENDING,
                                       .reason = reason_make(REASON_WAITS_FOR_FILES, 0)};

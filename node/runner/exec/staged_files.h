@@ -33,7 +33,7 @@ struct staged_wish {
 struct staged_answer {
     enum { STAGED_READY, STAGED_PENDING, STAGED_FAILED } state;
     struct run_id copy;   // if ready
-    struct reason reason; // otherwise
+    struct reason reason; // otherwise; empty if the wait will be short
 };
 
 struct staged_path {
