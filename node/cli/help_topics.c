@@ -109,6 +109,8 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_UPSTREAM_RUNS", .help = "the run ids of the upstream jobs, or - where there is none"},
     {"KATYDID_UPSTREAM_DUE", .help = "the due times of the upstream jobs, or - where there is none"},
     {"KATYDID_FILES", .help = "the folder with the attached files; changes do not reach later runs"},
+    {"PYTHONDONTWRITEBYTECODE",
+     .help = "with attached files: 1 by default, so that Python does not change them"},
     {"KATYDID_UPSTREAM_FILES",
      .help = "with --upstream-files: has a folder for each upstream job whose run has collected files"},
     {"KATYDID_ALERT, KATYDID_PROGRAM, KATYDID_DIR",
