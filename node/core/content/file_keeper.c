@@ -102,6 +102,8 @@ static enum need need_of_transient(struct jobs *jobs, const struct job *job, con
     const bool is_open = row ? !has_ended(jobs, job, &row->body, files) : job->has_open_fanout;
     if (is_open && owner_is_replica(jobs, job))
         return NEED_PIN;
+    if (jobs_definition(jobs, job)->is_upgrade) // its command downloads only this node's binary
+        return NEED_NONE;
     const bool is_target = row && (!row->body.target_count ||
                                    node_id_is_among(&self->id, row->body.targets, row->body.target_count));
     const bool expects_work =
