@@ -1,8 +1,12 @@
 #include "proto/record/features.h"
 
 #include "proto/record/definition.h"
+#include <assert.h>
 
-enum { ONE_USER_TAG = 4, PLATFORM_TAG_STEP = 16 };
+enum {
+    ONE_USER_TAG = 4,
+    PLATFORM_TAG_STEP = 1 << 16, // above all tags of problems
+};
 
 static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_FAIR_SHARES,
@@ -63,6 +67,7 @@ bool features_set_tag(struct features *features, uint32_t tag, bool is_set)
 
 uint32_t features_problem_tag(unsigned kind)
 {
+    assert((kind + 1) << 4 < PLATFORM_TAG_STEP);
     return (kind + 1) << 4; // the tags of users and of quarantined jobs have one of the low bits
 }
 
@@ -106,10 +111,7 @@ const char *features_find_missing(const struct features *features, const struct 
 
 void features_add_platform(struct features *features, enum features_platform platform)
 {
-    size_t count = 0;
-    while (features->tags[count])
-        count++;
-    features->tags[count] = PLATFORM_TAG_STEP * (uint32_t)platform;
+    features_set_tag(features, PLATFORM_TAG_STEP * (uint32_t)platform, true);
 }
 
 enum features_platform features_get_platform(const struct features *features)
