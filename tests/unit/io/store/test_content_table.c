@@ -8,8 +8,10 @@
 #include <unistd.h>
 
 #include <cmocka.h>
+#include <fcntl.h>
 
 #include "node/io/store/content_table.h"
+#include "node/io/store/pack_files.h"
 #include "node/os/clock.h"
 #include "tests/unit/support/store/support_store.h"
 
@@ -197,9 +199,29 @@ static void a_repair_asks_again_for_what_has_lost_a_row(void **state)
     assert_true(has("main/a", 4));
 }
 
+static void a_transfer_ends_before_the_disk_is_full(void **state)
+{
+    (void)state;
+    CLEANUP(database_deinit) struct database database = {0};
+    struct pack_files packs = {.directory = open(fixture->directory, O_RDONLY | O_CLOEXEC)};
+    const struct effect_write write = file("main/a", 1, 0);
+    assert_int_equal(database_open(&database, ":memory:", &fixture->options), 0);
+    database.packs = &packs;
+    assert_int_equal(content_table_reserve(&database, &write), 0);
+    for (int i = 0; i < 3; i++) {
+        bool is_admitted;
+        database.files.spared_bytes = i == 1 ? INT64_MAX : 0;
+        assert_int_equal(content_table_admit(&database, &write, &is_admitted), 0);
+        assert_int_equal(is_admitted, i == 0);
+    }
+    close(packs.directory);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_transfer_ends_before_the_disk_is_full, set_up,
+                                        support_store_tear_down),
         cmocka_unit_test_setup_teardown(the_oldest_unused_cache_makes_way_but_not_in_vain, set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(an_account_displaces_only_its_own_files, set_up,
