@@ -78,7 +78,7 @@ class Attachments(fleet_case.FleetCase):
         self.assertEqual(self.tree("got"), {"a/n": "a", "b/n": "b", "n": "b"})
 
         b.stop()
-        fleet.wait_until(lambda: self.a.ask("members")["items"][1]["state"] == "dead", 60, "b is offline")
+        fleet.wait_until(lambda: any(row["state"] == "dead" for row in self.a.ask("members")["items"]), 60, "b is offline")
         self.sh("katydid cp $U g b:$PWD/late --within 1h", 5)
         b.start()
         fleet.wait_until((self.here / "late").exists, 60, "b gets the file on return")
