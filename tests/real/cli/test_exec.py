@@ -96,6 +96,8 @@ class Exec(fleet_case.FleetCase):
         self.grow()
         crashed = self.start("--node", "c", "--within", "1h", "--shell", f"{self.mark('crash')}; echo up; exec sleep 600")
         self.assertIn("up", crashed.stdout.readline())
+        (crashed_name,) = [item["name"] for item in self.a.status()["one_off"]["items"]]
+        fleet.wait_until(lambda: [run["copies"] for run in self.a.runs(crashed_name)] == [3], 60, "all nodes know of the run")
         self.c.kill()
         unnoticed = [self.start(*options, "--shell", self.mark("unnoticed")) for options in ((), ("--rolling", "1"))]
         self.assertIn("outcome is unknown", crashed.communicate()[1])
