@@ -42,8 +42,15 @@ def bare(agents):
             server.terminate()
 
 
+def start_three(agents):
+    first = agents.first_node()
+    for name in ("two", "three"):
+        agents.join(name, first)
+    return first
+
+
 def by_webhook(agents):
-    node = agents.form(3)[0]
+    node = start_three(agents)
     node.add("job", "--concurrency", "8", "--shell", command(agents))
     url = node.run("hook", "add", "job").stdout.strip()
     time.sleep(4)
@@ -51,7 +58,7 @@ def by_webhook(agents):
 
 
 def by_stream(agents):
-    node, go = agents.form(3)[0], pathlib.Path(agents.path("go"))
+    node, go = start_three(agents), pathlib.Path(agents.path("go"))
     node.add("job", "--node", node.name, "--concurrency", "8", "--shell", command(agents),
              "--stream", f"until [ -e {go} ]; do sleep 0.05; done; seq 0 {COUNT - 1}; sleep 600")
     time.sleep(4)

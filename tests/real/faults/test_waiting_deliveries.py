@@ -18,7 +18,8 @@ def padding(number):
 
 class WaitingDeliveries(fleet_case.FleetCase):
     def test_gateway_and_owner_are_killed(self):
-        gateway, owner, survivor = self.fleet.form(3)
+        gateway = self.fleet.first_node("gateway")
+        owner, survivor = (self.fleet.join(name, gateway) for name in ("owner", "survivor"))
         witness = pathlib.Path(self.fleet.path("witness"))
         witness.touch()
         gateway.add("job", "--event", "job", "--prefer", owner.name, "--concurrency", str(CONCURRENCY), "--shell",
