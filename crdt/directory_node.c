@@ -1,5 +1,8 @@
 #include "crdt/directory_node.h"
 
+#include "crdt/hlc_stamp.h"
+#include "proto/base/text.h"
+#include "proto/record/change_records.h"
 #include "proto/record/definition.h"
 #include <string.h>
 
@@ -70,15 +73,47 @@ bool directory_node_fires(const struct directory_node *node, const struct defini
                              : !node->is_worker || definition_allows_workers(definition));
 }
 
-bool directory_node_delivers(const struct directory_node *node, const char *job,
-                             const struct definition *definition, const struct definition_trigger *trigger)
+static bool may_deliver(const struct directory_node *node, const char *job,
+                        const struct definition *definition, const struct definition_trigger *trigger)
 {
     char own[NAME_JOB_SIZE];
     if (!node || !trigger || trigger != definition_webhook_trigger(definition))
         return false;
     name_join_job(definition->namespace_name, definition->name, own);
-    return strcmp(own, job) == 0 && !node->is_revoked && !node->is_worker && !node->has_lost_name &&
+    return strcmp(own, job) == 0 && !node->is_revoked && !node->is_worker && !node->has_lost_name;
+}
+
+bool directory_node_delivers(const struct directory_node *node, const char *job,
+                             const struct definition *definition, const struct definition_trigger *trigger)
+{
+    return may_deliver(node, job, definition, trigger) &&
            name_is_listed(node->name, definition->webhook.gateways);
+}
+
+static int64_t read_ms(const char *digits)
+{
+    int64_t ms = 0;
+    for (; *digits >= '0' && *digits <= '9' && ms <= LIMIT_WALL_MS_MAX; digits++)
+        ms = 10 * ms + (*digits - '0');
+    return ms;
+}
+
+bool directory_node_has_delivered(const struct directory_node *node, const struct event_record *event,
+                                  const struct definition *definition,
+                                  const struct definition_trigger *trigger)
+{
+    char job[NAME_JOB_SIZE];
+    name_join_job(event->namespace_name, event->name, job);
+    if (!may_deliver(node, job, definition, trigger))
+        return false;
+    for (const char *entry = definition->webhook.former_gateways; entry && event->position.series;
+         entry = strchr(entry, ',')) {
+        entry += *entry == ',';
+        const char *mark = text_after(entry, node->name);
+        if (mark && *mark == '@' && stamp_wall_ms(event->stamp) < read_ms(mark + 1))
+            return true;
+    }
+    return name_is_listed(node->name, definition->webhook.gateways);
 }
 
 bool directory_node_is_selected(const struct directory_node *node, const struct definition *definition)

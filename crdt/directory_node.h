@@ -85,4 +85,10 @@ int directory_node_compare(const struct tree_node *node, const void *id);
 bool directory_node_delivers(const struct directory_node *node, const char *job,
                              const struct definition *definition, const struct definition_trigger *trigger);
 
+struct event_record;
+// The same for one webhook event, which may also be a delivery from the time when the node was a gateway.
+bool directory_node_has_delivered(const struct directory_node *node, const struct event_record *event,
+                                  const struct definition *definition,
+                                  const struct definition_trigger *trigger);
+
 #endif

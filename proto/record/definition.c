@@ -413,6 +413,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_PARTS(40, struct definition, blackouts, blackout_count, LIMIT_BLACKOUT_COUNT_MAX,
                 struct definition_blackout, &BLACKOUT),
 
+    CODEC_TEXT_OR_NULL(659, struct definition, webhook.former_gateways, LIMIT_TEXT_SIZE_MAX),
     CODEC_ID_OR_ZERO(660, struct definition, webhook.token),
     CODEC_TEXT_OR_NULL(661, struct definition, webhook.gateways, LIMIT_TEXT_SIZE_MAX),
     CODEC_NUMBER(662, struct definition, webhook.port, 0, UINT16_MAX),

@@ -152,6 +152,9 @@ struct definition_blackout {
 struct definition_webhook { // lets HTTP requests fire the job's first event trigger; zeroed if there is none
     struct hash token;      // definition_hash_token() of the secret part of the URL
     const char *gateways;   // comma-separated names of the nodes that accept requests
+    // Comma-separated NAME@MS, or NULL: the deliveries that the node has signed before that Unix time stay
+    // valid
+    const char *former_gateways;
     uint32_t port;
     bool is_loopback;   // the gateways listen on 127.0.0.1 only
     const char *fields; // comma-separated parts of a request that become the data, or NULL for the whole body

@@ -49,6 +49,8 @@ int job_webhook_keep(struct job_schema_job *job, const struct job_view *present,
         return COMMAND_DONE;
     }
     webhook.gateways = arena_text(arena, bytes_of_text(webhook.gateways));
+    webhook.former_gateways =
+        webhook.former_gateways ? arena_text(arena, bytes_of_text(webhook.former_gateways)) : NULL;
     webhook.fields = webhook.fields ? arena_text(arena, bytes_of_text(webhook.fields)) : NULL;
     webhook.id = webhook.id ? arena_text(arena, bytes_of_text(webhook.id)) : NULL;
     webhook.filters = webhook.filters ? arena_text(arena, bytes_of_text(webhook.filters)) : NULL;

@@ -122,7 +122,6 @@ static bool has_several_gateways(const struct definition *definition)
 
 static bool bind(struct schedule *schedule, const struct job *job, struct backlog_row *row)
 {
-    CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     const struct definition_trigger *trigger = inbox_trigger((enum inbox_source)row->origin, definition);
     if (!trigger)
@@ -135,11 +134,6 @@ static bool bind(struct schedule *schedule, const struct job *job, struct backlo
                                !hash_is_zero(&delivery.event.delivery);
     const int64_t delay_ms = MAX_OF((int64_t)trigger->quiet_ms, may_have_copy ? COPY_WAIT_MS : 0);
     row->not_before_ms = delay_ms ? stamp_wall_ms(row->stamp) + delay_ms + 1 : 0;
-    trigger = inbox_init_version(&version, inbox_of(schedule, job, row), &delivery.signer);
-    if (trigger) {
-        row->key.schedule_version = version.definition->schedule_version;
-        row->key.trigger = (uint16_t)(trigger - version.definition->triggers);
-    }
     if (job->spec.schedule_version > 1)
         find_earlier_claim(job, &row->key);
     return true;

@@ -7,7 +7,6 @@
 
 #include "node/core/backlog/backlog.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/run_version.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
 #include "proto/base/sorted_array.h"
@@ -96,26 +95,6 @@ const struct definition_trigger *inbox_trigger(enum inbox_source source, const s
     return (source == INBOX_BROADCAST) == (definition->spread == DEFINITION_SPREAD_ALL)
                ? definition_webhook_trigger(definition)
                : NULL;
-}
-
-const struct definition_trigger *inbox_init_version(struct run_version *version, const struct inbox *inbox,
-                                                    const struct node_id *signer)
-{
-    const struct jobs *jobs = inbox->deliveries->jobs;
-    const struct job *job = inbox_job(inbox);
-    const struct definition *current = jobs_definition(jobs, job);
-    const struct directory_node *node = directory_find(&jobs->self->directory, signer);
-    *version = (struct run_version){.definition = current};
-    if (inbox->id.source == INBOX_STREAM || !inbox_trigger(inbox->id.source, current))
-        return inbox_trigger(inbox->id.source, current);
-    for (size_t i = 0;; i++) {
-        const struct definition_trigger *trigger = inbox_trigger(inbox->id.source, version->definition);
-        if (directory_node_delivers(node, job->name, version->definition, trigger))
-            return trigger;
-        run_version_deinit(version);
-        if (i == current->replaced_count || !run_version_init_recent(version, jobs, job, i))
-            return NULL;
-    }
 }
 
 struct backlog_row inbox_lane(const struct inbox *inbox)

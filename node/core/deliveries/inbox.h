@@ -21,7 +21,6 @@ struct definition;
 struct definition_trigger;
 struct job;
 struct ledger;
-struct run_version;
 
 struct inbox {
     struct inbox_id id;
@@ -106,12 +105,6 @@ struct job *inbox_job(const struct inbox *inbox); // NULL if that incarnation of
 
 // Returns the trigger that deliveries from `source` fire in this version of their job, or NULL.
 const struct definition_trigger *inbox_trigger(enum inbox_source source, const struct definition *definition);
-
-// Finds the version of the job that takes deliveries signed by `signer`, and returns its trigger, or NULL.
-// That is the current version, or a recent one if an edit has changed the gateways. Call run_version_deinit()
-// in either case.
-const struct definition_trigger *inbox_init_version(struct run_version *version, const struct inbox *inbox,
-                                                    const struct node_id *signer);
 
 // Returns a row that names the inbox's lane of the backlog, and comes before all its rows.
 struct backlog_row inbox_lane(const struct inbox *inbox);

@@ -5,7 +5,6 @@
 
 #include "node/core/deliveries/inbox_arrivals.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
@@ -472,12 +471,6 @@ static void serve(struct inbox *inbox, struct inbox_partner *partner, struct ran
             .kind = EFFECT_QUERY_DELIVERIES, .ids = buffer_view(&span), .limit = INBOX_MESSAGE_RECORDS_SIZE});
 }
 
-static bool was_gateway(const struct inbox *inbox, const struct directory_node *node)
-{
-    CLEANUP(run_version_deinit) struct run_version version = {0};
-    return inbox_init_version(&version, inbox, &node->id) != NULL;
-}
-
 bool inbox_sync_verify(const struct inbox *inbox, const struct node_id *from, struct bytes record,
                        struct hash *ret_id)
 {
@@ -493,7 +486,10 @@ bool inbox_sync_verify(const struct inbox *inbox, const struct node_id *from, st
     if (!signer || !delivery.event.is_webhook || strcmp(job, inbox->id.job) != 0 ||
         delivery.event.incarnation != inbox->id.incarnation)
         return false;
-    if (!was_gateway(inbox, signer) && (signer->is_worker || !is_believed(inbox, from)))
+    const struct definition *definition = jobs_definition(inbox->deliveries->jobs, inbox_job(inbox));
+    if (!directory_node_has_delivered(signer, &delivery.event, definition,
+                                      inbox_trigger(inbox->id.source, definition)) &&
+        (signer->is_worker || !is_believed(inbox, from)))
         return false;
     if (envelope_verify(&envelope, &self->fleet, &signer->key, &id))
         return false;

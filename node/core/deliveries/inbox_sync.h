@@ -27,7 +27,7 @@ void inbox_sync_changed(struct deliveries *deliveries, const struct node_id *nod
 // Handles a message of any kind but INBOX_CAUSE.
 void inbox_sync_receive(struct inbox *inbox, const struct node_id *from, const struct inbox_message *message);
 
-// Returns true if `record` is a request to the inbox's webhook, signed by a gateway, or by a former one if
+// Returns true if `record` is a request to the inbox's webhook, signed by a gateway, or by any peer if
 // `from` is believed.
 bool inbox_sync_verify(const struct inbox *inbox, const struct node_id *from, struct bytes record,
                        struct hash *ret_id);

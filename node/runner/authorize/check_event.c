@@ -149,14 +149,14 @@ static int verify_node(struct check *check, const struct definition_trigger *tri
 }
 
 // Verifies that one of the job's gateways signed the event. Only the gateway has seen the token.
-static int verify_gateway(struct check *check, const struct definition_trigger *trigger, const char *job)
+static int verify_gateway(struct check *check, const struct definition_trigger *trigger)
 {
     const struct directory_node *node = verified_node(check->context->verified, &check->event->signer);
     if (!check->event->is_from_node)
         return check_deny(check, REASON_EVENT_NOT_FROM_NODE);
     if (!node)
         return check_need(check, &check->event->id);
-    if (!directory_node_delivers(node, job, &check->definition, trigger))
+    if (!directory_node_has_delivered(node, &check->event->event, &check->definition, trigger))
         return check_deny(check, REASON_EVENT_OTHER_SOURCE, node->name);
     return 0;
 }
@@ -211,7 +211,7 @@ static int verify_event(struct check *check, const struct definition_trigger *tr
     const bool is_webhook = check->event->event.is_webhook;
     if (!is_webhook && !name_glob(trigger->name, name))
         return check_deny(check, REASON_EVENT_OTHER_NAME, name);
-    int outcome = is_webhook                   ? verify_gateway(check, trigger, name)
+    int outcome = is_webhook                   ? verify_gateway(check, trigger)
                   : check->event->is_from_node ? verify_node(check, trigger)
                                                : verify_operator(check, trigger);
     check->starts_per_hour = starts_per_hour(check, trigger);

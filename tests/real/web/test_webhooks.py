@@ -63,6 +63,19 @@ class Webhooks(fleet_case.FleetCase):
         two.stop()
         self.node.run("hook", "list", status=5)
 
+    def test_waiting_requests_outlive_their_gateway(self):
+        self.fleet.join("two", self.node)
+        [url] = self.hook("add")
+        self.node.run("pause", "deploy")
+        self.assertEqual(post(url, "fail"), ACCEPTED)
+        self.hook("set", "--gateway", "two")
+        self.node.run("set", "deploy", "--shell", f"echo new >> {self.witness}; {self.shell}")
+        self.hook("rotate")
+        self.node.run("resume", "deploy")
+        self.expect_runs("new", "fail")
+        self.node.run("retry", "deploy")
+        self.expect_runs("new", "fail", "new", "fail")
+
     def test_at_most_once_allows_one_gateway(self):
         node, both = self.node, ("--gateway", "one", "--gateway", "two")
         for name in ("two", "three"):

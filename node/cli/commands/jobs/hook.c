@@ -214,6 +214,29 @@ static int append_item(struct arena *arena, const char *option, const char *item
                              LIMIT_TEXT_SIZE_MAX);
 }
 
+// Lists the gateways of `before` that `webhook` lacks as former ones, and forgets those whose deliveries have
+// expired. A gateway that is cut off gets a day to learn of the change.
+static int retire_gateways(const struct definition_webhook *before, struct arena *arena,
+                           struct definition_webhook *webhook)
+{
+    json_auto_t *names = split_list(before->gateways, ",");
+    json_auto_t *former = split_list(before->former_gateways, ",");
+    webhook->former_gateways = NULL;
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        if (!name_is_listed(name, webhook->gateways))
+            json_array_append_new(former, json_sprintf("%s@%lld", name, (long long)clock_wall_ms() + DAY_MS));
+    }
+    for (size_t i = 0; i < json_array_size(former); i++) {
+        const char *entry = json_string_value(json_array_get(former, i)), *mark = strchr(entry, '@');
+        if (mark && strtoll(mark + 1, NULL, 10) > clock_wall_ms() - LIMIT_EVENT_MS_MAX &&
+            !name_is_listed(arena_text(arena, bytes_of(entry, (size_t)(mark - entry))), webhook->gateways))
+            RETURN_IF_ERROR(append_item(arena, "gateway, with those of the last month", entry,
+                                        &webhook->former_gateways));
+    }
+    return COMMAND_DONE;
+}
+
 static int read_gateways(const struct command_line *line, struct session *session, struct arena *arena,
                          struct definition_webhook *webhook)
 {
@@ -402,6 +425,7 @@ static int change(const struct command_line *line, enum action action)
     if (action != REMOVE) {
         RETURN_IF_ERROR(read_options(line, &arena, webhook));
         RETURN_IF_ERROR(read_gateways(line, &session, &arena, webhook));
+        RETURN_IF_ERROR(retire_gateways(&session.view.signed_.definition.webhook, &arena, webhook));
         RETURN_IF_ERROR(job_webhook_add_trigger(&job, &arena));
     }
     RETURN_IF_ERROR(sign_fit_definition(&session.signer, &job.definition, &arena));

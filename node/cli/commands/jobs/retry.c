@@ -149,7 +149,7 @@ static bool accepts_event(const struct session *session, const struct event_reco
         return node && !node->is_revoked && definition_find_stream(definition) &&
                directory_node_is_selected(node, definition) && strcmp(name, session->view.job) == 0;
     if (event->is_webhook)
-        return directory_node_delivers(node, name, definition, definition_webhook_trigger(definition));
+        return directory_node_has_delivered(node, event, definition, definition_webhook_trigger(definition));
     if (node ? node->is_revoked
              : permission_check_at(&session->trust.log, signer, &request, clock_wall_ms()) !=
                    PERMISSION_GRANTED)

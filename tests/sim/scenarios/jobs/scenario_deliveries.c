@@ -167,7 +167,8 @@ static void edit(struct trial *trial, enum disturbance disturbance)
     if (disturbance == EDIT)
         trial->job.waits = &OTHER;
     else
-        trial->job.webhook.gateways = "n2";
+        trial->job.webhook = (struct definition_webhook){
+            .gateways = "n2", .former_gateways = "n1@1800000000000", .port = 5281};
     scenario_define(sim->nodes[1], &trial->job);
     sim_run(sim, SECONDS(5));
 }

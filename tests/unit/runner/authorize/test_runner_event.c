@@ -320,6 +320,32 @@ static void webhook_event_must_come_from_a_gateway_of_its_job(void **state)
     support_attack_started(runner, &start);
 }
 
+static void a_former_gateway_counts_only_for_its_time(void **state)
+{
+    struct support_runner *runner = *state;
+    static const char *const JOBS[] = {"late", "odd", "good"};
+    static const char *const FORMER[] = {"node-100@1,x@9000000000000", ",node-1000@9000000000000,node-100,",
+                                         "x@1,node-100@9000000000000"};
+    for (size_t i = 0; i < COUNT_OF(JOBS); i++) {
+        struct definition definition = support_runner_definition(runner, JOBS[i], "true");
+        definition.triggers = &LISTENS;
+        definition.webhook =
+            (struct definition_webhook){.gateways = "other", .former_gateways = FORMER[i], .port = 5281};
+        struct frame_start start = support_attack_define(runner, &definition);
+        struct event_record event = deploy_event(JOBS[i]);
+        event.is_webhook = true;
+        event.incarnation = definition.incarnation;
+        event.position.series = event_series_new(stamp_wall_ms(event.stamp), 1);
+        start.due_ms = 0;
+        start.cause = FRAME_EVENT;
+        start.cause_record = send_event(runner, &runner->node, &event);
+        if (i < 2)
+            support_attack_denied(runner, &start, 4, "does not accept events from");
+        else
+            support_attack_started(runner, &start);
+    }
+}
+
 static enum reason_code ask_for_secret(struct support_runner *runner, struct hash definition)
 {
     support_runner_send(runner, &(struct frame){.kind = FRAME_WEBHOOK_SECRET, .record = definition});
@@ -543,6 +569,7 @@ int main(int argc, char **argv)
         TEST(event_from_unauthorized_signer_is_denied),
         TEST(node_event_must_match_the_trigger_source),
         TEST(webhook_event_must_come_from_a_gateway_of_its_job),
+        TEST(a_former_gateway_counts_only_for_its_time),
         TEST(only_the_current_gateway_looks_up_a_webhook_secret),
         TEST(event_starts_are_rate_limited_per_hour),
         TEST(the_shards_of_an_event_count_as_one_start),
