@@ -77,6 +77,8 @@
     ROW(DELIVERIES_IN_DOUBT, OTHER, \
         "older webhook requests wait for {node}, which may have run them; they run after a day, or when " \
         "it is expelled") \
+    ROW(DELIVERIES_OWNER_TOO_OLD, OTHER, \
+        "webhook requests wait, because the job's owner {node} has version 1.0; upgrade or drain it") \
     ROW(WEBHOOK_FILTERED, OTHER, "webhook requests that did not match the filter on {node}: {count:number}") \
     ROW(WEBHOOK_NO_SECRET, OTHER, "gateway {node} cannot verify signatures, and refuses all requests: {cause:reason}") \
     ROW(WEBHOOK_SECRET_TOO_LONG, OTHER, "the secret exceeds {limit:number} bytes") \

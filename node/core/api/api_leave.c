@@ -5,6 +5,7 @@
 #include "gossip/gossip.h"
 #include "node/core/content/file_handover.h"
 #include "node/core/deliveries/inbox_sync.h"
+#include "node/core/deliveries/inbox_upkeep.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
@@ -193,11 +194,16 @@ void api_leave_more(struct api *api, struct answer *answer)
     // if this node is a clone or was expelled, because it no longer takes part in the fleet.
     bool is_lost = !fleet_is_out(api->fleet) && has_others(api) &&
                    (!gossip_is_shared(api->fleet->gossip) || replication_is_pending(api->ledger));
+    const char *unfinished = inbox_upkeep_find_lines(&api->ingest->sources->deliveries);
     if (is_lost)
         answer_close(api->answers, answer, 0,
                      "the latest changes and this node's departure may not have reached any peer; if other "
                      "nodes still list it, run `katydid expel %s` there",
                      fleet_node_name(api->fleet, &api->self->id));
+    else if (unfinished)
+        answer_close(api->answers, answer, 0,
+                     "lines of the stream of %s were still waiting on this node, and no other node runs them",
+                     name_short_job(unfinished));
     else
         answer_close(api->answers, answer, 0, "%s", "");
     outbox_exit(&api->self->outbox);

@@ -271,11 +271,28 @@ bool inbox_upkeep_has_open(const struct deliveries *deliveries, const struct job
     return inbox && (inbox_has_open(inbox) || deliveries->self->now_ms < inbox->sync.pull_ms);
 }
 
+const char *inbox_upkeep_find_lines(const struct deliveries *deliveries)
+{
+    for (size_t i = 0; i < deliveries->count; i++)
+        if (deliveries->items[i]->id.source == INBOX_STREAM && inbox_has_open(deliveries->items[i]))
+            return deliveries->items[i]->id.job;
+    return NULL;
+}
+
 int64_t inbox_upkeep_find_problem(const struct deliveries *deliveries, const struct job *job,
                                   struct reason *ret_problem)
 {
     const struct inbox *inbox = inbox_find(deliveries, inbox_id_of(job, INBOX_WEBHOOK));
-    if (!inbox || !inbox->runs.doubt_ms || !inbox->held.count || !backlog_is_responsible(job) ||
+    if (!inbox || !inbox->held.count)
+        return 0;
+    const struct node_id *owner = &job->ownership.promised.node;
+    const struct features *features = fleet_features(deliveries->jobs->fleet, owner);
+    if (features && !features_has(features, FEATURES_DELIVERIES)) {
+        *ret_problem =
+            reason_make(REASON_DELIVERIES_OWNER_TOO_OLD, fleet_node_name(deliveries->jobs->fleet, owner));
+        return stamp_wall_ms(job->spec.since);
+    }
+    if (!inbox->runs.doubt_ms || !backlog_is_responsible(job) ||
         evidence_at(deliveries->jobs, job, inbox->runs.doubt_ms) != EVIDENCE_AWAITED)
         return 0;
     *ret_problem = reason_make(REASON_DELIVERIES_IN_DOUBT, evidence_awaited_name(deliveries->jobs, job));

@@ -19,7 +19,11 @@ bool inbox_upkeep_receive(struct deliveries *deliveries, const struct node_id *f
 // Returns true if requests to the job's webhook may still start a run on this node.
 bool inbox_upkeep_has_open(const struct deliveries *deliveries, const struct job *job);
 
-// Returns the Unix time since which requests wait for an offline node, and describes that; or 0 if none do.
+// Returns the name of a job whose stream has lines that wait on this node, or NULL.
+const char *inbox_upkeep_find_lines(const struct deliveries *deliveries);
+
+// Returns the Unix time since which requests wait for an offline or old node, and describes that; or 0 if
+// none do.
 int64_t inbox_upkeep_find_problem(const struct deliveries *deliveries, const struct job *job,
                                   struct reason *ret_problem);
 

@@ -94,6 +94,11 @@ class Streams(fleet_case.FleetCase):
         self.node.run("resume", "job")
         self.expect(range(1, 7))
 
+    def test_leave_mentions_waiting_lines(self):
+        self.add("orders", "seq 6; sleep 999", shell=f"{self.record}; sleep 999")
+        self.expect([1])
+        self.assertIn("orders", self.node.run("leave").stderr)
+
     def test_stored_lines_survive_a_crash_or_are_recorded(self):
         for job, shell in ("crashed", self.record), ("edited", "true"):
             self.add(job, f"[ -e {self.gate} ] || seq 10; sleep 999 & echo $! >> {self.pids}; wait", "--rate", "1", shell=shell)

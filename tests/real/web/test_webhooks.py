@@ -8,6 +8,7 @@ import urllib.parse
 
 import fleet
 import fleet_case
+import released
 from webhook import post, refused
 
 ACCEPTED, DUPLICATE, WRONG_TOKEN = (202, "accepted"), (200, "duplicate"), (404, "wrong_token")
@@ -75,6 +76,18 @@ class Webhooks(fleet_case.FleetCase):
         self.expect_runs("new", "fail")
         self.node.run("retry", "deploy")
         self.expect_runs("new", "fail", "new", "fail")
+
+    def test_status_names_an_owner_that_cannot_run_the_waiting_requests(self):
+        [url] = self.hook("add")
+        self.node.run("pause", "deploy")
+        self.assertEqual(post(url, "early"), ACCEPTED)
+        old = self.fleet.join("old", self.node, binary=released.binary("1.0.0"))
+        self.node.run("set", "deploy", "--node", "old")
+        self.node.run("resume", "deploy")
+        fleet.wait_until(lambda: self.node.ask("show", "deploy", status=None)["problem_code"] == "deliveries_owner_too_old", 60, "status names it")
+        old.binary = None
+        old.run("restart")
+        self.expect_runs("early")
 
     def test_at_most_once_allows_one_gateway(self):
         node, both = self.node, ("--gateway", "one", "--gateway", "two")

@@ -53,9 +53,10 @@ const struct webhook_response webhook_responses[] = {
     [WEBHOOK_AMBIGUOUS_ID] = {400, "ambiguous_id",
                               "the header with the delivery id is repeated; send it once"},
     [WEBHOOK_JOB_DENIED] = {409, "job_denied", "the job may not run; `katydid show` gives the reason"},
-    [WEBHOOK_OLD_NODES] = {503, "old_nodes",
-                           "too large or too many for the job's nodes of version 1.0; `katydid nodes` lists "
-                           "them: upgrade them"},
+    [WEBHOOK_OLD_NODES] =
+        {503, "old_nodes",
+         "too large or too many for the job's nodes of version 1.0; `katydid members` lists "
+         "them: upgrade them"},
     [WEBHOOK_TOO_MANY_EVENTS] =
         {429, "too_many_events",
          "waiting requests fill the job's share of the disk; let the job catch up, or `katydid cancel` them"},
