@@ -25,6 +25,7 @@ enum delivery_state { // the redo log stores these numbers
     DELIVERY_DONE,      // needs no run on this node, and is held for others
     DELIVERY_SETTLED,   // deleted; only the range is remembered
     DELIVERY_FORGOTTEN, // deleted with the whole of its series and all earlier ones
+    DELIVERY_ABANDONED, // about to be deleted without a run, so its delivery id is free again
 };
 
 struct delivery_span {

@@ -4,6 +4,7 @@
 
 #include "crdt/directory_node.h"
 #include "node/calendar/due_times.h"
+#include "node/cli/client/queues.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
@@ -73,6 +74,23 @@ static int check_versions(struct session *session, const struct definition *defi
                                  "or choose another with --gateway of `katydid hook`",
                                  node->name, definition->name);
     }
+    return COMMAND_DONE;
+}
+
+int job_webhook_check_spread(struct session *session, const struct definition *before,
+                             const struct definition *after)
+{
+    CLEANUP(queues_deinit) struct queues queues = {0};
+    char job[NAME_JOB_SIZE];
+    if (!(before->webhook.gateways || definition_find_stream(before)) || before->spread == after->spread)
+        return COMMAND_DONE;
+    name_join_job(before->namespace_name, before->name, job);
+    queues_fetch_extra(&session->client, job, NULL, 0, &queues);
+    for (size_t i = 0; i < queues.entry_count; i++)
+        if (queues.entries[i].state == CONTROL_WAITING && strcmp(queues.entries[i].job, job) == 0)
+            return print_failure("%s has waiting runs on %s, which a change of `--spread all` would drop; "
+                                 "let them finish, or end them with `katydid cancel %s`",
+                                 name_short_job(job), queues.entries[i].node, name_short_job(job));
     return COMMAND_DONE;
 }
 

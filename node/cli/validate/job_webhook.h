@@ -17,4 +17,9 @@ int job_webhook_keep(struct job_schema_job *job, const struct job_view *present,
 // Checks that the job and its signer may use the webhook's gateways. Prints a notice if none is in the fleet.
 int job_webhook_check(struct session *session, const struct definition *definition) WARN_UNUSED;
 
+// Refuses to add or remove `--spread all` while requests or lines wait, because their runs cannot change
+// between one for the fleet and one for each node.
+int job_webhook_check_spread(struct session *session, const struct definition *before,
+                             const struct definition *after) WARN_UNUSED;
+
 #endif

@@ -162,11 +162,20 @@ static void write_span(struct inbox *inbox, struct range range, enum delivery_st
     inbox_wake(inbox, 0);
 }
 
+// Lets senders repeat the requests that end because their webhook is gone.
+static void free_orphan_ids(struct inbox *inbox, struct range range)
+{
+    const struct job *job = inbox_job(inbox);
+    if (job && !inbox_trigger(inbox->id.source, jobs_definition(inbox->deliveries->jobs, job)))
+        write_span(inbox, range, DELIVERY_ABANDONED);
+}
+
 void inbox_finish(struct inbox *inbox, struct range range)
 {
     if (inbox->id.source != INBOX_BROADCAST) {
         inbox_settle(inbox, range);
     } else if (!inbox_is_finished(inbox, range)) {
+        free_orphan_ids(inbox, range);
         range_set_add(&inbox->done, range);
         write_span(inbox, range, DELIVERY_DONE);
     }
@@ -176,6 +185,7 @@ void inbox_settle(struct inbox *inbox, struct range range)
 {
     if (range_set_covers(&inbox->settled, range))
         return;
+    free_orphan_ids(inbox, range);
     range_set_remove(&inbox->held, range);
     range_set_remove(&inbox->done, range);
     range_set_add(&inbox->seen, range);

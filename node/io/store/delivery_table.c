@@ -45,6 +45,9 @@ int delivery_table_change(struct database *database, struct bytes encoded)
         [DELIVERY_DONE] = {"UPDATE delivery SET is_done = TRUE" IN_SPAN},
         [DELIVERY_SETTLED] = {"DELETE FROM delivery" IN_SPAN, "DELETE FROM settled" IN_SPAN,
                               "INSERT INTO settled VALUES (?1, ?2, ?3, ?4, ?5, ?6)"},
+        [DELIVERY_ABANDONED] =
+            {"DELETE FROM delivery_id WHERE job = ?1 AND cause IN (SELECT cause FROM delivery" IN_SPAN
+             " AND NOT is_done AND NOT EXISTS (SELECT 1 FROM item WHERE item.cause = delivery.cause))"},
         [DELIVERY_FORGOTTEN] = {"DELETE FROM delivery" OF_INBOX " AND series <= ?4",
                                 "DELETE FROM settled" OF_INBOX " AND series <= ?4",
                                 ("DELETE FROM delivery_id WHERE job = ?1 AND NOT EXISTS (SELECT 1 FROM "

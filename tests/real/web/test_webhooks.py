@@ -89,6 +89,22 @@ class Webhooks(fleet_case.FleetCase):
         old.run("restart")
         self.expect_runs("early")
 
+    def test_edits_that_would_drop_waiting_requests(self):
+        [url] = self.hook("add")
+        self.assertEqual(post(url, "done", "webhook-id: 1"), ACCEPTED)
+        self.expect_runs("done")
+        self.node.run("pause", "deploy")
+        self.assertEqual(post(url, "dropped", "webhook-id: 2"), ACCEPTED)
+        self.node.run("set", "deploy", "--spread", "all", status=1)
+        self.node.run("apply", "-", stdin=self.node.run("export").stdout + "    spread: all\n", status=1)
+        self.hook("rm")
+        fleet.wait_until(lambda: self.node.ended("deploy", "missed"), 30, "the request is recorded")
+        [url] = self.hook("add")
+        self.node.run("set", "deploy", "--spread", "all")
+        self.node.run("resume", "deploy")
+        self.assertEqual([post(url, "again", f"webhook-id: {n}") for n in (1, 2)], [DUPLICATE, ACCEPTED])
+        self.expect_runs("done", "again")
+
     def test_at_most_once_allows_one_gateway(self):
         node, both = self.node, ("--gateway", "one", "--gateway", "two")
         for name in ("two", "three"):

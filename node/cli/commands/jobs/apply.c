@@ -202,6 +202,8 @@ static int plan_job(void *context, const struct job_view *view)
         is_same = may_stay && job_change_is_signed(definition, base, view->signed_.body);
     }
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
+    if (kind == STEP_CHANGED)
+        RETURN_IF_ERROR(job_webhook_check_spread(&plan->session, base, definition));
     struct step *step = add_step(plan, kind, view->job);
     step->wanted = job;
     if (base)

@@ -170,8 +170,10 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
     return COMMAND_DONE;
 }
 
-static int check_fleet(struct session *session, const struct definition *definition)
+static int check_fleet(const struct editing *editing, const struct definition *definition)
 {
+    struct session *session = editing->session;
+    RETURN_IF_ERROR(job_webhook_check_spread(session, &editing->view->signed_.definition, definition));
     RETURN_IF_ERROR(cycle_check(session, definition));
     RETURN_IF_ERROR(job_webhook_check(session, definition));
     RETURN_IF_ERROR(voter_advice_check_job(session, definition));
@@ -214,7 +216,7 @@ static int apply_edits(struct editing *editing)
     if (is_unchanged(editing, &job->definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(check_base(editing));
-    status = check_fleet(editing->session, &job->definition);
+    status = check_fleet(editing, &job->definition);
     if (status != COMMAND_DONE)
         print_notice("your text is in %s", editing->path);
     return status == COMMAND_DONE ? sign_and_put(editing, &job->definition) : status;
@@ -259,7 +261,7 @@ static int set(const struct command_line *line, struct editing *editing)
     if (is_unchanged(editing, &job.definition))
         return COMMAND_DONE;
     RETURN_IF_ERROR(check_future(line, &job.definition, before));
-    RETURN_IF_ERROR(check_fleet(editing->session, &job.definition));
+    RETURN_IF_ERROR(check_fleet(editing, &job.definition));
     return sign_and_put(editing, &job.definition);
 }
 
