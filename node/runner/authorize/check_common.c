@@ -57,6 +57,8 @@ bool check_has_event_data(const struct check *check)
 
 struct bytes check_event_data(const struct check *check)
 {
+    if (check->line.size)
+        return buffer_view(&check->line);
     if (check->payload.size)
         return check->payload;
     if (check->event)

@@ -8,6 +8,7 @@
 #include "node/calendar/due_times.h"
 #include "node/ledger/guarantee.h"
 #include "node/runner/exec/environment.h"
+#include "node/runner/watch/line_secrets.h"
 #include "proto/record/transient_job.h"
 
 enum { RERUN_COUNT_MAX = 2 }; // extra attempts allowed after a lost run, on top of the configured retries
@@ -106,6 +107,7 @@ static void init_check(struct check *check, const struct check_context *context,
 
 void check_deinit(struct check *check)
 {
+    buffer_deinit(&check->line);
     opened_secrets_deinit(&check->secrets);
     arena_deinit(&check->arena);
 }
@@ -331,7 +333,14 @@ static int rule_due(struct check *check)
         !definition_lets_finish(&check->current, &check->start->definition, find_due(check),
                                 check->context->wall_ms))
         return check_deny(check, REASON_DEFINITION_REPLACED, check->occurrence.job);
-    return outcome ? outcome : verify_payload(check);
+    if (!outcome)
+        outcome = verify_payload(check);
+    if (!outcome && definition_find_stream(&check->definition)) {
+        const struct hash key =
+            line_secrets_key(check->context->line_key, check->occurrence.job, check->definition.incarnation);
+        line_secrets_reveal(&key, check_event_data(check), &check->line);
+    }
+    return outcome;
 }
 
 // Returns true if the occurrence started too early because the clock was wrong, and may start again at its

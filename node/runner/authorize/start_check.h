@@ -95,6 +95,7 @@ struct check {
     struct hash receipt;                 // of that ballot, once it has a majority
     const struct proofs_event *event;    // event that triggers the run, or NULL
     struct bytes payload;                // of that event or of the run request, verified; or empty
+    struct buffer line; // owned; replaces the data if that hides secrets (watch/line_secrets.h)
     const struct directory_node *member; // node whose membership change triggers the run, or NULL
     size_t starts_per_hour; // maximum starts per hour for this trigger and task, or 0 for no limit
     int64_t event_ms;       // time of the trigger event, or 0 for scheduled and manual runs

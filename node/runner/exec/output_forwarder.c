@@ -60,7 +60,7 @@ static void read_source(const struct output_forwarder *forwarder, struct output_
         stream->unread_size = 0;
     else if (is_cut)
         stream->unread_size -= size;
-    if (!forwarder->masker)
+    if (!forwarder->masker || (forwarder->options.masks_only_errors && stream == &forwarder->streams[0]))
         buffer_add(&stream->unwritten, memory, size);
     else
         masker_feed(forwarder->masker, &stream->masking, bytes_of(memory, size), !stream->unread_size,

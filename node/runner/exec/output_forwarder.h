@@ -31,9 +31,10 @@ enum {
 };
 
 struct output_forwarder_options {
-    size_t message_size;   // if not 0, messages of this size (at most PIPE_BUF) are forwarded atomically
-    bool keeps_background; // discard later output instead of closing the sources, so that no writer gets
-                           // SIGPIPE
+    size_t message_size;    // if not 0, messages of this size (at most PIPE_BUF) are forwarded atomically
+    bool keeps_background;  // discard later output instead of closing the sources, so that no writer gets
+                            // SIGPIPE
+    bool masks_only_errors; // the runner itself reads standard output (watch/line_secrets.h)
 };
 
 struct output_forwarder_stream {

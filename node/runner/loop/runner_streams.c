@@ -29,8 +29,11 @@ static void spawn_command(struct runner *runner, struct streams_item *item, cons
                                           .directory = check->definition.directory,
                                           .env_file = check->env_file,
                                           .secrets = check->secrets,
+                                          .forwarding.masks_only_errors = true,
                                           .limits.may_gain =
                                               check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
+    masker_free(item->masker);
+    item->masker = opened_secrets_new_masker(&check->secrets);
     stream_command_start(&item->command, &runner->children, &run.run, &request);
 }
 

@@ -234,6 +234,7 @@ static void stream_section(struct wire *wire, struct streams_item *item, struct 
     WIRE_NUMBER(wire, command->too_long_count, 4);
     WIRE_NUMBER(wire, command->lost_count, 4);
     stream_activity_wire(wire, &command->activity);
+    masker(wire, &item->masker);
     (void)supervision(wire, child);
 }
 
@@ -323,7 +324,7 @@ static void read_run(struct wire *wire, const struct upgrade_state *state, struc
     item->readers[1] = &run->errors;
 }
 
-// Reads a stream of version 1.0, which queued its lines in the runner and masked only standard error.
+// Reads a stream of version 1.0, which queued its lines and masked standard error in the runner.
 static void read_legacy_stream(struct wire *wire, struct streams_item *item, struct children_entry *child,
                                struct output_forwarder *forwarder)
 {
@@ -352,12 +353,10 @@ static void read_legacy_stream(struct wire *wire, struct streams_item *item, str
     buffer(wire, &masked->held);
     WIRE_NUMBER(wire, masked->hidden_size, 4);
     wire_bool(wire, &masked->is_in_mark);
+    struct wire again = *wire;
+    masker(&again, &item->masker);
     masker(wire, &forwarder->masker);
     (void)supervision(wire, child);
-    struct buffer *const unmasked[] = {&item->inherited, &command->output.partial};
-    for (size_t i = 0; forwarder->masker && i < COUNT_OF(unmasked); i++)
-        if (unmasked[i]->size)
-            unmasked[i]->size = masker_apply(forwarder->masker, unmasked[i]->data, unmasked[i]->size);
 }
 
 static void read_stream(struct wire *wire, enum section kind, const struct upgrade_state *state,
@@ -380,6 +379,7 @@ static void read_stream(struct wire *wire, enum section kind, const struct upgra
     }
     struct legacy_output_item *item = legacy_output_get(legacy, command->child);
     item->forwarder.masker = saved.masker;
+    item->forwarder.options.masks_only_errors = true;
     item->forwarder.streams[1].masking = saved.streams[1].masking;
     item->readers[0] = &command->output.fd;
     item->readers[1] = &command->errors.fd;

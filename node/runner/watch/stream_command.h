@@ -1,7 +1,7 @@
 // stream_command.h - supervises the command of a stream trigger, and splits its output into lines.
 //
-// Nothing is read while the reader is full, so a fast command blocks instead of losing lines. Both outputs
-// are masked by their forwarder, and standard error goes to the process log. A command that ends is due again
+// Nothing is read while the reader is full, so a fast command blocks instead of losing lines. Standard error
+// is masked by the forwarder, and goes to the process log. A command that ends is due again
 // after an exponential backoff, once all its output has been read.
 #ifndef NODE_RUNNER_WATCH_STREAM_COMMAND_H
 #define NODE_RUNNER_WATCH_STREAM_COMMAND_H

@@ -5,6 +5,7 @@
 
 #include "node/os/clock.h"
 #include "node/os/process_log.h"
+#include "node/runner/watch/line_secrets.h"
 #include "proto/base/sorted_array.h"
 
 enum {
@@ -30,6 +31,13 @@ static void on_line(struct stream_command *command, struct bytes line)
     uint32_t random;
     if (item->state >= STREAMS_REMOVED) {
         command->lost_count++;
+        return;
+    }
+    CLEANUP(buffer_deinit) struct buffer hidden = {0};
+    const struct hash key = line_secrets_key(&item->streams->key, item->window.job, item->window.incarnation);
+    line = line_secrets_hide(&key, item->masker, line, &hidden);
+    if (line.size > STREAM_COMMAND_LINE_SIZE_MAX) {
+        command->too_long_count++;
         return;
     }
     clock_entropy(&random, sizeof random);
@@ -130,6 +138,7 @@ static void remove_item(struct streams *streams, size_t at)
     stream_command_deinit(&item->command);
     line_window_deinit(&item->window);
     buffer_deinit(&item->inherited);
+    masker_free(item->masker);
     free(item);
     SORTED_REMOVE(streams->items, streams->count, at);
 }

@@ -54,11 +54,12 @@ class Streams(fleet_case.FleetCase):
         node.run("restart")
         node.run("set", "job", "--priority", "60")
         self.gate.touch()
-        lines = [1, 2, 3, 4, 5, "66***"]
+        lines = [1, 2, 3, 4, 5, "66correct-horse"]
         self.expect(lines)
         self.wait_commands(True)
         fleet.wait_until(lambda: "word=***" in node.log_text(), 30, "standard error is masked and logged")
         fleet.wait_until(lambda: len(node.ended("job", "ok")) == 6, 30, "the runs have ended")
+        self.assertRegex(node.run("why", "job", "--data").stdout, r"^66\*\*\*\n")
         self.gate.unlink()
         node.run("set", "job", "--stream", f"echo $$ >> {self.pids}; seq 7 12; sleep 999")
         self.expect([*lines, 7])
@@ -98,6 +99,17 @@ class Streams(fleet_case.FleetCase):
         self.add("orders", "seq 6; sleep 999", shell=f"{self.record}; sleep 999")
         self.expect([1])
         self.assertIn("orders", self.node.run("leave").stderr)
+
+    def test_a_secret_in_a_line_reaches_only_the_command(self):
+        self.node.run("secret", "set", "WORD", stdin="correct-horse")
+        self.add("job", "printf '%900000s\\n%9000s\\n%s\\n' $WORD $WORD $WORD; sleep 999", "--secret", "WORD", shell=f"{self.record}; false")
+        fleet.wait_until(lambda: self.count("job", "failed") == 2, 30, "both runs have failed")
+        self.assertEqual(self.wait_missed("job")["code"], "stream_lines_too_long")
+        self.node.run("retry", self.node.ended("job", "failed")[0]["run"], "--wait", status=1)
+        self.assertEqual(self.seen.read_text().split(), ["correct-horse"] * 3)
+        self.node.stop()
+        for path in pathlib.Path(self.node.directory).rglob("*"):
+            self.assertFalse(path.is_file() and b"correct-horse" in path.read_bytes(), path)
 
     def test_stored_lines_survive_a_crash_or_are_recorded(self):
         for job, shell in ("crashed", self.record), ("edited", "true"):
