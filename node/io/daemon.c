@@ -66,7 +66,7 @@ struct daemon {
     struct http_thread *http_thread;       // HTTP thread, or NULL while HTTP is not served
     struct webhook_thread *webhook_thread; // NULL until this node is a gateway
     uint64_t webhook_retry_ms;             // earliest time for another attempt to start that thread
-    uint64_t terminated_ms;                // time of the first SIGTERM, or 0
+    uint64_t terminated_ms;                // time from which no further requests are taken, or 0
     bool has_checked_ports;                // for those of former webhooks
     struct udp udp;
     struct tcp tcp;
@@ -76,7 +76,7 @@ struct daemon {
     uint64_t clock_checked_ms;
     uv_timer_t drain_timer;
     uv_prepare_t before_sleep;
-    uv_signal_t terminate;
+    uv_signal_t terminate, restart;
     struct gap gap;
     uint64_t cpu_ns, cpu_sampled_ms; // CPU time of this thread, and when it was sampled
     struct interfaces interfaces;
@@ -202,10 +202,16 @@ static void runner_lost(struct runner_peer *runner, const char *why)
     stop(daemon, CHILD_STATUS_ENDED);
 }
 
-// Keeps the core running until the webhook requests in progress have their responses.
+// Keeps the core running until the webhook requests in progress have their responses. New requests wait from
+// then on, so a slow upload is awaited first.
 static void stop_after_webhooks(uv_timer_t *timer)
 {
     struct daemon *daemon = timer->data;
+    if (clock_now_ms() < daemon->terminated_ms && webhook_thread_is_receiving(daemon->webhook_thread)) {
+        uv_timer_start(timer, stop_after_webhooks, DRAIN_POLL_MS, 0);
+        return;
+    }
+    daemon->terminated_ms = MIN_OF(daemon->terminated_ms, clock_now_ms());
     if (!webhook_thread_drain(daemon->webhook_thread)) {
         if (clock_now_ms() < daemon->terminated_ms + WEBHOOK_DRAIN_MS) {
             uv_timer_start(timer, stop_after_webhooks, DRAIN_POLL_MS, 0);
@@ -221,10 +227,10 @@ static void stop_after_webhooks(uv_timer_t *timer)
 static void on_terminate(uv_signal_t *signal, int number)
 {
     struct daemon *daemon = signal->data;
-    (void)number;
-    if (daemon->is_stopping || daemon->terminated_ms)
+    const uint64_t at_ms = clock_now_ms() + (number == SIGUSR1 ? CHILD_UPLOAD_MS : 0);
+    if (daemon->is_stopping || (daemon->terminated_ms && daemon->terminated_ms <= at_ms))
         return;
-    daemon->terminated_ms = clock_now_ms();
+    daemon->terminated_ms = at_ms;
     stop_after_webhooks(&daemon->drain_timer);
 }
 
@@ -424,6 +430,7 @@ static void close_all(struct daemon *daemon)
     uv_close((uv_handle_t *)&daemon->drain_timer, NULL);
     uv_close((uv_handle_t *)&daemon->before_sleep, NULL);
     uv_close((uv_handle_t *)&daemon->terminate, NULL);
+    uv_close((uv_handle_t *)&daemon->restart, NULL);
 }
 
 static void poll_drain(uv_timer_t *timer)
@@ -441,9 +448,11 @@ static void open_loop(struct daemon *daemon)
     uv_timer_init(&daemon->loop, &daemon->drain_timer);
     uv_prepare_init(&daemon->loop, &daemon->before_sleep);
     uv_signal_init(&daemon->loop, &daemon->terminate);
+    uv_signal_init(&daemon->loop, &daemon->restart);
     uv_poll_init(&daemon->loop, &daemon->store_poll, store_descriptor(daemon->store));
     daemon->beat.data = daemon->drain_timer.data = daemon->before_sleep.data = daemon;
-    daemon->terminate.data = daemon->listen_timer.data = daemon->store_poll.data = daemon;
+    daemon->terminate.data = daemon->restart.data = daemon->listen_timer.data = daemon->store_poll.data =
+        daemon;
     daemon->feed.deliver = handle_event;
     daemon->runner.lost = runner_lost;
     daemon->interfaces.changed = on_addresses_changed;
@@ -593,6 +602,7 @@ static void run(struct daemon *daemon, uint64_t generation)
     listen_log(&daemon->listen);
     listen_save_ports(CHILD_NET_FD, &daemon->options.listen, &daemon->listen);
     uv_signal_start(&daemon->terminate, on_terminate, SIGTERM);
+    uv_signal_start(&daemon->restart, on_terminate, SIGUSR1);
     uv_prepare_start(&daemon->before_sleep, before_sleep);
     daemon->clock_checked_ms = clock_now_ms();
     uv_timer_start(&daemon->beat, beat, 0, 0);

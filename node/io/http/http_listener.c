@@ -177,6 +177,14 @@ int http_adopt(struct http *http, uv_loop_t *loop, const struct address *address
     return result || socket_to_address((struct sockaddr *)&system, &http->address) ? result : UV_EINVAL;
 }
 
+bool http_is_receiving(const struct http *http)
+{
+    for (const struct http_client *client = http->clients; client; client = client->next)
+        if (client->state == HTTP_READING && client->is_trusted && client->has_begun)
+            return true;
+    return false;
+}
+
 bool http_drain(struct http *http)
 {
     if (http->has_connection)

@@ -85,6 +85,7 @@ struct http {
 int http_open(struct http *http, uv_loop_t *loop, const struct address *address) WARN_UNUSED;
 // Like http_open, but takes over `socket`, which is bound already, unless it is -1.
 int http_adopt(struct http *http, uv_loop_t *loop, const struct address *address, int socket) WARN_UNUSED;
+bool http_is_receiving(const struct http *http); // true if an authenticated request has arrived in part
 // Stops accepting, and closes each connection after its next response or once it is idle. Call it repeatedly,
 // until it returns true because none is left.
 bool http_drain(struct http *http);

@@ -72,6 +72,8 @@ struct webhook_thread {
     size_t report_count, report_capacity;
     struct call calls[CALL_COUNT_MAX];
     enum thread_state { THREAD_SERVING, THREAD_DRAINING, THREAD_DRAINED, THREAD_STOPPING } state;
+    bool was_quiet; // no request was arriving when webhook_thread_is_receiving() asked
+    bool is_asked;
 };
 
 // Queues a report for the core, and takes over its data. Equal refusals are merged, which bounds the queue.
@@ -336,6 +338,9 @@ static void on_wake(uv_async_t *wake)
     pthread_mutex_lock(&thread->mutex);
     const enum thread_state state = thread->state;
     const bool is_stopping = state == THREAD_STOPPING;
+    thread->was_quiet = thread->is_asked;
+    for (size_t i = 0; thread->was_quiet && i < LISTENER_COUNT_MAX; i++)
+        thread->was_quiet = !http_is_receiving(&thread->listeners[i].http);
     const struct endpoints update = thread->update;
     thread->update = (struct endpoints){0};
     for (struct call *call = thread->calls; call < thread->calls + CALL_COUNT_MAX; call++)
@@ -456,6 +461,18 @@ bool webhook_thread_reply(struct webhook_thread *thread, uint64_t client, struct
     if (reply.last)
         uv_async_send(&thread->wake);
     return true;
+}
+
+bool webhook_thread_is_receiving(struct webhook_thread *thread)
+{
+    if (!thread)
+        return false;
+    pthread_mutex_lock(&thread->mutex);
+    const bool was_quiet = thread->was_quiet;
+    thread->is_asked = true;
+    pthread_mutex_unlock(&thread->mutex);
+    uv_async_send(&thread->wake);
+    return !was_quiet;
 }
 
 bool webhook_thread_drain(struct webhook_thread *thread)

@@ -25,6 +25,9 @@ void webhook_release_ports(void);
 void webhook_thread_update(struct webhook_thread *thread, const struct webhooks *webhooks);
 // Takes an encoded control_reply of the core. Returns false if `client` is not a webhook request.
 bool webhook_thread_reply(struct webhook_thread *thread, uint64_t client, struct bytes message);
+// Call it repeatedly, until it returns false because there has been a moment without a partly received
+// request.
+bool webhook_thread_is_receiving(struct webhook_thread *thread);
 // Leaves new connections to the next network process, and finishes the others. Call it repeatedly, until it
 // returns true because all are closed.
 bool webhook_thread_drain(struct webhook_thread *thread);

@@ -619,7 +619,7 @@ static void poll_once(struct runner *runner)
         streams_read(&runner->streams);
     }
     if (ready[4].revents && hot_upgrade_read(&runner->upgrade, is_exiting(runner)))
-        child_stop(&runner->child, clock_now_ms());
+        child_stop_after_uploads(&runner->child, clock_now_ms());
     tick(runner);
 }
 

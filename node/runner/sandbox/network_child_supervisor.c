@@ -111,12 +111,22 @@ void child_send(struct child *child, const struct frame *frame)
     child_send_pipes(child, frame, -1, -1);
 }
 
-void child_stop(struct child *child, uint64_t now_ms)
+static void stop(struct child *child, int number, uint64_t stop_at_ms)
 {
     child->is_stopping = true;
-    child->stop_at_ms = now_ms + CHILD_STOP_MS;
+    child->stop_at_ms = stop_at_ms;
     if (child_is_connected(child))
-        kill(child->pid, SIGTERM);
+        kill(child->pid, number);
+}
+
+void child_stop(struct child *child, uint64_t now_ms)
+{
+    stop(child, SIGTERM, now_ms + CHILD_STOP_MS);
+}
+
+void child_stop_after_uploads(struct child *child, uint64_t now_ms)
+{
+    stop(child, SIGUSR1, now_ms + CHILD_UPLOAD_MS + CHILD_STOP_MS);
 }
 
 void child_resume(struct child *child)

@@ -39,6 +39,7 @@ enum {
     CHILD_SILENCE_MS = 5000,
     CHILD_STARTUP_MS = 20000,
     CHILD_STOP_MS = 5000,
+    CHILD_UPLOAD_MS = 30000,
     CHILD_EXIT_MS = 2000, // time that the network process has to exit after it closes its socket
 };
 
@@ -106,6 +107,9 @@ void child_closed(struct child *child, uint64_t now_ms);
 // Stops the network process: sends SIGTERM, then SIGKILL after CHILD_STOP_MS. Disables restarts until
 // child_resume is called.
 void child_stop(struct child *child, uint64_t now_ms);
+// The same with SIGUSR1, which lets the process work on for up to CHILD_UPLOAD_MS while a webhook request is
+// arriving.
+void child_stop_after_uploads(struct child *child, uint64_t now_ms);
 void child_resume(struct child *child); // enables restarts again
 // Records that the network process has exited with wait status `status`, and schedules its restart.
 void child_ended(struct child *child, int status, uint64_t now_ms);

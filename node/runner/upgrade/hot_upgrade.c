@@ -190,6 +190,7 @@ bool hot_upgrade_read(struct hot_upgrade *upgrade, bool is_exiting)
                        is_exiting);
     else
         disconnect(upgrade);
+    upgrade->until_ms = UINT64_MAX; // the network process has its own deadline
     return upgrade->program != NULL;
 }
 

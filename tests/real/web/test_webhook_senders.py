@@ -107,6 +107,20 @@ class Senders(fleet_case.FleetCase):
         send()
         self.expect_runs(*sent)
 
+    def test_a_slow_upload_puts_a_restart_off_and_holds_up_nobody(self):
+        url = self.hook("add")
+        parts = urllib.parse.urlsplit(url)
+        with socket.create_connection((parts.hostname, parts.port)) as raw, concurrent.futures.ThreadPoolExecutor(1) as pool:
+            raw.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\n".encode())
+            self.assertIn(b" 100 ", raw.recv(100))
+            restart = pool.submit(self.node.run, "restart")
+            self.assertRaises(TimeoutError, restart.result, 3.5)
+            self.assertEqual(post(url, "fast"), ACCEPTED)
+            raw.sendall(b"slow")
+            self.assertIn(b" 202 ", raw.recv(100))
+            restart.result()
+        self.expect_runs("fast", "slow")
+
     def test_ids(self):
         url = self.hook("add")
         requests = [("svix", "svix-id: 1"), ("a", "ce-id: 1", "ce-source: /a"), ("b", "ce-id: 1", "ce-source: /b"),
