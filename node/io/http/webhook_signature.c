@@ -4,6 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/http/route_table.h"
+#include "proto/base/text.h"
+
 enum { MAC_SIZE = crypto_auth_hmacsha256_BYTES };
 
 static const struct scheme {
@@ -81,8 +84,8 @@ static bool is_recent(const char *time, int64_t now_s)
     return !*end && time_s >= now_s - WEBHOOK_TOLERANCE_S && time_s <= now_s + WEBHOOK_TOLERANCE_S;
 }
 
-enum webhook_outcome webhook_signature_verify(const struct webhook_request *request, struct bytes secret,
-                                              const char **ret_id)
+static enum webhook_outcome verify(const struct webhook_request *request, struct bytes secret,
+                                   const char **ret_id)
 {
     for (size_t start = 0, end = 0; start < secret.size; start = ++end) {
         while (end < secret.size && secret.data[end] != '\n' && secret.data[end] != '\r')
@@ -98,4 +101,20 @@ enum webhook_outcome webhook_signature_verify(const struct webhook_request *requ
         }
     }
     return secret.size ? WEBHOOK_WRONG_SIGNATURE : WEBHOOK_NO_SECRET;
+}
+
+enum webhook_outcome webhook_signature_verify(const struct webhook_request *request, struct bytes secret,
+                                              const char **ret_id)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    const enum webhook_outcome outcome = verify(request, secret, ret_id);
+    if (outcome != WEBHOOK_WRONG_SIGNATURE || !header_of(request, "X-Gitea-Signature")[0])
+        return outcome;
+    // Gitea signs its JSON before it wraps that in a form. Any other field would be unsigned.
+    const char *form = arena_text(&arena, request->body), *value = text_after(form, "payload=");
+    if (!value || strcspn(form, "&") != request->body.size)
+        return outcome;
+    struct webhook_request unwrapped = *request;
+    unwrapped.body = route_unescape(&value, "&", &arena);
+    return verify(&unwrapped, secret, ret_id);
 }

@@ -121,6 +121,14 @@ class Senders(fleet_case.FleetCase):
             restart.result()
         self.expect_runs("fast", "slow")
 
+    def test_gitea_signs_only_the_json_of_a_form(self):
+        self.node.run("secret", "set", "key", stdin="secret")
+        url = self.hook("add", "--secret", "key", "--field", "ref")
+        payload, signature = github("secret", '{"ref": "a+b&c"}', "X-Gitea-Signature: ")
+        form = urllib.parse.urlencode({"payload": payload})
+        self.assertEqual([post(url, form + extra, signature) for extra in ("&payload={}", "\0x", "+", "")], [WRONG] * 3 + [ACCEPTED])
+        self.expect_runs('{"ref":"a+b&c"}')
+
     def test_ids(self):
         url = self.hook("add")
         requests = [("svix", "svix-id: 1"), ("a", "ce-id: 1", "ce-source: /a"), ("b", "ce-id: 1", "ce-source: /b"),
