@@ -227,7 +227,11 @@ void ledger_flush_step(struct runs *runs)
 {
     const struct ledger_writer *writer = &runs->ledger->writer;
     bool has_others = writer->claim_count || writer->skip_count || writer->cursor_count;
-    bool expects_more = runs->jobs->queue.waiting_count && runs->self->now_ms < runs->batch_ms;
+    const struct job *job =
+        writer->result_count ? jobs_find(runs->jobs, writer->results->occurrence.job) : NULL;
+    const bool has_backlog = job && job->backlog && job->pending.count > 2; // a serial job claims two ahead
+    bool expects_more =
+        (runs->jobs->queue.waiting_count || has_backlog) && runs->self->now_ms < runs->batch_ms;
     if (has_others || !expects_more || writer->result_count >= LIMIT_LEDGER_ITEM_COUNT_MAX)
         ledger_flush(runs);
     else if (writer->result_count)

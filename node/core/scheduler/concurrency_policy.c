@@ -2,6 +2,7 @@
 
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
+#include "node/core/replication/ledger.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/vote_wait.h"
@@ -213,7 +214,10 @@ bool concurrency_has_room(const struct schedule *schedule, const struct job *job
                        !other->key.due_ms && !attempt_has_failed_round(&other->progress) &&
                        (other->attempt == 1 || other->start_ms <= schedule->self->wall_ms);
     }
+    // Once a claim is being written, a parallel job adds some more, which share its signature and its sync.
+    const uint32_t parallel_count = definition_parallel_count(definition);
+    const uint32_t extra_count = schedule->ledger->writer.claim_count ? MIN_OF(parallel_count - 1, 16U) : 0;
     // A run without votes gives way to the next, but a lost majority must not turn the whole backlog into
     // claims.
-    return ahead_count <= definition_parallel_count(definition) && unvoted_count < UNVOTED_COUNT_MAX;
+    return ahead_count <= parallel_count + extra_count && unvoted_count < UNVOTED_COUNT_MAX;
 }
