@@ -123,6 +123,18 @@ static int check_alive(const struct members_node *node, const struct claims_clai
     return order > 0 ? 0 : order < 0 ? CLAIMS_STALE : CLAIMS_KNOWN;
 }
 
+// Handles the first record of a member's new process, with which we have had no direct contact yet.
+static void restart(struct members *members, struct members_node *node, const struct member_alive *alive,
+                    uint64_t now_ms)
+{
+    const bool is_next =
+        alive->generation == member_next_generation(node->generation, (uint32_t)alive->generation);
+    if (alive->is_resumed && is_next && members_is_counted(node))
+        members_resume(node, now_ms);
+    else
+        members_unconfirm(members, node, now_ms);
+}
+
 int claims_add_alive(struct members *members, const struct claims_claim *claim,
                      const struct member_alive *alive, uint64_t now_ms)
 {
@@ -134,10 +146,8 @@ int claims_add_alive(struct members *members, const struct claims_claim *claim,
         return outcome;
     if (!node && !(node = members_add(members, &claim->signer, now_ms)))
         return CLAIMS_FULL;
-    // A different generation means that the member has restarted, and we have had no direct contact with its
-    // new process yet.
     if (alive->generation != node->generation && !members_is_self(members, node))
-        members_unconfirm(members, node, now_ms);
+        restart(members, node, alive, now_ms);
     apply_alive(members, node, claim, alive, now_ms);
     members_move(members, node, MEMBERS_ALIVE, now_ms);
     return 0;

@@ -241,7 +241,7 @@ void members_confirm(struct members *members, struct members_node *node, uint64_
     node->unanswered = 0;
     node->contact_ms = was_confirmed ? MAX_OF(node->contact_ms, at_ms) : at_ms;
     if (!was_confirmed)
-        node->confirmed_ms = now_ms;
+        node->confirmed_ms = node->online_ms = now_ms;
     node->confirmed = true;
     node->answered = node->answered || direct;
     const bool is_back =
@@ -261,6 +261,14 @@ void members_unconfirm(struct members *members, struct members_node *node, uint6
     node->unanswered = 0;
     if (was_confirmed)
         members_touch(members, node);
+}
+
+void members_resume(struct members_node *node, uint64_t now_ms)
+{
+    assert(members_is_counted(node));
+    node->confirmed_ms = now_ms;
+    node->answered = false;
+    node->unanswered = 0;
 }
 
 static uint64_t node_digest(const struct members_node *node)

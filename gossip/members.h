@@ -55,6 +55,7 @@ struct members_node {
     uint64_t contact_ms; // time of the member's last ack, to us or as reported by another member; 0 if none
     // Time at which the member last went from unheard to known to be alive (`confirmed`)
     uint64_t confirmed_ms;
+    uint64_t online_ms;      // the same, but members_resume() leaves it as it is
     uint64_t unconfirmed_ms; // time since which this node has been waiting to hear from the member
     uint32_t unanswered;     // consecutive unanswered probes
 
@@ -199,6 +200,8 @@ void members_confirm(struct members *members, struct members_node *node, uint64_
 // Forgets that the member has been heard from (clears `confirmed` and `answered`). Called after the member
 // restarted or this process was suspended.
 void members_unconfirm(struct members *members, struct members_node *node, uint64_t now_ms);
+// Records that a counted member has replaced its network process. It stays counted, and so keeps its jobs.
+void members_resume(struct members_node *node, uint64_t now_ms);
 // Updates the member list's fingerprint and queues a notification that `node` changed. Call after changing a
 // field that is part of the fingerprint or affects which node owns a job.
 void members_touch(struct members *members, struct members_node *node);

@@ -276,6 +276,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
 {
     switch (frame->kind) {
     case FRAME_HELLO:
+        core->self.is_resumed |= frame->is_resumed && !core->self.is_runner_ready;
         slots_changed(core, frame->slots);
         memcpy(core->sources.check.boot, frame->boot, sizeof core->sources.check.boot);
         run_events_resume(&core->schedule);

@@ -158,6 +158,7 @@ static void host(struct wire *wire, struct frame *frame)
     WIRE_BYTES(wire, frame->boot);
     WIRE_NUMBER(wire, frame->confined, 1);
     wire_bool(wire, &frame->is_root);
+    wire_bool(wire, &frame->is_resumed);
     WIRE_NUMBER(wire, frame->slots, 2);
     wire_check(wire, frame->confined <= MEMBER_CONFINED_FULL && frame->slots <= LIMIT_RUNNING_COUNT_MAX);
 }

@@ -239,6 +239,8 @@ struct frame {
     // In a HELLO frame: the best sandbox level that the network process can reach; partial if it has the
     // runner's uid
     enum member_confined confined;
+    // In the first HELLO frame: the runner has outlived an earlier network process, and that is no crash loop
+    bool is_resumed;
     bool is_root;   // in a HELLO frame: the runner can run jobs as other users
     uint16_t slots; // in a HELLO frame: maximum concurrent runs, or 0 if the journal cannot be written
     // The payload, which points into the encoded frame. For RECORD and PROOF it is a signed record. For ZONE

@@ -147,6 +147,7 @@ static const struct codec_field ALIVE_FIELDS[] = {
     CODEC_NUMBER(22, struct member_alive, stall, 0, MEMBER_STALL_NO_LINKS),
     CODEC_ID_OR_ZERO(29, struct member_alive, home),
     CODEC_ANY(25, struct member_alive, is_outbound_only),
+    CODEC_ANY(30, struct member_alive, is_resumed),
     CODEC_NUMBER(27, struct member_alive, voter.state, 0, MEMBER_VOTER_CANNOT_STORE),
     CODEC_NUMBER(28, struct member_alive, voter.awaited, 0, (1 << LIMIT_VOTER_COUNT_MAX) - 1),
 };

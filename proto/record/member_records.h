@@ -73,6 +73,8 @@ struct member_alive {
     uint32_t slots; // maximum concurrent runs, at most LIMIT_RUNNING_COUNT_MAX
     struct resources capacity;
     bool accepts_work;
+    // This process has replaced that of the previous generation while the node kept its runs and its database
+    bool is_resumed;
     struct node_id home;   // of an attached worker: the peer that it pings, or zero
     bool is_outbound_only; // other nodes cannot dial this node
     bool clock_trusted;

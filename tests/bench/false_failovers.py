@@ -59,15 +59,17 @@ def stall(fleets):
         time.sleep(REST_SECONDS)
 
 
-def restart_network_processes(fleets):
+def restart_each(fleets, restart):
     for nodes in zip(*(one.nodes for one in fleets)):
         for node in nodes:
-            node.kill_network_process()
+            restart(node)
         time.sleep(REST_SECONDS)
 
 
 FAULTS = {"20% loss": lambda fleets: lose_packets(fleets, 20), "40% loss": lambda fleets: lose_packets(fleets, 40),
-          "stalls of 1 to 4 s": stall, "restarts of the network process": restart_network_processes}
+          "stalls of 1 to 4 s": stall,
+          "restarts of the network process": lambda fleets: restart_each(fleets, lambda node: node.kill_network_process()),
+          "hot upgrades": lambda fleets: restart_each(fleets, lambda node: node.run("restart"))}
 
 
 def measure(table, rounds, against):

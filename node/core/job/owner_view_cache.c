@@ -26,8 +26,8 @@ static uint64_t own_return_ms(const struct jobs *jobs)
         const struct members_node *member = members->nodes[i];
         if (members_is_self(members, member) || !members_is_counted(member) || member->is_worker)
             continue;
-        second_ms = MIN_OF(second_ms, MAX_OF(first_ms, member->confirmed_ms));
-        first_ms = MIN_OF(first_ms, member->confirmed_ms);
+        second_ms = MIN_OF(second_ms, MAX_OF(first_ms, member->online_ms));
+        first_ms = MIN_OF(first_ms, member->online_ms);
     }
     const bool was_isolated = second_ms != UINT64_MAX && second_ms - first_ms <= OWNER_SETTLE_MS;
     return MAX_OF(jobs->fleet->returned_ms, was_isolated ? first_ms : 0);
@@ -40,9 +40,9 @@ static uint64_t own_return_ms(const struct jobs *jobs)
 static uint64_t returning_until_ms(const struct jobs *jobs, const struct members_node *member,
                                    uint64_t returned_ms)
 {
-    if (!member || member->confirmed_ms <= returned_ms + OWNER_SETTLE_MS)
+    if (!member || member->online_ms <= returned_ms + OWNER_SETTLE_MS)
         return 0;
-    uint64_t until_ms = member->confirmed_ms + fleet_returning_ms(jobs->fleet);
+    uint64_t until_ms = member->online_ms + fleet_returning_ms(jobs->fleet);
     if (member->is_attached) // a crowd that returns causes one ranking per second
         until_ms = timer_next_second_ms(until_ms);
     return until_ms > jobs->self->now_ms ? until_ms : 0;

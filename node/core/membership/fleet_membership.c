@@ -16,6 +16,15 @@
 
 // --- announcements by this node ---
 
+// Returns true if the other nodes may treat this process as a continuation of the previous one. A node whose
+// database was just repaired with losses, or was behind its peers' generation, must catch up first.
+static bool is_resumed(const struct self *self)
+{
+    enum { RECENT_LOSS_MS = 60 * 1000 };
+    return self->is_resumed && self->announced == self->generation &&
+           self->clock.system_ms - self->store_space.lost_ms > RECENT_LOSS_MS;
+}
+
 struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t incarnation)
 {
     struct authority_log_head head = authority_log_get_head(&fleet->self->authority);
@@ -28,6 +37,7 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .slots = fleet->self->slots,
                                  .capacity = fleet->self->capacity,
                                  .accepts_work = fleet_takes_work(fleet),
+                                 .is_resumed = is_resumed(fleet->self),
                                  .clock_trusted = clock_is_trusted(fleet->self),
                                  .is_outbound_only = fleet->is_outbound_only,
                                  .clock_synced = fleet->self->clock.is_synchronised,

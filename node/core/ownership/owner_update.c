@@ -82,7 +82,7 @@ static bool keeps_job(const struct takeovers *takeovers, const struct job *job, 
         takeovers->fleet->stall.state || !jobs_may_own(takeovers->jobs, job, &takeovers->self->id))
         return false;
     const struct members_node *member = gossip_find(takeovers->fleet->gossip, first);
-    return member && takeovers->self->now_ms < member->confirmed_ms + fleet_returning_ms(takeovers->fleet);
+    return member && takeovers->self->now_ms < member->online_ms + fleet_returning_ms(takeovers->fleet);
 }
 
 // Returns true if this node must let go of a job for which it no longer ranks first. An owner normally keeps

@@ -4,6 +4,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
@@ -77,7 +78,7 @@ static bool is_open_and_claimed_late(const struct job *job, const struct attempt
 static bool is_catching_up(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending)
 {
-    const bool runs_all = jobs_definition(schedule->jobs, job)->catch_up == DEFINITION_CATCH_UP_ALL;
+    const bool runs_all = misfire_runs_all(schedule, job, &pending->key);
     const struct due *calendar =
         pending->key.trigger < job->trigger_count ? job->triggers[pending->key.trigger].compiled : NULL;
     const bool has_waiting = count_before(job, pending) > 0;

@@ -183,7 +183,7 @@ bool recovery_is_superseded(const struct schedule *schedule, const struct job *j
                             const struct attempts_key *key)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    if (definition->catch_up == DEFINITION_CATCH_UP_ALL || definition->busy == DEFINITION_BUSY_ALLOW)
+    if (misfire_runs_all(schedule, job, key) || definition->busy == DEFINITION_BUSY_ALLOW)
         return false;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_key *other = &job->attempts.items[i].key;

@@ -3,6 +3,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
 #include "node/core/job/start_time_jitter.h"
@@ -15,6 +16,28 @@
 #include "proto/record/ledger_records.h"
 
 static_assert(DEFINITION_CATCH_UP_COUNT_MAX <= SCHEDULE_QUEUE_MAX, "all late runs must be able to wait");
+
+enum { RESTART_MS = 20 * 1000 }; // for the takeover after a restart, and for the runs that it has delayed
+
+// Returns true if a restart of the network process may have delayed the due time, and the job is quick enough
+// to make up for that.
+static bool is_near_restart(const struct schedule *schedule, const struct job *job, const struct due *due,
+                            int64_t due_ms)
+{
+    const struct self *self = schedule->self;
+    const int64_t up_ms = (int64_t)(self->now_ms - self->booted_ms);
+    if (!self->is_resumed || up_ms > RESTART_MS || !due || due_ms < self->wall_ms - up_ms - SCHEDULE_LATE_MS)
+        return false;
+    const struct estimate *estimate = &outcomes_of(job)->estimate;
+    return (estimate->ended_ms ? (int64_t)estimate->mean_ms : RESTART_MS) < due_period_ms(due, due_ms);
+}
+
+bool misfire_runs_all(const struct schedule *schedule, const struct job *job, const struct attempts_key *key)
+{
+    return jobs_definition(schedule->jobs, job)->catch_up == DEFINITION_CATCH_UP_ALL ||
+           (key->trigger < job->trigger_count &&
+            is_near_restart(schedule, job, job->triggers[key->trigger].compiled, key->due_ms));
+}
 
 int64_t misfire_window_ms(const struct definition *definition, const struct trigger_state *state,
                           int64_t at_ms)
@@ -135,6 +158,8 @@ static int64_t run_after_ms(const struct schedule *schedule, const struct job *j
                             const struct trigger_state *state, int64_t first_ms, int64_t until_ms)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
+    if (is_near_restart(schedule, job, state->compiled, first_ms))
+        return state->cursor.decided_ms;
     int64_t window_ms = misfire_window_ms(definition, state, first_ms), last_ms;
     int64_t after_ms = MAX_OF(state->cursor.decided_ms, schedule->self->wall_ms - window_ms - 1);
     if (definition->catch_up == DEFINITION_CATCH_UP_ALL)

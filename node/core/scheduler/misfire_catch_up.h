@@ -21,6 +21,10 @@ struct trigger_state;
 struct attempts_key;
 struct schedule;
 
+// Returns true if the due time runs even though later ones have passed. That holds with `catch_up: all`, and
+// around a restart of the network process: no other node stands in, and the takeover takes seconds if a node
+// is offline.
+bool misfire_runs_all(const struct schedule *schedule, const struct job *job, const struct attempts_key *key);
 // Returns how long after a due time of this trigger it can still be caught up.
 int64_t misfire_window_ms(const struct definition *definition, const struct trigger_state *state,
                           int64_t at_ms);

@@ -63,6 +63,7 @@ struct self {
     bool is_booted, is_loaded;
     uint64_t handover_ms; // while stopping: monotonic time from which other nodes get its jobs
     bool is_handing_over; // that time has come
+    bool is_resumed;      // as in FRAME_HELLO
     bool is_stopping;     // the agent only waits for the results of its last runs, and starts nothing
     bool is_runner_ready; // the runner has reported the runs in progress
     bool is_ready;        // the disk is loaded and the runner is ready, so this node may own jobs

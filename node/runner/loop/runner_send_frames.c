@@ -57,6 +57,7 @@ static void send_hello(struct runner *runner)
     struct frame hello = {.kind = FRAME_HELLO,
                           .confined = has_own_user ? MEMBER_CONFINED_FULL : MEMBER_CONFINED_PARTLY,
                           .is_root = geteuid() == 0,
+                          .is_resumed = runner->is_ready && runner->child.retry_ms < CHILD_CRASH_LOOP_MS,
                           .slots = count_slots(runner)};
     snprintf(hello.build, sizeof hello.build, "%s", runner->options->build);
     memcpy(hello.boot, runner->boot, sizeof hello.boot);

@@ -34,6 +34,7 @@ enum {
     CHILD_RETRY_MS_MIN = 100,
     CHILD_RETRY_MS_MAX = 30000,
     CHILD_RETRY_RESET_MS = 60000,
+    CHILD_CRASH_LOOP_MS = 8 * CHILD_RETRY_MS_MIN, // `retry_ms` after three crashes in a row
     CHILD_FIRST_START_COUNT_MAX = 3, // failed starts after which an agent that never worked exits
     CHILD_RESTART_COUNT_MAX = 10,    // the same for an agent that has worked; they take at least 80 s
     CHILD_SILENCE_MS = 5000,

@@ -1,6 +1,7 @@
 #include "tests/sim/world/sim_runner.h"
 
 #include "node/core/event.h"
+#include "node/runner/sandbox/network_child_supervisor.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/world/sim_authorize.h"
@@ -97,6 +98,8 @@ static void send_hello(struct sim_runner *runner)
                           .build = "sim",
                           .confined = MEMBER_CONFINED_FULL,
                           .is_root = true,
+                          .is_resumed = runner->back_off_ms > BACK_OFF_MIN_MS &&
+                                        runner->back_off_ms < CHILD_CRASH_LOOP_MS,
                           .slots = runner->is_broken ? 0 : LIMIT_RUNNING_COUNT_MAX};
     sim_node_boot_id(runner->node, hello.boot);
     sim_runner_send(runner, &hello);

@@ -56,6 +56,71 @@ static void slow_restart_of_the_network_process_is_no_death(void **state)
     }
 }
 
+// Runs for `for_ms`, and returns true if another node than `owner` owned the job at any time.
+static bool has_moved(struct sim_node *owner, uint64_t for_ms)
+{
+    bool is_moved = false;
+    for (uint64_t ms = 0; ms < for_ms; ms += STEP_MS) {
+        sim_run(owner->sim, STEP_MS);
+        for (size_t i = 0; i < owner->sim->node_count; i++) {
+            struct core *core = owner->sim->nodes[i]->core;
+            const struct job *job = core && i != owner->index ? jobs_find(&core->jobs, "main/tick") : NULL;
+            is_moved |= job && job->ownership.role != OWNER_STATE_NONE;
+        }
+    }
+    return is_moved;
+}
+
+// All nodes restart in turn, as in an upgrade. For odd seeds one is dead, which the others must find out
+// again.
+static void restart_of_the_network_process_moves_no_job(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEED_COUNT; seed++) {
+        struct sim_node *owner = begin(seed, 2 + seed, seed / 2);
+        struct sim *sim = owner->sim;
+        if (seed % 2)
+            sim_node_power_cut(scenario_other(sim, owner));
+        sim_run(sim, WATCH_MS);
+        for (size_t i = 0; i < sim->node_count; i++) {
+            sim_node_kill_network(sim->nodes[i]);
+            assert_false(has_moved(owner, SECONDS(2 * seed)));
+        }
+        assert_false(has_moved(owner, WATCH_MS));
+        sim_run(sim, (uint64_t)(1500 - sim_wall_ms(sim) % 1000)); // until no run is in progress
+        const size_t start_count = scenario_starts(sim, "tick");
+        sim_run(sim, SECONDS(5)); // younger outcomes are not counted
+        scenario_all(owner, "tick", LEDGER_OK);
+        assert_int_equal(scenario_count(owner, "tick", LEDGER_OK), start_count);
+        scenario_end(sim);
+    }
+}
+
+static void other_restarts_move_the_job(void **state)
+{
+    (void)state;
+    enum { KILLED_AGENT, ERASED_DISK, CRASH_LOOP, DECLARED_DEAD, CASE_COUNT };
+    for (int kind = 0; kind < CASE_COUNT; kind++) {
+        struct sim_node *owner = begin(1, 3, 0);
+        for (int i = 0; kind == CRASH_LOOP && i < 2; i++) {
+            sim_node_kill_network(owner);
+            assert_false(has_moved(owner, SECONDS(2)));
+        }
+        if (kind == DECLARED_DEAD) {
+            sim_node_stop(owner);
+            sim_run(owner->sim, WATCH_MS);
+            sim_node_continue(owner);
+        }
+        (kind == KILLED_AGENT ? sim_node_kill : sim_node_kill_network)(owner);
+        if (kind == ERASED_DISK)
+            sim_disk_erase(&owner->disk);
+        sim_node_start(owner);
+        sim_run(owner->sim, SECONDS(3));
+        assert_true(has_moved(owner, SECONDS(3)));
+        scenario_end(owner->sim);
+    }
+}
+
 // The firewall answers with resets. It appears while the node runs, which then restarts, and pauses.
 static void rejecting_firewall_is_no_death(void **state)
 {
@@ -108,6 +173,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(killed_owner_is_replaced_after_one_probe),
         cmocka_unit_test(slow_restart_of_the_network_process_is_no_death),
+        cmocka_unit_test(restart_of_the_network_process_moves_no_job),
+        cmocka_unit_test(other_restarts_move_the_job),
         cmocka_unit_test(rejecting_firewall_is_no_death),
         cmocka_unit_test(workers_are_no_witnesses),
         cmocka_unit_test(refusal_must_come_from_a_held_port),
