@@ -24,6 +24,10 @@ enum effect_kind {
     EFFECT_RESTART,      // restart this process once all writes are done, reloading from disk
 };
 
+// Setting this metadata key makes the store overwrite what its files still hold of deleted records. The store
+// deletes the key when it is done.
+#define EFFECT_ERASE_META "erase"
+
 enum effect_write_kind {
     EFFECT_WRITE_RECORD,      // store a signed record about the fleet or a job (kinds 0x01-0x23) under its id
     EFFECT_WRITE_RECORD_DROP, // delete a record by id

@@ -41,6 +41,18 @@ static void set_mark(struct ingest *ingest, struct table_job *row, bool is_withd
 
 // --- deleting ---
 
+static size_t count_records(const struct self *self)
+{
+    return self->table.records.count + self->directory.records.count;
+}
+
+// Has the disk overwrite the records that were deleted since count_records() returned `record_count`.
+static void erase_deleted(struct self *self, size_t record_count)
+{
+    if (count_records(self) < record_count)
+        outbox_write_meta(&self->outbox, EFFECT_ERASE_META, bytes_of_text("1"));
+}
+
 // Deletes either the job's outlines, or all of its other records.
 static void delete_records(struct table *table, const struct table_job *row, bool are_outlines)
 {
@@ -109,10 +121,12 @@ static void sweep(void *context, struct timeout *timer)
     struct ingest *ingest = context;
     if (!is_attached(ingest))
         return;
+    const size_t record_count = count_records(ingest->self);
     if (!delete_jobs(ingest))
         timer_start_lazy(&ingest->self->timers, timer, ingest->self->now_ms + SWEEP_MS, sweep, ingest);
     delete_workers(ingest);
     ingest_apply_changes(ingest);
+    erase_deleted(ingest->self, record_count);
 }
 
 static void plan_sweep(struct ingest *ingest)
@@ -173,9 +187,11 @@ bool withdrawals_receive(struct ingest *ingest, const struct node_id *from, stru
         return true;
     if (message_ids_decode(reader.rest, &ids, &count))
         return false;
+    const size_t record_count = count_records(ingest->self);
     for (size_t i = 0; i < count; i++)
         withdraw(ingest, &(struct record_id){ids[i]});
     ingest_apply_changes(ingest);
+    erase_deleted(ingest->self, record_count);
     return true;
 }
 

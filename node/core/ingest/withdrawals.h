@@ -3,7 +3,7 @@
 // The worker takes its home's word for that (workers/view_sync.h), since a peer could always withhold work. A
 // withdrawn job behaves as if an edit had excluded this node: nothing starts, a service stops, and a run in
 // progress ends normally. The mark is stored, and is lifted when a peer sends a definition of the job again.
-// The records are deleted once the peers have all of the worker's history. The runner's rollback guard keeps
+// The records are erased once the peers have all of the worker's history. The runner's rollback guard keeps
 // its entry.
 #ifndef NODE_CORE_INGEST_WITHDRAWALS_H
 #define NODE_CORE_INGEST_WITHDRAWALS_H

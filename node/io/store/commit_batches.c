@@ -6,6 +6,7 @@
 
 #include "node/io/store/chunk_table.h"
 #include "node/io/store/content_table.h"
+#include "node/io/store/erasure.h"
 #include "node/io/store/repair.h"
 #include "node/os/clock.h"
 #include "node/os/disk_reserve_file.h"
@@ -104,6 +105,8 @@ int commit_write(struct commit *commit, const struct effect_write *write)
 {
     if (write->kind == EFFECT_WRITE_CHUNK)
         return write_chunk(commit, *write);
+    if (write->kind == EFFECT_WRITE_META && strcmp(write->key, EFFECT_ERASE_META) == 0)
+        commit->erase_ms = MIN_OF(commit->erase_ms, clock_now_ms() + COMMIT_ERASE_MS);
     int outcome = mirror_add(&commit->mirror, commit->database, write);
     if (!outcome && write->kind == EFFECT_WRITE_FORGET)
         outcome = plan_collection(commit, COMMIT_RECOLLECT_MS);
@@ -373,7 +376,7 @@ uint64_t commit_deadline_ms(const struct commit *commit)
 {
     if (commit->state == EVENT_STORAGE_FULL)
         return clock_now_ms() + COMMIT_RETRY_MS;
-    const uint64_t upkeep_ms = MIN_OF(commit->scrub_ms, commit->collect_ms);
+    const uint64_t upkeep_ms = MIN_OF(MIN_OF(commit->scrub_ms, commit->collect_ms), commit->erase_ms);
     return commit->state == EVENT_STORAGE_OK
                ? MIN_OF(transaction_deadline_ms(&commit->transaction), upkeep_ms)
                : UINT64_MAX;
@@ -442,6 +445,10 @@ void commit_tick(struct commit *commit)
         retry(commit);
     } else if (commit->state == EVENT_STORAGE_OK && clock_now_ms() >= commit->scrub_ms) {
         check(commit, scrub(commit));
+    } else if (commit->state == EVENT_STORAGE_OK && clock_now_ms() >= commit->erase_ms) {
+        const int outcome = erasure_run(&commit->transaction, &commit->mirror);
+        commit->erase_ms = outcome ? clock_now_ms() + COMMIT_SCRUB_MS : UINT64_MAX;
+        check(commit, outcome);
     } else if (clock_now_ms() >= commit_deadline_ms(commit)) {
         int outcome = transaction_commit(&commit->transaction);
         check(commit, outcome ? outcome : limit_wal(commit));

@@ -26,6 +26,7 @@ enum {
     COMMIT_SCRUB_PAGE_COUNT = BOUND(256, 2),
     COMMIT_FIRST_SCRUB_MS = 100,
     COMMIT_SCRUB_MS = 60 * 1000,
+    COMMIT_ERASE_MS = 2000,               // from a request for an erasure to its start
     COMMIT_COLLECT_MS = 2000,             // from the need for a garbage collection of content to its start
     COMMIT_RECOLLECT_MS = 10 * 60 * 1000, // the same while the backlog keeps content above its budget
 };
@@ -40,9 +41,10 @@ struct commit {
     uint64_t collect_ms;        // monotonic time of the next chunk_table_sweep, or UINT64_MAX
     int64_t collect_row;        // the newest chunk when that time was set
     uint64_t uncollected_bytes; // of the chunks that were written since
+    uint64_t scrub_ms;          // monotonic time of the next step of the scrub
+    uint64_t erase_ms;          // monotonic time of the next erasure_run, or UINT64_MAX; 0 after a start
     bool has_collected;         // since this process began
     struct chunk_reclaim reclaim;
-    uint64_t scrub_ms; // monotonic time of the next step of the scrub
     struct disk_budget budget;
     enum event_storage state;
     // Owned; mandatory writes (EFFECT_WRITE_MUST) that are waiting for disk space

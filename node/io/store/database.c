@@ -64,7 +64,9 @@ int database_configure(struct database *database, enum database_journal journal)
 {
     char text[512];
     int64_t pages = 0;
-    int outcome = database_execute(database, "PRAGMA cache_size = -1152; PRAGMA cache_spill = 2000");
+    // Erasure needs secure_delete, and without it a free page might never get a checksum.
+    int outcome = database_execute(
+        database, "PRAGMA cache_size = -1152; PRAGMA cache_spill = 2000; PRAGMA secure_delete = ON");
     if (!outcome)
         outcome = database_number(database, "PRAGMA page_count", NULL, &pages);
     if (!outcome && !pages) {
@@ -77,9 +79,8 @@ int database_configure(struct database *database, enum database_journal journal)
     }
     if (outcome)
         return outcome;
-    if (journal == DATABASE_NO_JOURNAL) // without secure_delete, a free page might never get a checksum
-        return database_execute(
-            database, "PRAGMA journal_mode = OFF; PRAGMA synchronous = FULL; PRAGMA secure_delete = ON");
+    if (journal == DATABASE_NO_JOURNAL)
+        return database_execute(database, "PRAGMA journal_mode = OFF; PRAGMA synchronous = FULL");
     return database_execute(
         database, "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0");
 }

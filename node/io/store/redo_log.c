@@ -219,6 +219,16 @@ void redo_log_reset(struct redo_log *log)
         (void)write_sectors(log, 0, SECTOR_SIZE, (struct bytes){0});
 }
 
+int redo_log_erase(struct redo_log *log)
+{
+    assert(!log->end_bytes);
+    const int outcome = write_sectors(log, 0, (size_t)log->size_bytes, (struct bytes){0});
+    if (outcome)
+        return outcome;
+    // The file is longer than the log if 1.0 or a larger budget created it.
+    return ftruncate(log->fd, (off_t)log->size_bytes) == 0 && fdatasync(log->fd) == 0 ? 0 : STORE_FAILED;
+}
+
 bool redo_log_has_space(const struct redo_log *log, size_t payload_size)
 {
     return payload_size <= REDO_LOG_PAYLOAD_SIZE_MAX &&

@@ -43,6 +43,8 @@ void redo_log_close(struct redo_log *log);
 int redo_log_allocate(struct redo_log *log, uint64_t size_bytes) WARN_UNUSED;
 // Empties the log. Commit number `commit` + 1 must be durable already.
 void redo_log_reset(struct redo_log *log);
+// Overwrites the frames of earlier commits in an empty log.
+int redo_log_erase(struct redo_log *log) WARN_UNUSED;
 
 bool redo_log_has_space(const struct redo_log *log, size_t payload_size);
 // Appends a frame and syncs it. The log must have space for it.

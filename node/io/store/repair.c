@@ -63,6 +63,11 @@ bool repair_request(struct database *database)
     return mark_damaged(sqlite3_db_filename(database->connection, "main"));
 }
 
+void repair_discard_damaged(struct database *database)
+{
+    (void)unlink(name_of(sqlite3_db_filename(database->connection, "main"), "-damaged").text);
+}
+
 // --- recording damage ---
 
 // Stores the first names of the jobs that have left traces, but have neither a definition nor a deletion.

@@ -31,5 +31,6 @@ struct repair {       // all borrowed
 int repair_open(const struct repair *repair) WARN_UNUSED;
 // Makes the next repair_open rebuild the database. Returns false if that could not be recorded.
 bool repair_request(struct database *database) WARN_UNUSED;
+void repair_discard_damaged(struct database *database); // deletes the file -damaged
 
 #endif

@@ -1,6 +1,8 @@
 # test_worker_views.py - a worker holds only its own work, and follows changes of its labels and its version.
+import contextlib
 import pathlib
 import re
+import sqlite3
 
 import fleet
 import fleet_case
@@ -32,6 +34,15 @@ class WorkerViews(fleet_case.FleetCase):
             return markers_in(leak_search.memory_of(node.runner) + leak_search.memory_of(node.network_process()))
         except PermissionError:
             return self.skipTest("reading a network process needs CAP_SYS_PTRACE")
+
+    def search_files(self, node, markers):
+        while True:
+            with contextlib.suppress(FileNotFoundError, sqlite3.DatabaseError):  # the agent is writing
+                return markers_in(leak_search.files_below(node.directory)) & set(markers)
+
+    def await_erased(self, node, *markers):
+        for marker in markers:
+            fleet.wait_until(lambda: not self.search_files(node, {marker}), 150, f"{node} has erased the {marker}")
 
     def plant_before_join(self, peer):
         script = pathlib.Path(self.fleet.path("script"))
@@ -103,6 +114,28 @@ class WorkerViews(fleet_case.FleetCase):
         self.assertLessEqual(markers_in([leak_search.read(__file__)]) | {"output", "peers", "pinned", "named", "excluded", "selected"},
                              markers_in(leak_search.files_below(peer.directory)))
 
+    def test_withdrawn_records_are_erased(self):
+        peer = self.fleet.first_node("peer")
+        worker, former = self.fleet.join("w", peer, "--worker", "--label", "site=a"), self.fleet.join("former", peer)
+        self.await_members(peer)
+        kept = [f"kept{number}" for number in range(8)]
+        for number, name in enumerate(kept):  # the records share pages, and some need several
+            peer.add(name, "--node", "w", "--", "echo", "hidden-control-x")
+            peer.add(f"labelled{number}", "--workers", "--where", "site=a", "--", "echo", 2 ** number * "hidden-script-x")
+        peer.add("moved", "--node", "w", "--", "echo", "hidden-edit-x")
+        peer.run("emit", "unheard", "--data", "hidden-data-x", status=None)  # the history of a run would keep its data
+        fleet.wait_until(lambda: self.search_files(former, {"data"}), 60, "the event is stored")
+        for node in (worker, former):
+            self.await_jobs(node, "moved", *kept, *(f"labelled{number}" for number in range(8)))
+        peer.run("label", "w", "site=b")
+        peer.run("set", "moved", "--node", "peer")
+        peer.run("role", "former", "worker")
+        self.await_erased(worker, "script", "edit")
+        self.await_erased(former, "script", "edit", "data", "control")
+        worker.kill_network_process()
+        peer.run("run", "kept0", "--wait")
+        self.assertIsNone(worker.status()["storage_repaired"])
+
     def test_labels_stop_and_restart_services_and_watchers(self):
         peer = self.fleet.first_node("peer")
         worker = self.fleet.join("w", peer, "--worker", "--label", "site=a")
@@ -170,9 +203,8 @@ class WorkerViews(fleet_case.FleetCase):
         self.await_jobs(new, "first", "third")
         run_chain(3)
         self.assertEqual(peer.status()["problems"], [])
+        self.await_erased(old, "script")
         old.stop()
-        database, mirror = (f"{old.directory}/net/{name}" for name in ("katydid.db", "mirror"))
-        self.assertNotIn("script", markers_in([*leak_search.database_cells(database), leak_search.read(mirror)]))
         self.fleet.join("late", peer, binary=released.binary("1.0.0"))
         fleet.wait_until(lambda: "finding_old_peer" in str(peer.status()), 60, "the old peer is reported")
 

@@ -131,6 +131,17 @@ static void keep_needed(struct trigger_sources *sources, const struct job *job)
     }
 }
 
+// Counts the events that have left this worker's view, and so are retired although they have not expired. Its
+// own do that all the time, and are not worth the flash wear of an erasure.
+static size_t count_withdrawn(const struct self *self, int64_t wall_ms)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < self->events.retired_count; i++)
+        count += self->events.retired[i]->expires_ms > wall_ms &&
+                 !node_id_equal(&self->events.retired[i]->signer, &self->id);
+    return count;
+}
+
 static void prune(void *context, struct timeout *timer)
 {
     struct trigger_sources *sources = context;
@@ -139,8 +150,11 @@ static void prune(void *context, struct timeout *timer)
     for (size_t i = 0; self->events.by_id.count && i < sources->jobs->count; i++)
         if (sources->jobs->items[i]->spec.has_event_trigger)
             keep_needed(sources, sources->jobs->items[i]);
+    const size_t withdrawn_count = count_withdrawn(self, until_ms);
     event_set_prune(&self->events, until_ms);
     drop_from_disk(sources);
+    if (count_withdrawn(self, until_ms) < withdrawn_count)
+        outbox_write_meta(&self->outbox, EFFECT_ERASE_META, bytes_of_text("1"));
     // The set changes only at whole minutes.
     timer_start_lazy(&self->timers, timer, self->now_ms + (uint64_t)(MINUTE_MS - until_ms % MINUTE_MS), prune,
                      sources);
