@@ -5,6 +5,7 @@
 #include "proto/base/text.h"
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/change_records.pb-c.h"
+#include "proto/record/node_filter.h"
 
 _Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
@@ -142,7 +143,7 @@ bool run_request_has_context(const struct run_request *request, const char *entr
 static void check_retry(struct codec *codec, const struct run_request *request)
 {
     if (ledger_root_is_zero(&request->root))
-        codec_check(codec, !request->context_count && !request->done_count);
+        codec_check(codec, !request->context_count && !request->done_count && !request->done_nodes.size);
     else
         codec_check(codec, request->action == RUN_REQUEST_RUN && !request->from_ms);
     for (size_t i = 0; i < request->context_count; i++)
@@ -195,6 +196,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_TEXTS(212, struct run_request, context, context_count, RUN_REQUEST_CONTEXT_COUNT_MAX,
                 (LIMIT_UPSTREAM_COUNT_MAX + 1) * NAME_JOB_SIZE),
     CODEC_IDS(213, struct run_request, done, done_count, LIMIT_TARGET_COUNT_MAX),
+    CODEC_BYTES(214, struct run_request, done_nodes, NODE_FILTER_SIZE_MAX),
     CODEC_BYTES(220, struct run_request, data, LIMIT_EVENT_DATA_SIZE_MAX),
     CODEC_NUMBER(221, struct run_request, payload_bytes, 0, LIMIT_PAYLOAD_SIZE_MAX),
     CODEC_ANY(626, struct run_request, tasks.kind),

@@ -107,6 +107,7 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     // Targets of the tasks that have succeeded and are not run again; for `spread: N` also their nodes
     const struct node_id *done;
     size_t done_count;
+    struct bytes done_nodes; // the nodes among those, if `done` cannot hold them (proto/record/node_filter.h)
     struct task_change tasks;
 };
 

@@ -19,6 +19,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_VIEWS,
                                         FEATURES_DELIVERIES,
                                         FEATURES_FILES,
+                                        FEATURES_LARGE_ROLLOUTS,
 #ifdef KATYDID_TESTING
                                         "test-feature",
 #endif

@@ -11,15 +11,16 @@
 
 struct definition;
 
-#define FEATURES_BINARY_STDIN  "binary-stdin"  // since 1.0.1: definition.binary_input
-#define FEATURES_LIVE_RUNS     "live-runs"     // since 1.1: MESSAGE_LIVE_RUN
-#define FEATURES_HELD_PORT     "held-port"     // since 1.1: the port is open while the runner lives
-#define FEATURES_FAIR_SHARES   "fair-shares"   // since 1.1: each webhook has its own share of the event set
-#define FEATURES_BACKLOG       "backlog"       // since 1.1: the runner has no default rate for dependent jobs
-#define FEATURES_OUTPUT_WINDOW "output-window" // since 1.1: the store applies ledger_segment.cut
-#define FEATURES_VIEWS         "views"         // since 1.1: a peer can be the home of attached workers
-#define FEATURES_TASK_CHANGES  "task-changes"  // since 1.1: struct task_change
-#define FEATURES_SECRET_PAGES  "secret-pages"  // since 1.1: struct secret_page
+#define FEATURES_BINARY_STDIN   "binary-stdin" // since 1.0.1: definition.binary_input
+#define FEATURES_LIVE_RUNS      "live-runs"    // since 1.1: MESSAGE_LIVE_RUN
+#define FEATURES_HELD_PORT      "held-port"    // since 1.1: the port is open while the runner lives
+#define FEATURES_FAIR_SHARES    "fair-shares"  // since 1.1: each webhook has its own share of the event set
+#define FEATURES_BACKLOG        "backlog"      // since 1.1: the runner has no default rate for dependent jobs
+#define FEATURES_OUTPUT_WINDOW  "output-window"  // since 1.1: the store applies ledger_segment.cut
+#define FEATURES_VIEWS          "views"          // since 1.1: a peer can be the home of attached workers
+#define FEATURES_TASK_CHANGES   "task-changes"   // since 1.1: struct task_change
+#define FEATURES_SECRET_PAGES   "secret-pages"   // since 1.1: struct secret_page
+#define FEATURES_LARGE_ROLLOUTS "large-rollouts" // since 1.1: run_request.done_nodes, definition.selectors
 #define FEATURES_DELIVERIES                                                                                  \
     "deliveries" // since 1.1: MESSAGE_INBOX, payloads, and the new settings of webhooks
 

@@ -36,9 +36,10 @@ static struct intent read_intent(const struct envelope *envelope)
     if (envelope->kind == ENVELOPE_RUN_REQUEST && !run_request_decode(envelope->body, &arena, &request)) {
         name_join_job(request.namespace_name, request.name, intent.job);
         intent.is_run = request.action == RUN_REQUEST_RUN;
-        intent.feature = request.tasks.kind      ? FEATURES_TASK_CHANGES
-                         : request.payload_bytes ? FEATURES_DELIVERIES
-                                                 : NULL;
+        intent.feature = request.tasks.kind        ? FEATURES_TASK_CHANGES
+                         : request.payload_bytes   ? FEATURES_DELIVERIES
+                         : request.done_nodes.size ? FEATURES_LARGE_ROLLOUTS
+                                                   : NULL;
     } else if (envelope->kind == ENVELOPE_PAUSE && !pause_decode(envelope->body, &arena, &pause)) {
         name_join_job(pause.namespace_name, pause.name, intent.job);
         intent.is_resume = pause.lift_count;

@@ -11,6 +11,7 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
+#include "proto/record/node_filter.h"
 
 #include <stdlib.h>
 
@@ -33,7 +34,8 @@ static bool is_done(const struct jobs *jobs, const struct attempts_key *key, con
 {
     const struct table_run_request *row =
         key->trigger == OCCURRENCE_RUN_REQUEST ? jobs_find_request(jobs, &key->cause) : NULL;
-    return row && node_id_is_among(id, row->body.done, row->body.done_count);
+    return row && (node_id_is_among(id, row->body.done, row->body.done_count) ||
+                   (!spread_task_of(id).number && node_filter_has(row->body.done_nodes, id)));
 }
 
 bool placement_is_task_done(const struct jobs *jobs, const struct attempts_key *task)

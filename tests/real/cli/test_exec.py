@@ -215,6 +215,19 @@ class Exec(fleet_case.FleetCase):
         self.a.run("retry", "roll", "--wait")
         self.assertEqual([self.marks("each"), self.marks("roll")], ["abc", "other"])
 
+    def test_rollout_is_retried_when_neither_half_fits_a_request(self):
+        self.grow()
+        for name in "def":
+            self.fleet.join(name, self.a, "--worker")
+        fleet.wait_until(lambda: self.a.status()["members"]["alive"] == 6, 60, "all nodes are online")
+        self.fleet.environment["KATYDID_FEW_TARGETS"] = "1"
+        healthy = pathlib.Path(self.fleet.path("healthy"))
+        self.a.add("roll", "--workers", "--rolling", "6", "--shell", f"grep $KATYDID_NODE {healthy} && {self.mark('roll')}")
+        for command, names, status in ("run", "ace", 1), ("retry", "acde", 1), ("retry", "abcdef", 0):
+            healthy.write_text(names)
+            self.a.run(command, "roll", "--wait", status=status)
+            self.assertEqual(self.marks("roll"), names)
+
     def test_hidden_from_metrics_backups_and_pruning(self):
         self.a.add("plain", "--", "true")
         name, _ = self.states("--", "true")

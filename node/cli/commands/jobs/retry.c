@@ -28,6 +28,7 @@
 #include "node/runner/exec/files_helper.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
+#include "proto/record/node_filter.h"
 #include "proto/record/step_values.h"
 
 #include <stdio.h>
@@ -43,10 +44,11 @@ struct repeat {
     const char *job;               // its short name
     const char *node;              // for a job on every node: the only node that is to run it, or NULL
     struct hash payload;           // the request's data, if the event has a payload
-    struct buffer payload_data;
+    struct buffer payload_data, done_nodes;
     struct run_request request;
     const char *context[RUN_REQUEST_CONTEXT_COUNT_MAX];
     const char *variables[LIMIT_INPUT_COUNT_MAX];
+    struct run_request old;         // the request of that run, or zero
     struct node_id *targets, *done; // owned
     size_t target_count, target_capacity, done_count, done_capacity;
 };
@@ -56,6 +58,7 @@ static void repeat_deinit(struct repeat *repeat)
     session_close(&repeat->session);
     arena_deinit(&repeat->arena);
     buffer_deinit(&repeat->payload_data);
+    buffer_deinit(&repeat->done_nodes);
     task_rows_deinit(&repeat->runs);
     task_rows_deinit(&repeat->tasks);
     free(repeat->targets);
@@ -248,6 +251,7 @@ static int copy_request(struct repeat *repeat, struct bytes record)
         return print_failure("that run of %s got its arguments, variables or data from a key that is limited "
                              "to some nodes, and a retry would lift that limit; use `katydid run %s`",
                              repeat->job, repeat->job);
+    repeat->old = old;
     request->has_arguments = old.has_arguments;
     request->arguments = old.arguments;
     request->argument_count = old.argument_count;
@@ -446,24 +450,25 @@ static int choose_nodes(struct repeat *repeat, const char *only)
     return COMMAND_DONE;
 }
 
-// Names the nodes that a rollout has left, because those that are done are too many to name.
-static int name_remaining(struct repeat *repeat)
+// Moves the nodes that are done from the list into a filter, together with those of an earlier retry.
+static void filter_done_nodes(struct repeat *repeat)
 {
-    const struct definition *definition = &repeat->session.view.signed_.definition;
-    const struct run_request *old = &repeat->request;
-    const bool is_rollout = definition->fanout.kind == SPREAD_ROLLING;
-    if (is_rollout)
-        RETURN_IF_ERROR(nodes_load(&repeat->session));
-    for (const struct directory_node *node = NULL;
-         is_rollout && (node = directory_next(&repeat->session.directory, node));)
-        if (!node->is_revoked && directory_node_is_selected(node, definition) &&
-            !node_id_is_among(&node->id, repeat->done, repeat->done_count) &&
-            (!old->target_count || node_id_is_among(&node->id, old->targets, old->target_count)))
-            *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = node->id;
-    if (repeat->target_count && repeat->target_count <= sign_target_count_max())
-        return COMMAND_DONE;
-    return print_failure("more than %zu tasks and nodes of %s would have to be named; use `katydid run %s`",
-                         sign_target_count_max(), repeat->job, repeat->job);
+    const struct directory *directory = &repeat->session.directory;
+    AUTO_FREE struct node_filter_item *items = base_alloc(directory->nodes.count, sizeof *items);
+    size_t count = 0, task_count = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(directory, node));) {
+        const bool was_done = directory_node_joined_ms(node) <= stamp_wall_ms(repeat->old.stamp) &&
+                              node_filter_has(repeat->old.done_nodes, &node->id);
+        if (!node->is_revoked)
+            items[count++] = (struct node_filter_item){
+                node->id, was_done || node_id_is_among(&node->id, repeat->done, repeat->done_count)};
+    }
+    node_filter_build(items, count, &repeat->done_nodes);
+    repeat->request.done_nodes = buffer_view(&repeat->done_nodes);
+    for (size_t i = 0; i < repeat->done_count; i++)
+        if (spread_task_of(&repeat->done[i]).number)
+            repeat->done[task_count++] = repeat->done[i];
+    repeat->done_count = task_count;
 }
 
 // Refuses a retry that takes several runs if a job depends on them, because each would trigger that job.
@@ -503,8 +508,14 @@ static int choose_tasks(struct repeat *repeat)
             if (!node->is_revoked && strcmp(node->name, task->node) == 0)
                 *APPEND(repeat->done, repeat->done_count, repeat->done_capacity) = node->id;
     }
-    if (repeat->done_count > sign_target_count_max())
-        return name_remaining(repeat);
+    if (repeat->done_count > sign_target_count_max() || repeat->old.done_nodes.size) {
+        if (!needs_nodes)
+            RETURN_IF_ERROR(nodes_load(&repeat->session));
+        filter_done_nodes(repeat);
+    }
+    if (repeat->done_count > LIMIT_TARGET_COUNT_MAX)
+        return print_failure("more than %d tasks of %s would have to be named; use `katydid run %s`",
+                             LIMIT_TARGET_COUNT_MAX, repeat->job, repeat->job);
     request->done = repeat->done;
     request->done_count = repeat->done_count;
     return COMMAND_DONE;
