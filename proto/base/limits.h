@@ -53,6 +53,8 @@ enum {
     LIMIT_LIFTED_PAUSE_COUNT_MAX = 64,
     LIMIT_OPEN_PAUSE_COUNT_MAX = 16,
     LIMIT_TARGET_COUNT_MAX = 256,
+    LIMIT_SELECTOR_COUNT_MAX = 1024,
+    LIMIT_SELECTOR_SIZE_MAX = 128,
     LIMIT_VOTER_COUNT_MAX = 7,
     LIMIT_CRON_SIZE_MAX = 1024,    // maximum size of a cron expression; most are under 100 bytes
     LIMIT_TIME_TEXT_SIZE_MAX = 64, // maximum size of a duration or time typed by a user

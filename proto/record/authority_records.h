@@ -172,4 +172,11 @@ const char *labels_find(const struct labels *labels, const char *key);
 // Returns true if `labels` contains every pair in `wanted`. A wanted value of "*" matches any value.
 bool labels_cover(const struct labels *labels, const struct labels *wanted);
 
+// A selector is `PATTERN` or `!PATTERN` for a node's name, or `KEY!=VALUE`.
+// Returns true if the node has the name or the label that the selector mentions.
+bool label_selector_mentions(const char *selector, const char *name, const struct labels *labels);
+// Returns true if no selector with `!` mentions the node, and one of the others does unless there are none.
+bool label_selectors_allow(const char *const *selectors, size_t count, const char *name,
+                           const struct labels *labels);
+
 #endif

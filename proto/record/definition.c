@@ -335,6 +335,7 @@ static void definition_check(struct codec *codec, void *out)
                     trigger->kind != DEFINITION_STREAM || trigger == definition_find_stream(definition));
     }
     codec_check(codec, !definition->event_input || !definition->standard_input);
+    codec_check(codec, !definition->selector_count || transient_is_job(definition->name));
     if (definition->binary_input.size)
         codec_check(codec, transient_is_job(definition->name) && !definition->event_input &&
                                !definition->standard_input);
@@ -400,6 +401,8 @@ static const struct codec_field FIELDS[] = {
                 struct definition_secret, &SECRET),
     CODEC_TEXT_OR_NULL(35, struct definition, standard_input, LIMIT_DEFINITION_SIZE_MAX),
     CODEC_ANY(39, struct definition, event_input),
+    CODEC_TEXTS(681, struct definition, selectors, selector_count, LIMIT_SELECTOR_COUNT_MAX,
+                LIMIT_SELECTOR_SIZE_MAX),
     CODEC_BYTES(680, struct definition, binary_input, LIMIT_DEFINITION_SIZE_MAX),
     CODEC_ID_OR_ZERO(800, struct definition, files.attached.hash),
     CODEC_NUMBER(801, struct definition, files.attached.size_bytes, 0, CONTENT_SIZE_MAX),
@@ -610,7 +613,8 @@ bool definition_selects(const struct definition *definition, const char *name, c
                         bool is_worker)
 {
     return (!is_worker || definition_allows_workers(definition)) &&
-           labels_cover(labels, &definition->where) && definition_allows_name(definition, name);
+           labels_cover(labels, &definition->where) && definition_allows_name(definition, name) &&
+           label_selectors_allow(definition->selectors, definition->selector_count, name, labels);
 }
 
 bool definition_lets_any_peer_own(const struct definition *definition)
@@ -622,7 +626,7 @@ bool definition_lets_any_peer_own(const struct definition *definition)
 bool definition_chooses_nodes(const struct definition *definition)
 {
     return definition->node[0] || definition->where.count || definition->not_node_count ||
-           definition->prefer[0] || definition->workers;
+           definition->selector_count || definition->prefer[0] || definition->workers;
 }
 
 uint32_t definition_priority(const struct definition *definition)

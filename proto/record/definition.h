@@ -269,6 +269,10 @@ struct definition {
     struct labels where;
     const char *const *not_nodes; // names of excluded nodes
     size_t not_node_count;
+    // Further conditions of an `exec` on more nodes than its run request can name (authority_records.h).
+    // `needs` then lists FEATURES_LARGE_ROLLOUTS.
+    const char *const *selectors;
+    size_t selector_count;
     struct resources demand;
     struct definition_group group;
     enum definition_spread spread;

@@ -107,6 +107,8 @@ void job_text_where(const struct definition *definition, struct buffer *out)
         buffer_add_format(out, "%s%s first", out->size > start ? ", " : "", definition->prefer);
     for (size_t i = 0; i < definition->not_node_count; i++)
         buffer_add_format(out, "%snot %s", out->size > start ? ", " : "", definition->not_nodes[i]);
+    for (size_t i = 0; i < definition->selector_count; i++)
+        buffer_add_format(out, "%s%s", out->size > start ? ", " : "", definition->selectors[i]);
     if (definition->workers && !definition->node[0])
         buffer_add_format(out, "%sworkers too", out->size > start ? ", " : "");
     add_spread(definition, out->size > start ? ", " : "", out);

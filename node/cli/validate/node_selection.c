@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/cli/jobfile/standard_input.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "proto/base/typo_suggestion.h"
@@ -86,7 +87,7 @@ int node_selection_check(struct session *session, const struct definition *defin
                                   : check_features(&session->signer, definition, nodes);
 }
 
-// --- selectors that a definition cannot hold ---
+// --- selectors that only `exec` takes ---
 
 static bool is_option(const struct command_value *value, const char *name)
 {
@@ -114,23 +115,12 @@ struct command_line node_selection_strip(const struct command_line *line, struct
     return rest;
 }
 
-// Returns true if the node has the name or the label that a narrowing selector mentions.
-static bool matches(const struct command_value *selector, const struct control_member *member)
-{
-    if (!is_option(selector, "where"))
-        return name_glob(selector->text, member->name);
-    const size_t key_size = strcspn(selector->text, "!");
-    const char *value =
-        labels_find(&member->labels, print_format("%.*s", (int)key_size, selector->text).text);
-    return value && name_matches(selector->text + key_size + 2, value);
-}
-
 static int check_selector(const struct command_value *selector, const struct demand_nodes *nodes)
 {
     if (!is_option(selector, "where"))
         return check_name(selector->option->name, selector->text, nodes);
     for (size_t i = 0; i < nodes->count; i++)
-        if (matches(selector, &nodes->members[i]))
+        if (label_selector_mentions(selector->text, nodes->members[i].name, &nodes->members[i].labels))
             return COMMAND_DONE;
     return print_status(
         COMMAND_NOT_FOUND,
@@ -138,37 +128,44 @@ static int check_selector(const struct command_value *selector, const struct dem
         selector->text);
 }
 
-static bool is_selected(const struct command_line *line, const struct control_member *member)
-{
-    bool is_named = !command_line_has(line, "node");
-    for (size_t i = 0; i < line->value_count; i++) {
-        const struct command_value *value = &line->values[i];
-        if (is_option(value, "node"))
-            is_named |= matches(value, member);
-        else if (is_narrowing(line, value) && matches(value, member))
-            return false;
-    }
-    return is_named;
-}
-
 int node_selection_narrow(struct session *session, const struct command_line *line, struct arena *arena,
                           struct definition *definition)
 {
     CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
+    const char **selectors = arena_alloc(arena, line->value_count, sizeof *selectors);
+    definition->selectors = selectors;
     RETURN_IF_ERROR(demand_nodes_load(&session->client, &nodes));
-    for (size_t i = 0; i < line->value_count; i++)
-        if (is_narrowing(line, &line->values[i]))
-            RETURN_IF_ERROR(check_selector(&line->values[i], &nodes));
-    const char **names = arena_alloc(arena, definition->not_node_count + nodes.count, sizeof *names);
-    for (size_t i = 0; i < definition->not_node_count; i++)
-        names[i] = definition->not_nodes[i];
-    definition->not_nodes = names;
-    for (size_t i = 0; i < nodes.count; i++) {
+    for (const struct command_value *value = line->values; value < line->values + line->value_count;
+         value++) {
+        if (!is_narrowing(line, value))
+            continue;
+        RETURN_IF_ERROR(check_selector(value, &nodes));
+        selectors[definition->selector_count++] =
+            arena_text_format(arena, "%s%s", is_option(value, "not-node") ? "!" : "", value->text);
+    }
+    for (size_t i = 0; command_line_has(line, "node") && i < nodes.count; i++) {
         const struct control_member *member = &nodes.members[i];
-        if (!is_selected(line, member))
-            names[definition->not_node_count++] = arena_text(arena, bytes_of_text(member->name));
-        else if (member->is_worker && command_line_has(line, "node"))
+        if (member->is_worker && definition_allows_name(definition, member->name) &&
+            label_selectors_allow(selectors, definition->selector_count, member->name, &member->labels))
             definition->workers = DEFINITION_WORKERS_YES;
     }
     return COMMAND_DONE;
+}
+
+int node_selection_keep(struct session *session, struct arena *arena, struct definition *definition)
+{
+    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    const char **needs = arena_alloc(arena, definition->need_count + 1, sizeof *needs);
+    for (size_t i = 0; i < definition->need_count; i++)
+        needs[i] = definition->needs[i];
+    needs[definition->need_count++] = FEATURES_LARGE_ROLLOUTS;
+    definition->needs = needs;
+    if (definition->selector_count <= LIMIT_SELECTOR_COUNT_MAX)
+        definition_encode(definition, &body);
+    if (!body.size || body.size > STANDARD_INPUT_SIZE_MAX)
+        return print_failure(
+            "%zu selectors are too many for a rollout, so nothing was run; use patterns or labels",
+            definition->selector_count);
+    return node_selection_check(session, definition, &nodes);
 }

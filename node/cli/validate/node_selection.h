@@ -13,15 +13,17 @@
 int node_selection_check(struct session *session, const struct definition *definition,
                          struct demand_nodes *nodes) WARN_UNUSED;
 
-// `exec` also takes selectors that a definition cannot hold: several --node, patterns of names, and --where
+// `exec` also takes selectors that a job cannot have: several --node, patterns of names, and --where
 // K!=V.
 
 // Returns `line` without those selectors. The result borrows from `line` and `arena`.
 struct command_line node_selection_strip(const struct command_line *line, struct arena *arena);
-// Adds the nodes that those selectors leave out to the end of the definition's `not_nodes`, which may then be
-// too long to sign, and allows workers if --node matches one. Returns a command_status: COMMAND_NOT_FOUND if
-// a selector matches no node.
+// Sets the definition's `selectors`, and allows workers if --node matches one. Returns a command_status:
+// COMMAND_NOT_FOUND if a selector matches no node. Before signing, clear them or call node_selection_keep().
 int node_selection_narrow(struct session *session, const struct command_line *line, struct arena *arena,
                           struct definition *definition) WARN_UNUSED;
+// Makes the definition need the feature for its `selectors`. Returns a command_status.
+int node_selection_keep(struct session *session, struct arena *arena,
+                        struct definition *definition) WARN_UNUSED;
 
 #endif

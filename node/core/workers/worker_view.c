@@ -88,8 +88,11 @@ struct packet_fingerprint view_set_digest(const struct view_set *set)
 
 // --- the jobs that allow workers ---
 
+// Returns NULL for the rare job with `selectors`, which is then judged by its whole definition.
 static struct definition *copy_selector(const struct definition *definition)
 {
+    if (definition->selector_count)
+        return NULL;
     const size_t label_count = definition->where.count, name_count = definition->not_node_count;
     struct definition *copy = base_alloc(1, sizeof *copy + name_count * (sizeof(char *) + NAME_SIZE) +
                                                 label_count * sizeof(struct label));

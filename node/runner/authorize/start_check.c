@@ -237,7 +237,7 @@ static int verify_placement(struct check *check, const struct definition *defini
         return check_deny(check, REASON_NODE_EXCLUDED, check->self->name);
     if (directory_node_is_selected(check->self, definition))
         return 0;
-    if (!labels_cover(&check->self->labels, &definition->where))
+    if (!labels_cover(&check->self->labels, &definition->where) || definition->selector_count)
         return check_deny(check, REASON_SELECTOR_MISMATCH);
     if (definition->node[0] && strcmp(definition->node, check->self->name) != 0)
         return check_deny(check, REASON_WRONG_NODE, definition->node, check->self->name);

@@ -204,7 +204,8 @@ class Exec(fleet_case.FleetCase):
         self.fleet.environment["KATYDID_FEW_TARGETS"] = "1"
         _, states = self.states("--node", "?", "--shell", f"test $KATYDID_NODE != c || sleep 1; {self.mark('listed')}")
         self.assertEqual((states, self.marks("listed")), (dict.fromkeys("abc", "ok"), "abc"))
-        self.exec("--node", "?", "--rolling", "1", "--", "true", status=1)
+        self.exec("--node", "?", "--rolling", "1", "--shell", self.mark("rolled"))
+        self.assertEqual(self.marks("rolled"), "abc")
         for job, passes, *options in ("each", "=", "--spread", "all"), ("roll", "!=", "--rolling", "4"):
             self.a.add(job, *options, "--shell", f"test $KATYDID_CAUSE = retry && {self.mark(job)} || test $KATYDID_NODE {passes} other")
             self.a.run("run", job, "--wait", status=1)
@@ -215,7 +216,7 @@ class Exec(fleet_case.FleetCase):
         self.a.run("retry", "roll", "--wait")
         self.assertEqual([self.marks("each"), self.marks("roll")], ["abc", "other"])
 
-    def test_rollout_is_retried_when_neither_half_fits_a_request(self):
+    def test_rollouts_on_more_nodes_than_a_request_names(self):
         self.grow()
         for name in "def":
             self.fleet.join(name, self.a, "--worker")
@@ -227,6 +228,9 @@ class Exec(fleet_case.FleetCase):
             healthy.write_text(names)
             self.a.run(command, "roll", "--wait", status=status)
             self.assertEqual(self.marks("roll"), names)
+        self.a.run("label", "f", "site=far")
+        _, states = self.states("--node", "?", "--not-node", "a*", "--where", "site!=far", "--rolling", "2", "--shell", self.mark("most"))
+        self.assertEqual((states, self.marks("most")), (dict.fromkeys("bcde", "ok"), "bcde"))
 
     def test_hidden_from_metrics_backups_and_pruning(self):
         self.a.add("plain", "--", "true")

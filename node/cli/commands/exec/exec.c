@@ -236,18 +236,19 @@ static int select_nodes(const struct command_line *line, struct session *session
                         struct definition *definition, struct exec_nodes *nodes)
 {
     CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
-    const size_t not_node_count = definition->not_node_count;
     if (nodes->is_listed)
         RETURN_IF_ERROR(node_selection_narrow(session, line, arena, definition));
     RETURN_IF_ERROR(transient_run_fit(session, definition, arena));
     RETURN_IF_ERROR(exec_nodes_select(nodes, definition));
     if (secret_warnings_check(session, &secrets, definition))
         return print_failure("nothing was run");
-    if (nodes->is_listed && definition->fanout.kind && nodes->count > sign_target_count_max())
-        return print_failure("%zu nodes match, but with --rolling, patterns and != can select at most %zu, "
-                             "so nothing was run; use --where K=V",
-                             nodes->count, sign_target_count_max());
-    definition->not_node_count = not_node_count; // the run request leaves out the others
+    // Run requests list the nodes, which any version understands. But a rollout must be a single request.
+    if (nodes->is_listed && definition->fanout.kind && nodes->count > sign_target_count_max()) {
+        nodes->is_listed = false;
+        RETURN_IF_ERROR(node_selection_keep(session, arena, definition));
+    } else {
+        definition->selector_count = 0;
+    }
     nodes->style = command_line_has(line, "json")                ? EXEC_JSON
                    : nodes->count == 1 && !isatty(STDOUT_FILENO) ? EXEC_PLAIN
                                                                  : EXEC_FOLDED;
