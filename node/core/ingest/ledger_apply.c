@@ -509,12 +509,17 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         return;
     }
     retired_apply_cursor(ingest, row);
-    if (is_member && (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP)) {
+    const struct ledger_occurrence *subject = row_occurrence(row);
+    const bool is_outcome = row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP;
+    // The run of an expelled node triggers too, so that the runner's denial is recorded. Its tasks and
+    // summaries do not, because other nodes decide the outcome of those runs.
+    if (is_outcome &&
+        (is_member || (run_target_of(&subject->target) == RUN_ANY_NODE && !row_is_summary(row))))
         completions_add(ingest->sources, row);
+    if (is_outcome && is_member) {
         stored_joins_add_tombstone(ingest->sources, row);
         outcomes_add_node_row(ingest->jobs, row);
     }
-    const struct ledger_occurrence *subject = row_occurrence(row);
     struct job *job = subject && !row_is_summary(row) ? job_of(ingest, subject, &row->signer) : NULL;
     JOBS_WORK_ON(ingest->jobs, job);
     struct job *named =

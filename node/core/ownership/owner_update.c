@@ -140,8 +140,10 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
         triggers_recover(takeovers->schedule, job); // recover any attempts whose executor has died
     else
         triggers_list(takeovers->schedule, job);
-    // An attached worker does not know who depends on its job.
-    if (job->row->allows_workers && fleet_is_attached(takeovers->fleet, &job->ownership.promised.node))
+    // An attached worker does not know who depends on its job, and a job whose node is gone has no owner to
+    // do this.
+    if (rank.none_eligible ||
+        (job->row->allows_workers && fleet_is_attached(takeovers->fleet, &job->ownership.promised.node)))
         completions_offer_again(takeovers->schedule->sources, job);
     if (job->ownership.role == OWNER_STATE_NONE)
         takeover_cancel_repeat(job);

@@ -48,6 +48,36 @@ static void waiting_run_is_denied_when_its_upstream_node_is_expelled(void **stat
     scenario_end(sim);
 }
 
+// The downstream node is cut off until after the expulsion: a peer, and then a worker.
+static void result_of_an_expelled_node_gives_a_denied_run(void **state)
+{
+    (void)state;
+    for (size_t index = 2; index <= 3; index++) {
+        struct sim *sim = begin(3);
+        struct sim_node *node = sim->nodes[index];
+        size_t count = 0;
+        define(sim, (struct sim_job){.name = "b", .node = "n5", .at_ms = sim_wall_ms(sim) + 15000});
+        define(sim, (struct sim_job){.name = "a", .node = node->identity->name, .waits = &AFTER_B});
+        sim_run(sim, SECONDS(5));
+        scenario_partition(sim, 1U << 2 | 1U << 3, 0x7f & ~(1U << 2 | 1U << 3));
+        sim_run(sim, SECONDS(30));
+        scenario_expel(sim->nodes[2], sim->nodes[4]);
+        sim_run(sim, SECONDS(5));
+        sim_net_heal_all(sim);
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(sim->check->denied_count, 1);
+        sim->failure[0] = 0;
+        sim_run(sim, SECONDS(5));
+        sim_node_kill_network(node);
+        sim_run(sim, SECONDS(30));
+        scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/a"},
+                         count_denied, &count);
+        assert_int_equal(count, 1);
+        assert_int_equal(scenario_starts(sim, "a"), 0);
+        scenario_end(sim);
+    }
+}
+
 static void cycle_across_workers_is_throttled(void **state)
 {
     (void)state;
@@ -112,6 +142,7 @@ int main(int count, char **arguments)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(waiting_run_is_denied_when_its_upstream_node_is_expelled),
+        cmocka_unit_test(result_of_an_expelled_node_gives_a_denied_run),
         cmocka_unit_test(cycle_across_workers_is_throttled),
         cmocka_unit_test(each_skipped_run_of_a_worker_triggers),
         cmocka_unit_test(peers_report_an_overdue_join_of_workers),
