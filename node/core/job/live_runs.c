@@ -6,6 +6,7 @@
 #include "node/core/job/services.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
+#include "proto/base/sorted_array.h"
 
 #define MODULE live_runs
 
@@ -32,12 +33,27 @@ void live_runs_free(struct job *job)
     OWN(job, live) = NULL;
 }
 
+static int compare_row(const void *row, const void *key)
+{
+    return attempts_key_compare(&((const struct attempts_row *)row)->key, key);
+}
+
+// Skips the tasks of other nodes, of which a rollout has thousands. They are sorted by node, after any
+// shards.
 static const struct attempt *find_attempt(const struct job *job, const struct live_run_report *report)
 {
     for (size_t i = job->attempts.count; i-- > 0;) {
-        const struct attempt *attempt = attempts_find_attempt(&job->attempts.items[i], &report->run);
+        const struct attempts_row *row = &job->attempts.items[i];
+        const struct attempt *attempt = attempts_find_attempt(row, &report->run);
         if (attempt && node_id_equal(&attempt->executor, &report->node))
             return attempt;
+        const int order = sorted_by_node(&row->key.target, &report->node);
+        if (!order || run_target_of(&row->key.target) != RUN_ONE_NODE)
+            continue;
+        struct attempts_key key = row->key;
+        key.target = order > 0 ? report->node : spread_target((struct spread_task){UINT16_MAX, UINT16_MAX});
+        memset(&key.cause, 0xff, sizeof key.cause);
+        (void)sorted_find(SORTED(job->attempts.items, i, compare_row), &key, &i);
     }
     return NULL;
 }

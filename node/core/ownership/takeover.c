@@ -32,14 +32,13 @@ static struct job_takeover *edit(struct job *job)
 
 // --- sending requests ---
 
-// Builds a job's entry in the TAKEOVER message that this node sends. It holds our new epoch, the time up to
-// which we know all triggers' due times to be handled, and the due times that have no final outcome.
-static struct message_takeover_job build_request(const struct takeovers *takeovers, const struct job *job,
-                                                 uint64_t epoch_number)
+// Builds a job's entry in the TAKEOVER message that this node sends. The caller sets the epoch. It holds the
+// time up to which we know all triggers' due times to be handled, and the due times that have no final
+// outcome.
+static struct message_takeover_job build_request(const struct takeovers *takeovers, const struct job *job)
 {
     assert(job->ownership.role != OWNER_STATE_NONE);
-    struct message_takeover_job request = {
-        .incarnation = job->incarnation, .epoch_number = epoch_number, .decided_ms = INT64_MAX};
+    struct message_takeover_job request = {.incarnation = job->incarnation, .decided_ms = INT64_MAX};
     snprintf(request.job, sizeof request.job, "%s", job->name);
     for (size_t i = 0; i < job->trigger_count; i++)
         request.decided_ms = MIN_OF(request.decided_ms, open_decided_ms(job, &job->triggers[i]));
@@ -385,8 +384,10 @@ static size_t window_for(const struct takeovers *takeovers, const struct node_id
     return TAKEOVER_UNANSWERED_MAX - (is_busy ? link->takeover_count : 0);
 }
 
-// Sends one peer as many of its unsent requests as window_for() allows, starting at queue index `from`.
-static void send_to_peer(struct takeovers *takeovers, size_t from, const struct node_id *to)
+// Sends one peer as many of its unsent requests as window_for() allows, starting at queue index `from`,
+// whose request is `first`.
+static void send_to_peer(struct takeovers *takeovers, size_t from, const struct node_id *to,
+                         const struct message_takeover_job *first)
 {
     AUTO_FREE struct message_takeover_job *items = NULL;
     size_t count = 0, capacity = 0, window = window_for(takeovers, to);
@@ -396,11 +397,12 @@ static void send_to_peer(struct takeovers *takeovers, size_t from, const struct 
         if (!peer)
             continue;
         peer->sent = true;
-        *APPEND(items, count, capacity) = build_request(takeovers, job, number_for(job, peer));
+        *APPEND(items, count, capacity) = i == from ? *first : build_request(takeovers, job);
+        items[count - 1].epoch_number = number_for(job, peer);
     }
     assert(count > 0);
     send_requests(takeovers, to, items, count);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 1; i < count; i++)
         takeover_events_free(&items[i]);
     struct link *link = links_find_node(takeovers->net, to);
     if (!link)
@@ -413,13 +415,18 @@ static void send_to_peer(struct takeovers *takeovers, size_t from, const struct 
 // Sends the unsent takeover requests for the job at queue index `at`. Returns false if some must still wait.
 static bool send_for_job(struct takeovers *takeovers, size_t at, const struct job *job)
 {
+    struct message_takeover_job request = {0}; // built once, since a rollout has thousands of executors
     bool is_sent = true;
     for (size_t i = 0; job && i < jobs_takeover(job)->peer_count; i++) {
         const struct node_id *to = &jobs_takeover(job)->peers[i].id;
-        if (find_unsent(takeovers, job, to) && window_for(takeovers, to))
-            send_to_peer(takeovers, at, to);
+        if (find_unsent(takeovers, job, to) && window_for(takeovers, to)) {
+            if (!request.job[0])
+                request = build_request(takeovers, job);
+            send_to_peer(takeovers, at, to, &request);
+        }
         is_sent &= !find_unsent(takeovers, job, to);
     }
+    takeover_events_free(&request);
     return is_sent;
 }
 

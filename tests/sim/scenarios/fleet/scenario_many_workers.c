@@ -11,8 +11,9 @@ enum { PEER_COUNT = 5, WORKER_COUNT = WORKER_ASKED_COUNT_MAX + 8, NODE_COUNT = P
 static struct traffic {
     struct node_id asked[WORKER_COUNT]; // the workers that got a query or a subscription
     size_t asked_count;
-    size_t report_count; // health reports from workers
-    size_t digest_count; // queries that said which records their sender has
+    size_t report_count;                // health reports from workers
+    size_t digest_count;                // queries that said which records their sender has
+    size_t request_count, lookup_count; // takeover requests that were built, and rows searched for an attempt
     bool loses_reports;
 } traffic;
 
@@ -31,6 +32,23 @@ bool __wrap_links_send(struct net *net, const struct node_id *node, enum message
     traffic.digest_count +=
         type == MESSAGE_QUERY_RUNS && !message_query_decode(type, body, &query) && query.known_digest;
     return (is_report && traffic.loses_reports) || __real_links_send(net, node, type, body);
+}
+
+void __real_takeover_events_free(struct message_takeover_job *),
+    __wrap_takeover_events_free(struct message_takeover_job *);
+struct attempt *__real_attempts_find_attempt(const struct attempts_row *, const struct run_id *);
+struct attempt *__wrap_attempts_find_attempt(const struct attempts_row *, const struct run_id *);
+
+void __wrap_takeover_events_free(struct message_takeover_job *request)
+{
+    traffic.request_count++;
+    __real_takeover_events_free(request);
+}
+
+struct attempt *__wrap_attempts_find_attempt(const struct attempts_row *row, const struct run_id *run)
+{
+    traffic.lookup_count++;
+    return __real_attempts_find_attempt(row, run);
 }
 
 struct result {
@@ -292,9 +310,34 @@ static void a_peer_that_is_cut_off_does_not_flood_workers(void **state)
     scenario_end(sim);
 }
 
+// Building a request visits all tasks, so one for each executor would make the step quadratic.
+static void steps_are_linear_when_a_rollout_loses_its_owner(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    size_t request_count = 0, lookup_count = 0;
+    define(sim,
+           (struct sim_job){.parts = {.kind = SPREAD_ROLLING, .batch_percent = 100}, .work = {"for=60000"}});
+    scenario_run_now(sim->nodes[0], "work");
+    sim_run(sim, SECONDS(5));
+    assert_int_equal(scenario_starts(sim, "work"), NODE_COUNT);
+    sim_node_power_cut(scenario_owner(sim, "work"));
+    for (const uint64_t end_ms = sim->now_ms + SECONDS(20); sim->now_ms < end_ms;) {
+        traffic.request_count = traffic.lookup_count = 0;
+        assert_true(sim_step(sim));
+        request_count = MAX_OF(request_count, traffic.request_count);
+        lookup_count = MAX_OF(lookup_count, traffic.lookup_count);
+    }
+    print_message("in one step: %zu requests, %zu lookups\n", request_count, lookup_count);
+    assert_int_equal(request_count, 1);
+    assert_in_range(lookup_count, 1, 8 * NODE_COUNT);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(steps_are_linear_when_a_rollout_loses_its_owner),
         cmocka_unit_test(queries_reach_a_bounded_number_of_workers),
         cmocka_unit_test(a_hung_task_is_reported_despite_losses_and_restarts),
         cmocka_unit_test(failures_and_recoveries_show_without_a_channel),
