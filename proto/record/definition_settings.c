@@ -1,0 +1,164 @@
+// definition_settings.c - what a definition's settings mean, with the defaults applied.
+#include "proto/base/text.h"
+#include "proto/record/definition.h"
+#include "proto/record/features.h"
+#include "proto/record/job_outline.h"
+#include "proto/record/shebang.h"
+#include "proto/record/step_values.h"
+#include "proto/record/transient_job.h"
+#include <string.h>
+
+const char *definition_find_unmet_need(const struct definition *definition)
+{
+    const struct features features = features_of_build();
+    return features_find_missing(&features, definition);
+}
+
+bool definition_is_service(const struct definition *definition)
+{
+    return definition->trigger_count && definition->triggers[0].restarts;
+}
+
+const struct definition_trigger *definition_find_stream(const struct definition *definition)
+{
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind == DEFINITION_STREAM)
+            return &definition->triggers[i];
+    return NULL;
+}
+
+int64_t definition_time_limit_ms(const struct definition *definition)
+{
+    if (definition->time_limit_ms)
+        return (int64_t)definition->time_limit_ms;
+    return definition_is_service(definition) ? DEFINITION_TIME_LIMIT_MS_NONE
+                                             : DEFINITION_TIME_LIMIT_MS_DEFAULT;
+}
+
+uint32_t definition_parallel_count(const struct definition *definition)
+{
+    if (definition->max_parallel)
+        return definition->max_parallel;
+    return definition->busy == DEFINITION_BUSY_ALLOW ? LIMIT_PARALLEL_COUNT_MAX : 1;
+}
+
+int64_t definition_catch_up_ms(const struct definition *definition, int64_t period_ms)
+{
+    if (definition->catch_up == DEFINITION_CATCH_UP_NONE)
+        return 0;
+    if (definition->catch_up_within_ms)
+        return (int64_t)definition->catch_up_within_ms;
+    return definition->catch_up == DEFINITION_CATCH_UP_ALL
+               ? DEFINITION_CATCH_UP_ALL_MS_DEFAULT
+               : MIN_OF(period_ms, DEFINITION_CATCH_UP_MS_DEFAULT);
+}
+
+uint32_t definition_rate(const struct definition *definition, const struct definition_trigger *trigger)
+{
+    if (definition->rate)
+        return definition->rate;
+    const bool is_open_to_nodes = trigger->kind == DEFINITION_EVENT &&
+                                  trigger->from != DEFINITION_FROM_OPERATORS &&
+                                  trigger != definition_webhook_trigger(definition);
+    return is_open_to_nodes || trigger->kind == DEFINITION_MEMBER ? definition_default_rate(trigger)
+                                                                  : DEFINITION_RATE_NONE;
+}
+
+uint32_t definition_rate_parts(const struct definition *definition)
+{
+    uint64_t total = 0;
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        total += definition->triggers[i].kind >= DEFINITION_EVENT ? definition->rate : 0;
+    return total && definition->rate != DEFINITION_RATE_NONE ? (uint32_t)((total - 1) / LIMIT_RATE_MAX) + 1
+                                                             : 1;
+}
+
+uint32_t definition_default_rate(const struct definition_trigger *trigger)
+{
+    if (!trigger->throttle_ms)
+        return DEFINITION_RATE_DEFAULT;
+    return (uint32_t)(3600 * UINT64_C(1000) / MAX_OF(trigger->throttle_ms, UINT64_C(1000))) + 1;
+}
+
+const struct definition_trigger *definition_webhook_trigger(const struct definition *definition)
+{
+    for (size_t i = 0; definition->webhook.gateways && i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind == DEFINITION_EVENT)
+            return &definition->triggers[i];
+    return NULL;
+}
+
+struct hash definition_hash_token(const char *token)
+{
+    return hash_tagged("katydid-webhook-token-1", bytes_of_text(token));
+}
+
+bool definition_allows_name(const struct definition *definition, const char *node)
+{
+    for (size_t i = 0; i < definition->not_node_count; i++)
+        if (strcmp(definition->not_nodes[i], node) == 0)
+            return false;
+    return !definition->node[0] || strcmp(definition->node, node) == 0;
+}
+
+bool definition_allows_workers(const struct definition *definition)
+{
+    for (size_t i = 0; definition->workers && i < definition->trigger_count; i++)
+        if (definition->triggers[i].kind == DEFINITION_ALERT)
+            return false;
+    return definition->workers == DEFINITION_WORKERS_YES;
+}
+
+bool definition_selects(const struct definition *definition, const char *name, const struct labels *labels,
+                        bool is_worker)
+{
+    return (!is_worker || definition_allows_workers(definition)) &&
+           labels_cover(labels, &definition->where) && definition_allows_name(definition, name) &&
+           label_selectors_allow(definition->selectors, definition->selector_count, name, labels);
+}
+
+bool definition_lets_any_peer_own(const struct definition *definition)
+{
+    return definition_allows_workers(definition) && !definition->node[0] &&
+           definition->spread != DEFINITION_SPREAD_ALL;
+}
+
+bool definition_chooses_nodes(const struct definition *definition)
+{
+    return definition->node[0] || definition->where.count || definition->not_node_count ||
+           definition->selector_count || definition->prefer[0] || definition->workers;
+}
+
+uint32_t definition_priority(const struct definition *definition)
+{
+    return definition->priority ? definition->priority - 1 : DEFINITION_PRIORITY_DEFAULT;
+}
+
+const char *definition_channel_name(const char *job)
+{
+    return text_after(job, DEFINITION_CHANNELS "/");
+}
+
+bool definition_lets_finish(const struct definition *current, const struct hash *id,
+                            struct definition_due due, int64_t wall_ms)
+{
+    for (size_t i = 0; i < current->replaced_count; i++) {
+        const int64_t edit_ms = current->replaced[i].until_ms;
+        if (hash_equal(&current->replaced[i].id, id))
+            return due.at_ms <= edit_ms && edit_ms <= wall_ms + LIMIT_STAMP_AHEAD_MS &&
+                   (due.is_signed || edit_ms >= wall_ms - LIMIT_REPLACED_UNSIGNED_MS);
+    }
+    return false;
+}
+
+size_t definition_list_replaced(const struct definition *before, const struct hash *id, int64_t until_ms,
+                                struct definition_replaced out[LIMIT_REPLACED_COUNT_MAX])
+{
+    size_t count = 0;
+    out[count++] = (struct definition_replaced){*id, until_ms};
+    for (size_t i = 0; i < before->replaced_count && count < LIMIT_REPLACED_COUNT_MAX; i++)
+        if (before->replaced[i].until_ms > until_ms - LIMIT_ROLLOUT_MS_MAX) // no run waits longer
+            out[count++] = (struct definition_replaced){before->replaced[i].id,
+                                                        MIN_OF(before->replaced[i].until_ms, until_ms)};
+    return count;
+}
