@@ -10,12 +10,15 @@
 enum {
     MMAP_THRESHOLD_SIZE = 64 * 1024, // blocks of this size or larger use mmap
     HEAP_KEPT_SIZE = 64 * 1024,      // free space retained at the top of the heap
+    BULK_SIZE = 4 * 1024 * 1024,     // in place of these two, while bulk data flows
     FIRST_RELEASE_MS = 20 * 1000,    // time until code pages are first released; startup is over by then
     RELEASE_PERIOD_MS = 60 * 1000,
     TRIM_PERIOD_MS = 5 * 1000,
     STACK_KEPT_SIZE = 4 * 1024, // stack retained for the madvise call itself
     STACK_RELEASE_SIZE = 64 * 1024,
 };
+
+static enum { BULK_NONE, BULK_EBBING, BULK_FLOWING } bulk;
 
 void memory_prepare(void)
 {
@@ -24,6 +27,17 @@ void memory_prepare(void)
     mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_SIZE);
     mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_SIZE);
 #endif
+}
+
+void memory_expect_bulk(void)
+{
+#ifdef __GLIBC__
+    if (bulk == BULK_NONE) {
+        mallopt(M_MMAP_THRESHOLD, BULK_SIZE);
+        mallopt(M_TRIM_THRESHOLD, BULK_SIZE);
+    }
+#endif
+    bulk = BULK_FLOWING;
 }
 
 void memory_trim(void)
@@ -69,6 +83,8 @@ void memory_tick(uint64_t now_ms)
     static uint64_t release_ms, trim_ms;
     if (now_ms >= trim_ms) {
         trim_ms = now_ms + TRIM_PERIOD_MS;
+        if (bulk != BULK_NONE && --bulk == BULK_NONE)
+            memory_prepare();
         memory_trim();
     }
     if (!release_ms)

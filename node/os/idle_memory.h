@@ -13,6 +13,9 @@
 #include <stdint.h>
 
 void memory_prepare(void); // tunes malloc; call at startup, before creating threads
+// Keeps freed buffers for some seconds, because faulting them in again is a large part of the cost of a
+// transfer. Call from the thread that calls memory_tick().
+void memory_expect_bulk(void);
 // Returns free heap memory to the kernel. Thread-safe. Call it after a burst of work.
 void memory_trim(void);
 // Releases unused heap pages every 5 s, and code and stack pages once a minute, so that a process that is

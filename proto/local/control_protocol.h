@@ -109,8 +109,9 @@ enum control_content_action {
     CONTROL_CONTENT_FETCH,
     CONTROL_CONTENT_REPLICATE, // like a fetch, and then waits for the online replicas, of which it reports
                                // the slowest
-    CONTROL_CONTENT_READ, // returns `part` (reply.log): the bytes of a piece, or the manifest of anything
-                          // larger
+    // Returns `part` (reply.log): its manifest if it has one, and then the bytes of a piece. The client
+    // verifies them; with `failed` the agent does too, and repairs its copy.
+    CONTROL_CONTENT_READ,
 };
 
 enum control_content_status {

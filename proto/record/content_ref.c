@@ -16,11 +16,13 @@ static size_t first_chunk_size(const uint64_t gears[256], struct bytes data)
 {
     const size_t end = MIN_OF(data.size, (size_t)CONTENT_CHUNK_SIZE_MAX);
     uint64_t rolling = 0;
-    for (size_t i = CHUNK_SIZE_MIN; i < end; i++) {
-        rolling = (rolling << 1) + gears[data.data[i]];
-        if (!(rolling >> (64 - (i < CHUNK_SIZE_NORMAL ? EARLY_BITS : LATE_BITS))))
-            return i + 1;
-    }
+    size_t i = CHUNK_SIZE_MIN;
+    while (i < MIN_OF(end, (size_t)CHUNK_SIZE_NORMAL))
+        if ((rolling = 2 * rolling + gears[data.data[i++]]) <= UINT64_MAX >> EARLY_BITS)
+            return i;
+    while (i < end)
+        if ((rolling = 2 * rolling + gears[data.data[i++]]) <= UINT64_MAX >> LATE_BITS)
+            return i;
     return end;
 }
 
@@ -172,9 +174,14 @@ struct bytes content_chunk_unpack(const struct content_ref *ref, struct bytes pa
     struct bytes chunk = reader.rest;
     if (!chunk.size || (is_compressed && !compression_unpack(reader.rest, scratch, &chunk)))
         return (struct bytes){0};
-    const struct hash hash = content_chunk_hash(chunk);
     const bool fits = ref->size_bytes > CONTENT_CHUNK_SIZE_MAX
                           ? content_manifest_is_valid(chunk, ref->size_bytes)
                           : chunk.size == ref->size_bytes;
-    return fits && hash_equal(&hash, &ref->hash) ? chunk : (struct bytes){0};
+    return fits ? chunk : (struct bytes){0};
+}
+
+bool content_chunk_matches(const struct content_ref *ref, struct bytes chunk)
+{
+    const struct hash hash = content_chunk_hash(chunk);
+    return hash_equal(&hash, &ref->hash);
 }

@@ -51,9 +51,10 @@ struct hash content_chunk_hash(struct bytes chunk);
 
 // Appends the form in which a chunk is stored and sent: 0 | chunk, or 1 | Zstandard frame.
 void content_chunk_pack(struct bytes chunk, struct buffer *out);
-// Returns the chunk, which lies in `packed` or `scratch`, if it is what `ref` names. Otherwise the result is
-// empty.
+// Returns the chunk, which lies in `packed` or `scratch`, if it fits the size of `ref`. Otherwise the result
+// is empty.
 struct bytes content_chunk_unpack(const struct content_ref *ref, struct bytes packed, struct buffer *scratch);
+bool content_chunk_matches(const struct content_ref *ref, struct bytes chunk); // compares the hash
 
 bool content_manifest_is_valid(struct bytes manifest,
                                uint64_t size_bytes);               // true if its chunks add up to that size

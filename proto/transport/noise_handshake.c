@@ -76,13 +76,13 @@ int noise_cipher_seal(struct noise_cipher *cipher, struct bytes associated, stru
     if (cipher->nonce == UINT64_MAX)
         return NOISE_EXHAUSTED;
     uint8_t nonce[crypto_aead_chacha20poly1305_IETF_NPUBBYTES] = {0};
-    static const uint8_t tag[NOISE_TAG_SIZE];
     size_t start = out->size;
     bytes_store(cipher->nonce++, nonce + 4, 8);
-    buffer_add(out, plain.data, plain.size);
-    buffer_add(out, tag, sizeof tag); // placeholder for the tag
-    crypto_aead_chacha20poly1305_ietf_encrypt(out->data + start, NULL, out->data + start, plain.size,
-                                              associated.data, associated.size, NULL, nonce, cipher->key);
+    out->size += plain.size + NOISE_TAG_SIZE;
+    GROW(out->data, out->size, out->capacity);
+    crypto_aead_chacha20poly1305_ietf_encrypt(out->data + start, NULL, plain.size ? plain.data : nonce,
+                                              plain.size, associated.data, associated.size, NULL, nonce,
+                                              cipher->key);
     return 0;
 }
 

@@ -18,7 +18,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         chunk_map_encode(&map, &out);
         assert(out.size <= size && memcmp(out.data, data, out.size) == 0);
     }
-    assert(!content_chunk_unpack(&(struct content_ref){.size_bytes = size}, input, &out).size);
+    const size_t plain_size =
+        content_chunk_unpack(&(struct content_ref){.size_bytes = 100}, input, &out).size;
+    assert(!plain_size || plain_size == 100);
 
     uint64_t total_bytes = 0;
     bool are_chunks = true;

@@ -269,14 +269,16 @@ static bool fill_message(struct client *client, struct bytes *ret_message)
             *ret_message = message;
             return true;
         }
-        uint8_t chunk[64 * 1024];
+
         buffer_drop_front(&client->input, client->decoded_size);
         client->decoded_size = 0;
         if (!wait_for_bytes(client))
             return false;
-        ssize_t received = recv(client->socket, chunk, sizeof chunk, 0);
+        struct buffer *input = &client->input;
+        GROW(input->data, input->size + 64 * 1024, input->capacity);
+        ssize_t received = recv(client->socket, input->data + input->size, input->capacity - input->size, 0);
         if (received > 0)
-            buffer_add(&client->input, chunk, (size_t)received);
+            input->size += (size_t)received;
         else if ((received == 0 || errno != EINTR) && !reconnect(client))
             return false;
     }

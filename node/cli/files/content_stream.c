@@ -1,4 +1,5 @@
 #include "node/cli/files/content_stream.h"
+#include "node/os/idle_memory.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -20,11 +21,12 @@ static int exchange(const struct content_stream *stream, struct control_request 
     request.job = stream->job;
     request.content = stream->ref;
     request.node = stream->node;
+    memory_expect_bulk();
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_LOG, &reply))
         if (!out)
             report(stream, reply.is.log.offset);
-        else if (out->size <= CONTENT_PIECE_SIZE_MAX)
+        else if (out->size <= CONTENT_PIECE_SIZE_MAX + CONTENT_CHUNK_SIZE_MAX)
             buffer_add(out, reply.is.log.data.data, reply.is.log.data.size);
     return (int)client->end.exit_status; // a lost connection has that of CONTROL_CONTENT_INTERRUPTED
 }
@@ -148,38 +150,58 @@ struct download {
     struct buffer levels[CONTENT_DEPTH];
 };
 
-static int read_part(struct download *download, struct content_ref part, size_t depth)
+// Returns true if the answer to a read is `part`.
+static bool is_intact(const struct content_ref *part, struct bytes answer)
 {
-    const uint64_t start = download->done_bytes, from = MAX_OF(download->from, start),
-                   to = MIN_OF(download->to, start + part.size_bytes);
-    if (from >= to) {
-        download->done_bytes += part.size_bytes;
-        return 0;
+    const size_t data_size = part->size_bytes <= CONTENT_PIECE_SIZE_MAX ? (size_t)part->size_bytes : 0;
+    if (part->size_bytes <= CONTENT_CHUNK_SIZE_MAX)
+        return answer.size == data_size && content_chunk_matches(part, answer);
+    struct reader data = reader_of(answer);
+    struct reader list = reader_of(reader_bytes(&data, answer.size - MIN_OF(answer.size, data_size)));
+    bool is_good =
+        content_manifest_is_valid(list.rest, part->size_bytes) && content_chunk_matches(part, list.rest);
+    while (is_good && data.rest.size) {
+        const struct content_ref chunk = content_manifest_next(&list);
+        is_good = content_chunk_matches(&chunk, reader_bytes(&data, (size_t)chunk.size_bytes));
     }
-    struct buffer *data = &download->levels[depth];
+    return is_good;
+}
+
+static int read_verified(const struct content_stream *stream, struct content_ref part, bool has_failed,
+                         struct buffer *out)
+{
     unsigned try_count = 0;
     int outcome;
     do {
-        buffer_clear(data);
-        outcome = exchange(download->stream,
-                           (struct control_request){.action = CONTROL_CONTENT_READ, .part = part}, data);
+        buffer_clear(out);
+        outcome = exchange(
+            stream,
+            (struct control_request){.action = CONTROL_CONTENT_READ, .part = part, .failed = has_failed},
+            out);
     } while (should_repeat(outcome, &try_count));
-    if (outcome)
+    if (outcome || is_intact(&part, buffer_view(out)))
         return outcome;
-    if (part.size_bytes <= CONTENT_PIECE_SIZE_MAX) {
-        if (!content_ref_matches(&part, buffer_view(data)))
-            return CONTENT_STREAM_CORRUPT;
-        report(download->stream, download->done_bytes += data->size);
-        return download->consume(download->context,
-                                 bytes_of(data->data + (from - start), (size_t)(to - from)))
-                   ? 0
-                   : CONTENT_STREAM_STOPPED;
+    return has_failed ? CONTENT_STREAM_CORRUPT : read_verified(stream, part, true, out);
+}
+
+static int read_part(struct download *download, struct content_ref part, size_t depth)
+{
+    const uint64_t end = download->done_bytes + part.size_bytes;
+    const uint64_t from = MAX_OF(download->from, download->done_bytes), to = MIN_OF(download->to, end);
+    if (from >= to) {
+        download->done_bytes = end;
+        return 0;
     }
-    const struct hash hash = content_chunk_hash(buffer_view(data));
-    if (!hash_equal(&hash, &part.hash) || !content_manifest_is_valid(buffer_view(data), part.size_bytes) ||
-        depth + 1 == CONTENT_DEPTH)
+    if (depth == CONTENT_DEPTH)
         return CONTENT_STREAM_CORRUPT;
-    for (struct reader list = reader_of(buffer_view(data)); !outcome && list.rest.size;)
+    struct buffer *answer = &download->levels[depth];
+    int outcome = read_verified(download->stream, part, false, answer);
+    if (!outcome && part.size_bytes <= CONTENT_PIECE_SIZE_MAX) {
+        const struct bytes wanted = bytes_of(answer->data + answer->size - (end - from), (size_t)(to - from));
+        report(download->stream, download->done_bytes = end);
+        return download->consume(download->context, wanted) ? 0 : CONTENT_STREAM_STOPPED;
+    }
+    for (struct reader list = reader_of(buffer_view(answer)); !outcome && list.rest.size;)
         outcome = read_part(download, content_manifest_next(&list), depth + 1);
     return outcome;
 }

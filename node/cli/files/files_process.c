@@ -20,7 +20,12 @@
 
 #define INDEX "index" // beside a complete tree; has its stamps
 
-enum { SOURCE_WORD_COUNT = 5, SLICE_BYTES = 16 * 1024, COLLECT_TRY_COUNT = 3 };
+enum {
+    SOURCE_WORD_COUNT = 5,
+    SLICE_BYTES = 16 * 1024,
+    GROWTH_MAX = 512, // a block for each of the smallest entries
+    COLLECT_TRY_COUNT = 3
+};
 
 // Static, because nftw() passes no context.
 static struct files_report report;
@@ -180,6 +185,8 @@ static void await_tick(void)
 static bool unpack_within_space(void *context, struct bytes data)
 {
     struct archive_target *target = context;
+    if (files_space_bytes(target->directory) / GROWTH_MAX > data.size)
+        return archive_unpack(target, data);
     for (size_t at = 0; at < data.size; at += SLICE_BYTES) {
         const bool is_good =
             archive_unpack(target, bytes_of(data.data + at, MIN_OF(data.size - at, (size_t)SLICE_BYTES)));

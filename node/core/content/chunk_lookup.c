@@ -204,7 +204,9 @@ static void verify(struct contents *contents, struct chunk_lookup *lookup, const
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     const struct bytes plain = content_chunk_unpack(&lookup->chunk, packed, &scratch);
     const bool is_local = !lookup->asked_count;
-    if (plain.size) {
+    const bool is_trusted =
+        is_local && lookup->request->trusts_disk && lookup->chunk.size_bytes <= CONTENT_CHUNK_SIZE_MAX;
+    if (plain.size && (is_trusted || content_chunk_matches(&lookup->chunk, plain))) {
         if (!is_local)
             lookup->request->hint = *node;
         lookup->outcome = CONTENT_FOUND;
@@ -246,8 +248,11 @@ static void accept_slice(struct contents *contents, struct chunk_source *source,
     SORTED_REMOVE(source->queue, source->count, at);
     source->sent_count--;
     source->sent_bytes -= lookup->slice_bytes;
-    buffer_add(&lookup->slices, reply->data.data, reply->data.size);
-    const bool goes_on = reply->data.size == lookup->slice_bytes && lookup->slices.size < reply->size;
+    const bool is_whole = !lookup->slices.size && reply->data.size == reply->size;
+    if (!is_whole)
+        buffer_add(&lookup->slices, reply->data.data, reply->data.size);
+    const bool goes_on =
+        !is_whole && reply->data.size == lookup->slice_bytes && lookup->slices.size < reply->size;
     if (goes_on)
         *SORTED_INSERT(source->queue, source->count, source->capacity, source->sent_count) = lookup;
     fill_window(contents, source);
@@ -255,8 +260,8 @@ static void accept_slice(struct contents *contents, struct chunk_source *source,
         return;
     CLEANUP(buffer_deinit) struct buffer packed = lookup->slices;
     lookup->slices = (struct buffer){0};
-    verify(contents, lookup, &source->node,
-           packed.size == reply->size ? buffer_view(&packed) : (struct bytes){0});
+    const struct bytes all = is_whole ? reply->data : buffer_view(&packed);
+    verify(contents, lookup, &source->node, all.size == reply->size ? all : (struct bytes){0});
 }
 
 bool chunk_lookup_on_reply(struct contents *contents, const struct node_id *from, struct bytes body)

@@ -28,7 +28,7 @@ struct content_transfer { // waits for its first chunk, then for those which tha
         size_t offset;
     } * parts;
     size_t open_count;
-    struct buffer data;
+    struct buffer manifest, data;
     uint64_t ticket;
     struct timeout disk_timer;
 };
@@ -41,6 +41,7 @@ void content_init(struct contents *contents, struct net *net, struct jobs *jobs)
 static void free_transfer(struct contents *contents, struct content_transfer *transfer)
 {
     timer_stop(&contents->self->timers, &transfer->disk_timer);
+    buffer_deinit(&transfer->manifest);
     buffer_deinit(&transfer->data);
     free(transfer->parts);
     free(transfer);
@@ -117,8 +118,10 @@ static void finish(struct contents *contents, struct content_transfer *transfer)
     remove_transfer(&contents->transfers, transfer);
     if (transfer->ticket)
         remove_transfer(&contents->storing, transfer);
-    if (transfer->result.outcome == CONTENT_FOUND)
+    if (transfer->result.outcome == CONTENT_FOUND) {
+        transfer->result.manifest = buffer_view(&transfer->manifest);
         transfer->result.data = buffer_view(&transfer->data);
+    }
     transfer->result.node = transfer->request.hint;
     transfer->on_done(transfer->context, &transfer->result);
     free_transfer(contents, transfer);
@@ -139,7 +142,7 @@ static void finish_when_durable(struct contents *contents, struct content_transf
         return;
     }
     if (transfer->parts)
-        content_put_chunk(contents, &transfer->request, buffer_view(&transfer->data));
+        content_put_chunk(contents, &transfer->request, buffer_view(&transfer->manifest));
     transfer->ticket = contents->self->outbox.ticket;
     *APPEND(storing->items, storing->count, storing->capacity) = transfer;
     timer_start(&contents->self->timers, &transfer->disk_timer, contents->self->now_ms + DISK_MS,
@@ -161,6 +164,7 @@ static void keep(struct contents *contents, struct content_transfer *transfer,
     transfer->result.outcome = transfer->is_fetch && !can_write
                                    ? CONTENT_NO_SPACE
                                    : MAX_OF(transfer->result.outcome, lookup->outcome);
+    transfer->result.has_downloaded |= lookup->asked_count > 0;
     if (packed.size && can_write && (transfer->is_fetch || lookup->is_damaged))
         write_packed(contents, &transfer->request, lookup->chunk.hash, packed);
 }
@@ -202,7 +206,8 @@ static void on_first(struct contents *contents, struct chunk_lookup *lookup, str
     const uint64_t size_bytes = lookup->chunk.size_bytes;
     const bool has_parts =
         plain.size && size_bytes > CONTENT_CHUNK_SIZE_MAX && size_bytes <= CONTENT_PIECE_SIZE_MAX;
-    buffer_add(&transfer->data, plain.data, plain.size);
+    buffer_add(size_bytes > CONTENT_CHUNK_SIZE_MAX ? &transfer->manifest : &transfer->data, plain.data,
+               plain.size);
     if (!has_parts || !transfer->is_fetch)
         keep(contents, transfer, lookup, packed);
     if (has_parts)

@@ -13,8 +13,10 @@ struct content_result {
     uint64_t id; // as returned when it was asked for
     struct content_ref ref;
     enum content_outcome outcome;
-    struct bytes data;   // for CONTENT_FOUND: what was loaded, or the manifest of what was fetched; valid
-                         // during the call
+    // For CONTENT_FOUND, and valid during the call: the first chunk if it is a manifest, and the loaded bytes
+    // of a piece
+    struct bytes manifest, data;
+    bool has_downloaded; // some data has come from another node
     struct node_id node; // the last node that has helped, or the one that has failed; may be zero
 };
 

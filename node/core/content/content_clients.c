@@ -12,7 +12,7 @@
 
 enum {
     REPORT_MS = 250,
-    REPLY_SIZE = 128 * 1024,
+    REPLY_SIZE = 60 * 1024,
     MARK_BYTES = 1024 * 1024, // an upload is at most twice this far ahead of the disk
     CHUNK_COST_BYTES = 128,   // so that tiny chunks cannot fill the index
 };
@@ -119,6 +119,8 @@ static void on_result(void *context, const struct content_result *result)
         struct content_session *session = contents->sessions[i];
         if (session->id != result->id)
             continue;
+        if (result->manifest.size)
+            reply_log(contents, session, 0, result->manifest);
         for (size_t at = 0; at < result->data.size; at += REPLY_SIZE)
             reply_log(contents, session, at,
                       bytes_of(result->data.data + at, MIN_OF(result->data.size - at, (size_t)REPLY_SIZE)));
@@ -228,6 +230,7 @@ static void begin(struct contents *contents, struct content_session *session,
     } else if (request->action == CONTROL_CONTENT_READ) {
         session->state = SESSION_READING;
         wanted.ref = request->part;
+        wanted.trusts_disk = !request->failed;
         session->id = content_load(contents, &wanted, on_result, contents);
     } else {
         session->state = SESSION_FETCHING;

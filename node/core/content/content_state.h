@@ -30,6 +30,9 @@ struct content_request {
     struct content_ref ref; // not empty
     struct node_id hint;    // the node to ask first, or zero
     bool asks_only_hint;
+    bool trusts_disk; // for a load whose reader verifies the data, and asks again without this if it is
+                      // damaged
+
     struct hash whole;    // the files of which `ref` is a part, or zero for a payload
     bool is_payload;      // set by content.c, which then fills in `whole`
     struct node_id owner; // the key that has attached it, whose other content may supply chunks; or zero

@@ -347,7 +347,8 @@ static void on_piece(void *context, const struct content_result *result)
         if (result->outcome == CONTENT_FOUND)
             swarm->progress_ms = contents->self->now_ms;
         swarm->failure = result->outcome;
-        swarm->has_changed = true;
+        swarm->has_changed |= result->has_downloaded; // the others probably have the same old version
+
         wake(swarm, 0);
     }
 }
@@ -395,7 +396,6 @@ static void pull_pieces(struct swarm *swarm)
         request.hint = pull->node;
         request.asks_only_hint = true;
         pull->id = content_fetch(contents, &request, on_piece, contents);
-        swarm->has_changed = true;
     }
     notify_if_due(swarm);
 }
@@ -424,7 +424,7 @@ static void on_listed(void *context, const struct content_result *result)
     struct picker *picker = &swarm->picker;
     struct content_request request = swarm->request;
     if (result->outcome != CONTENT_FOUND ||
-        picker->piece_count + result->data.size / CONTENT_ENTRY_SIZE > CONTENT_PIECE_COUNT_MAX) {
+        picker->piece_count + result->manifest.size / CONTENT_ENTRY_SIZE > CONTENT_PIECE_COUNT_MAX) {
         fail(swarm, result->outcome ? result->outcome : CONTENT_MISSING);
         return;
     }
@@ -433,7 +433,7 @@ static void on_listed(void *context, const struct content_result *result)
         return;
     }
     size_t at = swarm->cursor;
-    for (struct reader list = reader_of(result->data); list.rest.size; at++)
+    for (struct reader list = reader_of(result->manifest); list.rest.size; at++)
         *SORTED_INSERT(picker->pieces, picker->piece_count, picker->piece_capacity, at) =
             content_manifest_next(&list);
     while (swarm->cursor < picker->piece_count &&

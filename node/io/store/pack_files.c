@@ -103,9 +103,10 @@ int pack_read(const struct pack_files *packs, const struct effect_extent *extent
     if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOMEM))
         return STORE_FAILED;
     buffer_deinit(out);
-    *out = (struct buffer){base_alloc(extent->size, 1), extent->size, extent->size};
-    if (fd >= 0)
-        (void)!pread(fd, out->data, out->size, extent->offset);
+    *out = (struct buffer){base_resize(NULL, extent->size, 1), extent->size, extent->size};
+    const ssize_t result = fd < 0 ? 0 : pread(fd, out->data, out->size, extent->offset);
+    const size_t size = result < 0 ? 0 : (size_t)result;
+    memset(out->data + size, 0, out->size - size);
     return 0;
 }
 

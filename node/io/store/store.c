@@ -366,6 +366,8 @@ void store_flush(struct store *store)
 
 void store_write(struct store *store, const struct effect_write *write)
 {
+    if (write->kind == EFFECT_WRITE_CHUNK)
+        memory_expect_bulk();
     if (!write->can_wait)
         store->flush_ms = 0;
     else if (!store->new_writes.first)
@@ -377,6 +379,8 @@ void store_write(struct store *store, const struct effect_write *write)
 
 void store_query(struct store *store, const struct effect_query *query)
 {
+    if (query->kind == EFFECT_QUERY_CHUNK)
+        memory_expect_bulk();
     request_add(&store->new_queries, request_new_query(query));
 }
 

@@ -63,7 +63,6 @@ static void a_manifest_cannot_pass_for_its_content(void **state)
     assert_false(content_manifest_is_valid(bytes_of(manifest.data, manifest.size - 1), sizeof data));
 }
 
-// A reader verifies a piece by cutting it again, without what came before it.
 static void every_piece_is_content_of_its_own(void **state)
 {
     (void)state;
