@@ -145,6 +145,19 @@ static int64_t event_window_ms(const struct schedule *schedule, const struct job
     return MAX_OF(late_ms, (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms);
 }
 
+// Returns how long after its claim a manual run that has not started may resume the transfer of its files, or
+// 0.
+static int64_t transfer_window_ms(const struct schedule *schedule, const struct job *job,
+                                  const struct plan *plan)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    if (plan->key.trigger != OCCURRENCE_RUN_REQUEST || !plan->open || plan->may_have_run)
+        return 0;
+    if (!definition->files.attached.size_bytes && !definition->files.takes_upstream)
+        return 0;
+    return definition->wait_limit_ms ? (int64_t)definition->wait_limit_ms : DEFINITION_WAIT_LIMIT_MS_MAX;
+}
+
 static int64_t window_ms(const struct schedule *schedule, const struct job *job, const struct plan *plan)
 {
     const struct attempts_key *key = &plan->key;
@@ -164,7 +177,8 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
     // A manual run may start for as long as its request is valid (`katydid run --within`).
     const struct table_run_request *row =
         key->trigger == OCCURRENCE_RUN_REQUEST ? jobs_find_request(schedule->jobs, &key->cause) : NULL;
-    return row ? MAX_OF(late_ms, row->body.not_after_ms - plan->first_ms)
+    return row ? MAX_OF(MAX_OF(late_ms, transfer_window_ms(schedule, job, plan)),
+                        row->body.not_after_ms - plan->first_ms)
                : late_ms + MAX_OF(local_due_shift_ms(job, key), 0);
 }
 
@@ -332,7 +346,8 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
         pending.start_ms = MAX_OF(plan->queued_ms, plan->key.due_ms);
         pending.cause = FRAME_QUEUED;
     }
-    if (cause == FRAME_MANUAL && attempts_was_busy(&job->attempts, &plan->key, plan->since_ms))
+    if (cause == FRAME_MANUAL && (attempts_was_busy(&job->attempts, &plan->key, plan->since_ms) ||
+                                  transfer_window_ms(schedule, job, plan)))
         pending.cause = FRAME_QUEUED; // the runner accepts that after the request has expired
     schedule_attempt(schedule, job, &pending);
 }

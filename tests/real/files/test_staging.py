@@ -8,6 +8,7 @@ import re
 import shutil
 import signal
 import subprocess
+import time
 
 import control
 import fleet
@@ -166,6 +167,21 @@ class Faults(FilesCase):
                     processes.send(pid, signal.SIGSTOP)
                     return pid
         return None
+
+    def test_a_run_that_waits_for_files_survives_a_reboot_after_its_request_expired(self):
+        one = self.fleet.first_node()
+        two = self.fleet.join("two", one)
+        one.add("a", "--node", "two", "--attach", self.write("data", b"here"), "--", "cat", "data")
+        fleet.wait_until(lambda: two.run("show", "a", status=None).returncode == 0, 60, "two has the job")
+        one.stop()
+        lose_content(two)
+        two.run("run", "a", "--within", "30s", status=None)
+        fleet.wait_until(lambda: "waits_for_files" in two.run("--json", "queue", status=None).stdout, 60, "the run waits")
+        two.kill()
+        time.sleep(61)  # any run may be a minute late
+        one.start()
+        two.start()
+        self.assertEqual(self.output(two, "a", self.await_end(two, "a")), ["here"])
 
     def test_unpacking_and_collecting_survive_faults(self):
         one = self.fleet.first_node()
