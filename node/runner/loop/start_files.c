@@ -49,6 +49,11 @@ static void add_upstreams(struct files_task *task, struct check *check)
     size_t count = 0;
     for (; count < check->upstream_count; count++)
         add_upstream(task, check, check->upstream->results[count]);
+    // In a join, a run with tasks may be a mere precondition beside the run that gives files.
+    for (size_t i = 0; !task->grants.size && i < count; i++)
+        if (check->upstream->results[i]->has_ok_tasks)
+            check->files_failure = reason_make(REASON_FILES_NOT_UNPACKED,
+                                               "the upstream run has several tasks; use `katydid fetch`");
     for (; jobs && files && count < LIMIT_UPSTREAM_COUNT_MAX; count++) {
         struct proofs_result result = {0};
         char hash[2 * HASH_SIZE + 1], size[12];

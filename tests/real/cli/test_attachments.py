@@ -59,6 +59,17 @@ class Attachments(fleet_case.FleetCase):
                 f"--shell 'grep two data/f && until test -e {self.here}/go; do sleep 0.1; done'")
         self.sh("rm -r src; katydid key revoke ann --adopt; touch go; katydid wait sim; katydid run j --wait")
 
+    def test_files_of_several_tasks_are_not_passed_on(self):
+        for job, tasks in ("s", "--shards 2"), ("n", "--spread all"):
+            take = f"$U --after {job} --upstream-files -- true"
+            self.sh(f"katydid add {job} $U --collect $PWD/src -- true; katydid add {job}2 {take}; katydid set {job} {tasks}")
+            self.assertIn("several tasks", self.sh(f"katydid add late {take}", 1))
+            self.sh(f"katydid run {job}")
+            [row] = fleet.wait_until(lambda job=job: self.a.ended(f"{job}2"), 60, "the downstream run ends")
+            self.assertEqual(row["reason_code"], "files_not_unpacked")
+        self.sh("katydid add each $U --spread all --after n --upstream-files --shell 'ls $KATYDID_UPSTREAM_FILES/n/src'; katydid run n")
+        fleet.wait_until(lambda: self.a.ended("each", "ok"), 60, "a node takes its own task's files")
+
     def test_cp_and_fetch_by_node(self):
         b = self.join("b")
         self.sh("katydid cp $U -r src/data b:$PWD/to; katydid cp $U src/data :$PWD/to --rolling 1")
