@@ -90,6 +90,10 @@ static int measure(struct database *database, const struct effect_write *write, 
     return outcome;
 }
 
+static const char OWN_COLLECTED[] =
+    "SELECT row, cost FROM content WHERE need = 1 AND account = ?5 AND ?5 <> x'' "
+    "AND NOT instr(?7, hash) ORDER BY used";
+
 // Drops nothing unless that is enough. How much of the disk it frees is known only afterwards, so the
 // reservation is then deferred.
 static int make_space(struct database *database, const struct effect_write *write, bool *ret_fits)
@@ -98,8 +102,7 @@ static int make_space(struct database *database, const struct effect_write *writ
     static const char cached[] =
         "SELECT row, cost FROM content WHERE need = 0 AND state > 0 AND NOT instr(?7, hash) AND (owner IS "
         "NOT NULL OR state = 1 OR abs(?6 - used) > 10000) ORDER BY used";
-    static const char own[] = "SELECT row, cost FROM content WHERE need = 1 AND account = ?5 AND ?5 <> x'' "
-                              "AND NOT instr(?7, hash) ORDER BY used";
+
     struct database_files *files = &database->files;
     struct shortage lack = {0};
     int outcome = measure(database, write, &lack);
@@ -109,12 +112,30 @@ static int make_space(struct database *database, const struct effect_write *writ
         int64_t bytes = MAX_OF(lack.budget, lack.disk) - share;
         outcome = displace(database, cached, write, pass == 0, &bytes);
         bytes = MAX_OF(bytes, INT64_C(0)) + share;
-        outcome = outcome ? outcome : displace(database, own, write, pass == 0, &bytes);
+        outcome = outcome ? outcome : displace(database, OWN_COLLECTED, write, pass == 0, &bytes);
         is_possible = bytes <= 0;
     }
     files->has_deferred = files->has_garbage && (files->has_deferred || lack.disk > 0);
     *ret_fits = is_possible && lack.disk <= 0;
     return outcome;
+}
+
+// An upload precedes the definition that says whose it is. Drops it if it does not fit into that key's share.
+static int charge_upload(struct database *database, const struct effect_write *write)
+{
+    static const char find[] = "SELECT row FROM content WHERE row =" THIS_COPY
+                               "AND owner IS NULL AND need = 0 AND ?4 IS NOT NULL AND account <> ?5";
+    struct shortage lack = {0};
+    int64_t copy = 0;
+    int outcome = database_number(database, find, VALUES_OF(write, 0), &copy);
+    if (outcome || !copy)
+        return outcome;
+    outcome = measure(database, write, &lack);
+    int64_t bytes = lack.share;
+    outcome = outcome ? outcome : displace(database, OWN_COLLECTED, write, true, &bytes);
+    if (outcome)
+        return outcome;
+    return bytes > 0 ? drop(database, copy, 0) : displace(database, OWN_COLLECTED, write, false, &lack.share);
 }
 
 // ?3 is the age. The time of a clock that ran ahead counts as old too.
@@ -159,7 +180,8 @@ int content_table_reserve(struct database *database, const struct effect_write *
         "need = 0 AND abs(?6 - used) > iif(owner IS NULL, 1000, 3600000))";
     int64_t copy = 0;
     bool fits = false;
-    int outcome = database_number(database, find, VALUES_OF(write, 0), &copy);
+    int outcome = charge_upload(database, write);
+    outcome = outcome ? outcome : database_number(database, find, VALUES_OF(write, 0), &copy);
     if (!outcome && !copy)
         outcome = make_space(database, write, &fits);
     if (!outcome && fits) {
@@ -187,7 +209,9 @@ int content_table_pin(struct database *database, const struct effect_write *writ
     static const char unpin[] =
         "UPDATE content_use SET is_pinned = 0 WHERE row IN (SELECT row FROM" OTHER_PINS ")";
     static const char pin[] = "UPDATE content_use SET is_pinned = 1 WHERE" THIS_USE "AND NOT is_pinned";
-    return RUN_ALL(database, VALUES_OF(write, 0), age, unpin, ADD_USE, pin, SET_OWNER);
+    int outcome = RUN_ALL(database, VALUES_OF(write, 0), age, unpin);
+    outcome = outcome ? outcome : charge_upload(database, write);
+    return outcome ? outcome : RUN_ALL(database, VALUES_OF(write, 0), ADD_USE, pin, SET_OWNER);
 }
 
 int content_table_add_result(struct database *database, const char *job, const struct content_ref *files,

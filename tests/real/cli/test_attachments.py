@@ -70,6 +70,15 @@ class Attachments(fleet_case.FleetCase):
         self.sh("katydid add each $U --spread all --after n --upstream-files --shell 'ls $KATYDID_UPSTREAM_FILES/n/src'; katydid run n")
         fleet.wait_until(lambda: self.a.ended("each", "ok"), 60, "a node takes its own task's files")
 
+    def test_an_upload_counts_for_the_share_of_its_key(self):
+        self.a.stop()
+        self.a.start("--files-size", "1M")
+        key = self.a.operator("ann", "--namespace", "main", *fleet.USER)
+        add = "head -c 400k /dev/urandom >f; katydid add $U --attach f --shell true"
+        self.sh(f"{add} first --operator {key}")
+        self.assertIn("no space", self.sh(f"{add} second --operator {key}", 5))
+        self.sh(f"{add} third; katydid run first --wait; katydid run third --wait")
+
     def test_cp_and_fetch_by_node(self):
         b = self.join("b")
         self.sh("katydid cp $U -r src/data b:$PWD/to; katydid cp $U src/data :$PWD/to --rolling 1")
