@@ -74,6 +74,15 @@ static bool refuse(struct packer *packer, const char *path, const char *cause)
     return false;
 }
 
+// Like refuse(), for an entry of which nothing has been written. Returns true if the packing goes on without
+// it.
+static bool omit(struct packer *packer, const char *path, const char *cause)
+{
+    if (!packer->source->omitted_count++)
+        refuse(packer, path, cause);
+    return packer->source->may_omit;
+}
+
 static void items_deinit(struct items *items)
 {
     for (size_t i = 0; i < items->count; i++)
@@ -221,7 +230,7 @@ static bool put_link(struct packer *packer, const struct item *item, int parent,
     if (readlinkat(parent, path, target, PATH_MAX - 1) < 0)
         return refuse(packer, item->path, strerror(errno));
     if (!stays_within(target, packer->depth - packer->floor))
-        return refuse(packer, item->path, LINK_LEAVES);
+        return omit(packer, item->path, LINK_LEAVES);
     return put_header(packer, TYPE_LINK, 0, bytes_of_text(item->name), strlen(target)) &&
            packer->consume(packer->sink, bytes_of_text(target));
 }
@@ -235,16 +244,16 @@ static bool put_item(struct packer *packer, int parent, const struct item *item)
     const char *path = parent == AT_FDCWD ? item->path : item->name;
     struct stat status;
     if (fstatat(parent, path, &status, item->is_named ? 0 : AT_SYMLINK_NOFOLLOW) != 0)
-        return refuse(packer, item->path, strerror(errno));
+        return omit(packer, item->path, strerror(errno));
     if (S_ISLNK(status.st_mode))
         return put_link(packer, item, parent, path);
     if (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode))
-        return refuse(packer, item->path, SPECIAL);
+        return omit(packer, item->path, SPECIAL);
     CLEANUP(file_close_fd)
     int fd = openat(parent, path,
                     O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | (item->is_named ? 0 : O_NOFOLLOW));
     if (fd < 0 || fstat(fd, &status) != 0)
-        return refuse(packer, item->path, strerror(errno));
+        return omit(packer, item->path, strerror(errno));
     if (S_ISREG(status.st_mode))
         return put_file(packer, item, fd, &status);
     CLEANUP(items_deinit) struct items contents = {0};
@@ -298,7 +307,7 @@ bool archive_pack(void *context, content_stream_consumer *consume, void *sink)
     struct packer packer = {.source = source, .consume = consume, .sink = sink};
     CLEANUP(items_deinit) struct items items = {0};
     bool is_listed = true;
-    source->entry_count = 0;
+    source->entry_count = source->omitted_count = 0;
     source->error[0] = '\0';
     for (size_t i = 0; is_listed && i < source->path_count; i++) {
         const char *path = source->paths[i];

@@ -25,11 +25,13 @@ struct archive_source {
     const char *const *paths; // relative to the working directory
     size_t path_count;
     bool is_globs; // a pattern without matches is not an error
+    bool may_omit; // leaves out the entries that cannot be opened or stored
     // NULL, or where the first pass notes the sizes of files. Later passes stop there, so that a log may
     // grow. The caller
     // must then compare the passes to notice other changes.
     struct buffer *sizes;
     // Results
+    size_t omitted_count;           // after a success, `error` describes the first of them
     size_t entry_count;             // 0 if nothing has matched
     char error[ARCHIVE_ERROR_SIZE]; // "PATH: cause"; empty if the consumer has failed
 };

@@ -252,17 +252,23 @@ static void collect(struct client *client, const char *job, const char *const *g
 {
     struct content_stream stream = {.client = client, .job = job};
     CLEANUP(buffer_deinit) struct buffer sizes = {0};
-    struct archive_source source = {.paths = globs, .path_count = count, .is_globs = true, .sizes = &sizes};
+    struct archive_source source = {
+        .paths = globs, .path_count = count, .is_globs = true, .may_omit = true, .sizes = &sizes};
     int outcome = CONTENT_STREAM_CHANGED;
     for (int i = 0; i < COLLECT_TRY_COUNT && outcome == CONTENT_STREAM_CHANGED; i++) {
         buffer_clear(&sizes);
         require(content_stream_hash(archive_pack, &source, &stream.ref), source.error);
+        if (!source.entry_count && source.omitted_count)
+            end(FILES_FAILED, source.error);
         if (!source.entry_count)
             end(FILES_DONE, globs[0]);
         outcome = content_stream_upload(&stream, archive_pack, &source);
     }
     require(outcome, source.error);
     report.collected = stream.ref;
+    if (source.omitted_count)
+        end(FILES_FAILED,
+            print_new("%.180s; all but %zu were collected", source.error, source.omitted_count));
     end(FILES_DONE, find_unmatched(globs, count));
 }
 

@@ -15,11 +15,11 @@ static void add_clause(struct frame *frame, struct reason clause)
     reason_copy(frame->reason, sizeof frame->reason, reason.packed);
 }
 
-// A failed collection fails a run that would otherwise have succeeded.
+// A failed or partial collection fails a run that would otherwise have succeeded.
 static void add_collection(struct frame *frame, const struct files_report *report)
 {
+    frame->files = report->collected;
     if (report->outcome == FILES_DONE) {
-        frame->files = report->collected;
         if (report->detail[0])
             add_clause(frame, reason_make(REASON_COLLECT_NO_MATCH, report->detail));
         return;

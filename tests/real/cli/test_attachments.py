@@ -90,6 +90,8 @@ class Attachments(fleet_case.FleetCase):
         self.assertIn("No such file", self.sh("katydid cp $U b:$PWD/none back", 1))
         self.assertIn("2 failed", self.sh("katydid cp $U :$PWD/g g", 1))
         self.sh("katydid cp $U a:x b:y", 2)
+        self.assertIn("all but 2", self.sh("ln -s /etc src/a; mkfifo src/b; katydid cp $U b:$PWD/src rest", 1))
+        self.assertEqual(self.tree("rest"), {"data/f": "one"})
         self.sh("(while :; do echo line; sleep 0.001; done >log) & trap 'kill $!' EXIT; katydid cp $U b:$PWD/log copy; grep -q line copy")
 
         answer = self.a.ask("exec", *fleet.USER, "--directory", self.here, "--collect", "$KATYDID_NODE/./n",

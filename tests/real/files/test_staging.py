@@ -210,7 +210,7 @@ class Collecting(FilesCase):
                  "failed": ("touch $KATYDID_RUN.out; false", "failed", True, "exit"),
                  "late": ("sleep 999", "timeout", True, "time_limit", "--timeout", "1s", "--collect", "/etc/passwd"),
                  "none": ("echo fine; false", "ok", False, "collect_no_match", "--success-pattern", "fine"),
-                 "link": ("mkdir $KATYDID_RUN.out; ln -s /etc $KATYDID_RUN.out; echo fine", "failed", False, "collect_failed",
+                 "link": ("mkdir $KATYDID_RUN.out; ln -s /etc $KATYDID_RUN.out; echo fine", "failed", True, "collect_failed",
                           "--success-pattern", "fine")}
         for job, (shell, outcome, has_files, code, *options) in cases.items():
             one.add(job, "--event", "x", "--directory", self.fleet.folder, "--collect", "${KATYDID_RUN}.o*", "--shell", shell, *options)
