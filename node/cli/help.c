@@ -12,7 +12,6 @@
 
 enum {
     TERM_WIDTH = 22, // width of the column of option names; a longer name gets a line of its own
-    NAME_COUNT_MAX = 64,
     PAGE_WIDTH = 80,
 };
 
@@ -143,12 +142,12 @@ static void print_topic(const struct help_topic *topic)
 
 static int fail_unknown(const struct command_table *table, const char *name)
 {
-    const char *names[NAME_COUNT_MAX];
-    size_t count = 0;
-    for (; count < command_count(table); count++)
-        names[count] = command_get(table, count)->name;
-    for (const struct help_topic *topic = help_topics; topic->name && count < NAME_COUNT_MAX; topic++)
-        names[count++] = topic->name;
+    AUTO_FREE const char **names = NULL;
+    size_t count = 0, capacity = 0;
+    for (size_t i = 0; i < command_count(table); i++)
+        *APPEND(names, count, capacity) = command_get(table, i)->name;
+    for (const struct help_topic *topic = help_topics; topic->name; topic++)
+        *APPEND(names, count, capacity) = topic->name;
     const char *near = nearest_find(name, names, count);
     if (near)
         return print_usage("unknown command or topic `%s`; did you mean `%s`?", name, near);

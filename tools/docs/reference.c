@@ -181,6 +181,7 @@ static struct print_text describe_type(const struct job_key *row)
         [JOB_FIELD_RESOURCES] = "map of amounts",
         [JOB_FIELD_INSTANTS] = "time or list of times",
         [JOB_FIELD_PATTERNS] = "pattern or list of patterns",
+        [JOB_FIELD_PATHS] = "path or list of paths",
         [JOB_FIELD_ARGUMENTS] = "list of strings",
         [JOB_FIELD_ENVIRONMENT] = "map of strings",
         [JOB_FIELD_NODES] = "name",

@@ -30,6 +30,7 @@ enum job_field_kind {
     // struct member that stores the list.
     JOB_FIELD_INSTANTS,    // the trigger's instants_ms
     JOB_FIELD_PATTERNS,    // the trigger's jobs
+    JOB_FIELD_PATHS,       // one or a list; needs the hooks of its key
     JOB_FIELD_ARGUMENTS,   // the definition's argv
     JOB_FIELD_ENVIRONMENT, // the definition's environment
     JOB_FIELD_SECRETS,     // the definition's secrets; the field's `max` holds their `is_file`

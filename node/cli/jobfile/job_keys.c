@@ -407,7 +407,7 @@ const struct job_key job_keys[] = {
      OPTION("ionice", "normal|low|idle", "disk I/O priority", .default_text = "normal")},
     {"cpus", NULL, PLAIN(cpus), OPTION("cpus", "LIST", "run only on these CPUs, like 0-1,3")},
 
-    {"attach", "paths", TYPE(TEXT, 0),
+    {"attach", "paths", TYPE(PATHS, 0),
      OPTION("attach", "PATH", "send this file or folder with the job; each run finds a copy in $KATYDID_FILES",
             REPEATABLE, .heading = "Files"),
      JOB_KEY_REQUIRED | JOB_KEY_SHORT | JOB_KEY_REPLACES, .read = job_files_read_paths,
@@ -415,7 +415,7 @@ const struct job_key job_keys[] = {
     {"attach", "content", TYPE(TEXT, 0),
      NO_OPTION("the hash and size of files that the job already has; the paths are then not read"),
      .read = job_files_read_content, .print = job_files_print_content},
-    {"collect", NULL, TYPE(TEXT, 0),
+    {"collect", NULL, TYPE(PATHS, 0),
      OPTION("collect", "GLOB", "after each run, keep the matching files and folders for `katydid fetch`",
             REPEATABLE),
      .read = job_files_read_collect, .print = job_files_print_collect},

@@ -117,6 +117,7 @@ static json_t *row_schema(const struct job_key *row)
         return reference("map");
     case JOB_FIELD_INSTANTS:
     case JOB_FIELD_PATTERNS:
+    case JOB_FIELD_PATHS:
         return one_or_more(reference("text"));
     case JOB_FIELD_ARGUMENTS:
         return list_of(reference("text"));

@@ -145,6 +145,7 @@ static bool make_space(struct staged_files *staged, uint64_t now_ms)
         return true;
     for (size_t i = 0; i < staged->count; i++) {
         struct staged_copy *copy = &staged->items[i];
+        assert(copy);
         const bool is_idle = has_served(copy) || (copy->state == COPY_DISCARDED && !copy->remove_ms) ||
                              (copy->state == COPY_FRESH && now_ms >= copy->wanted_ms + OBSOLETE_MS);
         if (is_idle && (!oldest || copy->wanted_ms < oldest->wanted_ms) && !is_in_use(staged, copy))

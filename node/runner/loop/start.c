@@ -82,6 +82,7 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
             ? script_file_create(runner->dir.directory, &run->id, definition->script, check->user.user)
             : NULL;
     AUTO_FREE const char **argv = new_arguments(definition, script_path, &shebang);
+    const bool is_built_in = strcmp(argv[0], SPAWN_OWN_PROGRAM) == 0;
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     for (size_t i = definition->shell ? 3 : 0; argv[i]; i++)
         if (environment_is_in_files(definition, argv[i]))
@@ -101,7 +102,7 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
                                     .has_event_file = check_has_event_data(check),
                                     .forwarding.keeps_background =
                                         run->keeps_background && run->kind != PROCESSES_SERVICE,
-                                    .gets_own_program = is_channel || strcmp(argv[0], SPAWN_OWN_PROGRAM) == 0,
+                                    .gets_own_program = is_channel || is_built_in,
                                     .reports_set_id = true};
     if (definition->shell)
         request.subject = exec_check_subject_of(definition, check->self->name);

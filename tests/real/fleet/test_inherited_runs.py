@@ -5,6 +5,7 @@ import signal
 
 import fleet
 import fleet_case
+import leak_search
 import processes
 import released
 
@@ -78,7 +79,8 @@ class InheritedRuns(fleet_case.FleetCase):
             node.wait_ready()
         gate.touch()
         fleet.wait_until(lambda: "end" in seen.read_text(), 60, "the last line has run")
-        self.assertEqual(seen.read_text().split(), ["1", "2", "3", "***", "44", "***", "end"])
+        self.assertEqual(seen.read_text().split(), ["1", "2", "3", "correct-horse", "44", "correct-horse", "end"])
+        self.assertFalse(any(b"correct-horse" in data for data in leak_search.files_below(f"{node.directory}/net")))
         self.assertEqual([(row["outcome"], row["reason"]) for row in node.ended("job") if row["outcome"] not in ("ok", "skipped")], [])
 
 
