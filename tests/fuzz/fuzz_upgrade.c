@@ -27,6 +27,7 @@ static void free_world(struct world *world)
     for (size_t i = 0; i < world->processes.count; i++) {
         masker_free(world->processes.items[i]->masker);
         buffer_deinit(&world->processes.items[i]->values);
+        files_task_deinit(&world->processes.items[i]->files.task);
         free(world->processes.items[i]);
     }
     for (size_t i = 0; i < world->streams.count; i++) {
@@ -35,6 +36,7 @@ static void free_world(struct world *world)
         stream_command_deinit(&item->command);
         line_window_deinit(&item->window);
         buffer_deinit(&item->inherited);
+        masker_free(item->masker);
         free(item);
     }
     children_deinit(&world->children);

@@ -18,7 +18,6 @@ static struct hash prove(struct script_sender *sender, const struct sim_record *
 {
     struct frame frame = {
         .kind = FRAME_PROOF, .data = buffer_view(&record->envelope), .position = (uint16_t)action->position};
-    script_sender_feed(sender, record);
     if (!definition)
         return record->id.hash;
     struct ledger_occurrence downstream = {.incarnation = definition->incarnation,
@@ -53,8 +52,10 @@ struct frame_start script_sender_prepare_start(struct script_sender *sender, uin
     if (definition || exists)
         start.definition = definition ? definition->id.hash : row->active->id.hash;
     if (cause) {
+        script_sender_feed(sender, cause); // this may replace the job
+        row = table_find_job(&sender->table, script->namespace_name, script->name);
         start.cause_record =
-            prove(sender, cause, exists ? table_definition(&sender->table, row) : NULL, &action);
+            prove(sender, cause, row && row->active ? table_definition(&sender->table, row) : NULL, &action);
     } else if (start.cause == FRAME_BOOT) {
         start.cause_record = boot_cause(sender->runner->boot, &sender->runner->verified.self);
     } else if (action.change) {

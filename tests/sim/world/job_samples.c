@@ -32,6 +32,7 @@ static const char *const VALUES[] = {"n2",
                                      "{A: up.key}",
                                      "{mains: yes}",
                                      "{runs: 50}",
+                                     "abababababababababababababababababababababababababababababababab-9",
                                      "\"#!/bin/sh\\ntrue\\n\""};
 // Other keys that a key may depend on
 static const char *const CONTEXTS[] = {"",
@@ -44,7 +45,8 @@ static const char *const CONTEXTS[] = {"",
 
 static bool read_map(const struct job_file_node *map, struct arena *arena, struct definition *ret)
 {
-    const struct job_schema_context context = {.user = "root", .now_ms = scenario_time(JOB_SAMPLES_TIME)};
+    const struct job_schema_context context = {
+        .file = "jobs.yaml", .user = "root", .now_ms = scenario_time(JOB_SAMPLES_TIME)};
     struct job_schema_job job = {.definition = {.namespace_name = "main", .name = "job"}};
     struct job_file_error error;
     arena_allow(arena, LIMIT_DEFINITION_SIZE_MAX);

@@ -63,6 +63,7 @@ static void connect(struct support_core *core)
     core->jobs = (struct jobs){.self = self, .fleet = &core->fleet};
     core->ledger =
         (struct ledger){.self = self, .fleet = &core->fleet, .net = &core->net, .jobs = &core->jobs};
+    content_init(&core->ledger.contents, &core->net, &core->jobs);
     core->answers.self = self;
     core->sources = (struct trigger_sources){
         .self = self, .fleet = &core->fleet, .jobs = &core->jobs, .ledger = &core->ledger};
@@ -169,6 +170,8 @@ void support_core_deinit(struct support_core *core)
     timer_queue_deinit(&core->net.timers);
     join_sessions_deinit(&core->net.joins);
     sync_deinit(&core->net.sync);
+    views_deinit(&core->net.views);
+    content_deinit(&core->ledger.contents);
     takeovers_deinit(&core->takeovers);
     peer_query_deinit(&core->ingest);
     inquiries_deinit(&core->self.inquiries);
