@@ -374,6 +374,9 @@ bool history_has_open_attempt(const struct history_item *due)
 static bool decides_over(const struct history_item *due, const struct history_run *run,
                          const struct history_run *earlier)
 {
+    // A command that is running disproves other nodes' claims, and what they presumed about it.
+    if (run->is_live != earlier->is_live && MAX_OF(run->status, earlier->status) <= LEDGER_LOST)
+        return run->is_live;
     bool is_final = run->status == LEDGER_OPEN ? due->is_task && due->skip == LEDGER_OPEN
                                                : due->is_task || run->status >= earlier->status;
     if (is_final && earlier->status != LEDGER_OK && run->attempt > earlier->attempt)

@@ -44,7 +44,7 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
         run->started_ms = live->started_ms;
         run->output_bytes = live->log.offset;
     }
-    const struct history_run *deciding = due->skip == LEDGER_LOST ? history_deciding_run(due) : NULL;
+    const struct history_run *deciding = due->skip <= LEDGER_LOST ? history_deciding_run(due) : NULL;
     if (deciding && deciding->is_live) // its node was only cut off
         due->skip = LEDGER_OPEN;
 }

@@ -119,6 +119,33 @@ static void open_claim_takes_the_status_of_its_range(void **state)
     assert_rows(&gather, "10-10 lost, 11-11 lost, 12-12 lost");
 }
 
+// After a stall, two nodes have claimed one due time, and one of them may have given it up.
+static void running_command_decides_over_claims_and_presumptions(void **state)
+{
+    (void)state;
+    for (unsigned variant = 0; variant < 8; variant++) {
+        struct history gather = {0};
+        const struct node_id *const nodes[] = {&anna, &bert};
+        const size_t live = variant & 1;
+        for (size_t i = 0; i < 2; i++) {
+            struct event_row row = {.kind = EVENT_ROW_CLAIM, .signer = *nodes[i]};
+            row.is.claim = (struct ledger_claim){.occurrence = occurrence_at(11000),
+                                                 .run = {{nodes[i]->b[0]}},
+                                                 .executor = *nodes[i],
+                                                 .attempt = 1,
+                                                 .count = 1};
+            history_row(&gather, &row, &row.signer);
+        }
+        add_skip(&gather, nodes[!live], variant & 2 ? LEDGER_MISSED : LEDGER_LOST, 11000, 11000);
+        if (variant & 4)
+            run(&gather, nodes[!live], LEDGER_LOST, 11000);
+        assert_int_equal(gather.items[0].run_count, 2);
+        gather.items[0].runs[live].is_live = true;
+        assert_ptr_equal(history_deciding_run(gather.items), &gather.items[0].runs[live]);
+        history_deinit(&gather);
+    }
+}
+
 static void overlapping_ranges_list_each_due_time_once(void **state)
 {
     (void)state;
@@ -491,6 +518,7 @@ int main(void)
         cmocka_unit_test(range_without_overlap_is_not_split),
         cmocka_unit_test(run_on_another_node_splits_a_range),
         cmocka_unit_test(open_claim_takes_the_status_of_its_range),
+        cmocka_unit_test(running_command_decides_over_claims_and_presumptions),
         cmocka_unit_test(overlapping_ranges_list_each_due_time_once),
         cmocka_unit_test(known_trigger_determines_split_points),
         cmocka_unit_test(deciding_run_is_independent_of_row_order),
