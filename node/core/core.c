@@ -560,6 +560,21 @@ static bool has_leftover_work(const struct core *core)
            core->round.is_open || core->self.table.pruning;
 }
 
+static void do_pending_work(struct core *core, const struct event *event)
+{
+    if (!core->self.effort.is_brief)
+        jobs_compile_deferred(&core->ingest);
+    housekeeping_on_event(core, event);
+    peer_input_serve(core);
+    tick(core);
+    ledger_flush_step(&core->runs);
+    remote_dispatch_send(&core->schedule);
+    fleet_pump(core);
+    takeover_flush(&core->takeovers);
+    permits_sweep(&core->groups.permits);
+    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
+}
+
 void core_step(struct core *core, const struct event *event)
 {
     assert(core->self.is_booted || event->kind == EVENT_BOOT);
@@ -576,17 +591,8 @@ void core_step(struct core *core, const struct event *event)
         handle_resume(core, event->gap_ms);
     links_sweep(&core->net.links);
     handle_event(core, event);
-    if (!core->self.effort.is_brief)
-        jobs_compile_deferred(&core->ingest);
-    housekeeping_on_event(core, event);
-    peer_input_serve(core);
-    tick(core);
-    ledger_flush_step(&core->runs);
-    remote_dispatch_send(&core->schedule);
-    fleet_pump(core);
-    takeover_flush(&core->takeovers);
-    permits_sweep(&core->groups.permits);
-    (void)timer_queue_run(&core->net.timers, core->self.now_ms);
+    if (event->kind != EVENT_ROW) // the end of its query follows
+        do_pending_work(core, event);
     clock_end(&core->ingest);
     table_job_cache_trim(core->self.table.decoded);
 }

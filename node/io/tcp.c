@@ -10,9 +10,9 @@
 #include "node/os/clock.h"
 #include "node/os/socket_address.h"
 
-// Reads are small because libuv does up to 32 in a row. Verifying the signatures in that much data must not
-// block the loop for long.
-enum { READ_SIZE = 8 * 1024, BACKLOG = 1024 };
+// libuv does up to 32 reads in a row. Verifying the signatures in that much data must not block the loop for
+// long, so only the first of a turn are large.
+enum { READ_SIZE = 64 * 1024, LARGE_READ_COUNT = 3, LATER_READ_SIZE = 2 * 1024, BACKLOG = 1024 };
 
 // States: CONNECTING -> OPEN -> FINISHING. A stream can fail in any state and is then removed.
 enum stream_state { CONNECTING, OPEN, FINISHING };
@@ -29,6 +29,8 @@ struct tcp_stream {
     enum stream_state state;
     bool is_accepted, is_refused;
     uint64_t deadline_ms; // timeout in the states CONNECTING and FINISHING
+    uint64_t turn_ms;     // the loop's time at the last read
+    unsigned read_count;  // since then
     size_t unread_size;   // bytes sent since the last EVENT_STREAM_DRAINED
 };
 
@@ -131,7 +133,10 @@ static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
 {
     struct tcp_stream *stream = handle->data;
     (void)wanted;
-    *ret_memory = uv_buf_init((char *)stream->tcp->read_buffer, READ_SIZE);
+    stream->read_count = stream->turn_ms == uv_now(handle->loop) ? stream->read_count + 1 : 0;
+    stream->turn_ms = uv_now(handle->loop);
+    *ret_memory = uv_buf_init((char *)stream->tcp->read_buffer,
+                              stream->read_count < LARGE_READ_COUNT ? READ_SIZE : LATER_READ_SIZE);
 }
 
 static void on_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *memory)
@@ -356,7 +361,7 @@ void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
         return;
     }
     stream->unread_size += data.size;
-    struct stream_write *write = base_alloc(1, sizeof *write + data.size);
+    struct stream_write *write = base_resize(NULL, 1, sizeof *write + data.size);
     memcpy(write->data, data.data, data.size);
     uv_buf_t part = uv_buf_init((char *)write->data, (unsigned)data.size);
     if (uv_write(&write->request, handle, &part, 1, on_written)) {

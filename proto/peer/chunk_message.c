@@ -10,7 +10,7 @@ static void head_layout(struct wire *wire, struct chunk_message *message)
 {
     WIRE_NUMBER(wire, message->number, 8);
     wire_full_name(wire, message->job);
-    WIRE_BYTES(wire, message->content.b);
+
     WIRE_BYTES(wire, message->hash.b);
     WIRE_NUMBER(wire, message->offset, 2);
     WIRE_NUMBER(wire, message->size, 2);
@@ -19,12 +19,13 @@ static void head_layout(struct wire *wire, struct chunk_message *message)
     wire_check(wire, message->data.size <= message->size && message->size <= CONTENT_PACKED_SIZE_MAX);
 }
 
-bool chunk_message_decode(struct bytes body, struct chunk_message *ret)
+bool chunk_message_next(struct bytes *body, struct chunk_message *ret)
 {
-    struct wire wire = wire_reading(body);
+    struct wire wire = wire_reading(*body);
     *ret = (struct chunk_message){0};
     head_layout(&wire, ret);
     ret->data = reader_bytes(&wire.reader, ret->data.size);
+    *body = reader_bytes(&wire.reader, wire.reader.rest.size);
     return wire_is_valid(&wire);
 }
 

@@ -8,7 +8,7 @@
 struct chunk_message { // MESSAGE_CHUNK_WANT, and MESSAGE_CHUNK, which repeats it
     uint64_t number;   // chosen by the requester
     char job[NAME_JOB_SIZE];
-    struct hash content, hash;
+    struct hash hash;
     uint16_t offset; // within the packed chunk
     uint16_t size;   // in a request, the most bytes to send; in a reply, that of the packed chunk, or 0 if it
                      // is missing
@@ -16,7 +16,8 @@ struct chunk_message { // MESSAGE_CHUNK_WANT, and MESSAGE_CHUNK, which repeats i
     struct bytes data; // a view into the body
 };
 
-bool chunk_message_decode(struct bytes body, struct chunk_message *ret) WARN_UNUSED;
+// Reads the first message of `body`, and leaves the rest there. MESSAGE_CHUNK_WANT may have several.
+bool chunk_message_next(struct bytes *body, struct chunk_message *ret) WARN_UNUSED;
 void chunk_message_encode(const struct chunk_message *message, struct buffer *out);
 
 enum chunk_map_kind {

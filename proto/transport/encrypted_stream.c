@@ -311,13 +311,16 @@ int stream_send(struct stream *stream, uint8_t type, struct bytes payload)
         return STREAM_NOT_OPEN;
     if (payload.size > LIMIT_STREAM_FRAME_SIZE_MAX)
         return STREAM_TOO_LARGE;
-    CLEANUP(buffer_deinit) struct buffer plain = {0};
-    size_t start = stream->output.size;
-    buffer_add_u8(&plain, type);
-    buffer_add(&plain, payload.data, payload.size);
-    buffer_add_u32(&stream->output, (uint32_t)(plain.size + NOISE_TAG_SIZE));
-    int outcome = outcome_of_noise(
-        noise_cipher_seal(&stream->send, bytes_of(NULL, 0), buffer_view(&plain), &stream->output));
+    struct buffer *output = &stream->output;
+    const size_t start = output->size, plain_size = 1 + payload.size;
+    // The frame is encrypted in place, so the buffer must not move.
+    GROW(output->data, start + 4 + plain_size + NOISE_TAG_SIZE, output->capacity);
+    buffer_add_u32(output, (uint32_t)(plain_size + NOISE_TAG_SIZE));
+    buffer_add_u8(output, type);
+    buffer_add(output, payload.data, payload.size);
+    output->size -= plain_size;
+    int outcome = outcome_of_noise(noise_cipher_seal(
+        &stream->send, bytes_of(NULL, 0), bytes_of(output->data + output->size, plain_size), output));
     if (outcome)
         stream->output.size = start;
     return outcome;

@@ -12,23 +12,33 @@ static void report(const struct content_stream *stream, uint64_t done_bytes)
         stream->on_progress(stream->progress_context, done_bytes, stream->ref.size_bytes);
 }
 
-// Sends one request. The data of its replies goes to `out`; without that, they are reports of progress.
-static int exchange(const struct content_stream *stream, struct control_request request, struct buffer *out)
+// Sends a request about the stream.
+static void send_request(const struct content_stream *stream, struct control_request request)
 {
-    struct client *client = stream->client;
-    struct control_reply reply;
     request.kind = CONTROL_CONTENT;
     request.job = stream->job;
     request.content = stream->ref;
     request.node = stream->node;
     memory_expect_bulk();
-    client_send(client, &request);
-    while (client_next(client, CONTROL_REPLY_LOG, &reply))
+    client_send(stream->client, &request);
+}
+
+// Reads what is left of the last request's replies. Their data goes to `out`; without that, they are reports
+// of progress.
+static int receive(const struct content_stream *stream, struct buffer *out)
+{
+    for (struct control_reply reply; client_next(stream->client, CONTROL_REPLY_LOG, &reply);)
         if (!out)
             report(stream, reply.is.log.offset);
         else if (out->size <= CONTENT_PIECE_SIZE_MAX + CONTENT_CHUNK_SIZE_MAX)
             buffer_add(out, reply.is.log.data.data, reply.is.log.data.size);
-    return (int)client->end.exit_status; // a lost connection has that of CONTROL_CONTENT_INTERRUPTED
+    return (int)stream->client->end.exit_status; // a lost connection has that of CONTROL_CONTENT_INTERRUPTED
+}
+
+static int exchange(const struct content_stream *stream, struct control_request request, struct buffer *out)
+{
+    send_request(stream, request);
+    return receive(stream, out);
 }
 
 // Returns true, after a pause, if an operation should be repeated.
@@ -61,14 +71,15 @@ struct upload {
     size_t chunk_count, size;
 };
 
+// The agent stores one batch while the next is cut.
 static void flush(struct upload *upload)
 {
     if (!upload->outcome)
-        upload->outcome = exchange(upload->stream,
-                                   (struct control_request){.action = CONTROL_CONTENT_WRITE,
-                                                            .records = upload->chunks,
-                                                            .record_count = upload->chunk_count},
-                                   NULL);
+        upload->outcome = receive(upload->stream, NULL);
+    if (!upload->outcome)
+        send_request(upload->stream, (struct control_request){.action = CONTROL_CONTENT_WRITE,
+                                                              .records = upload->chunks,
+                                                              .record_count = upload->chunk_count});
     upload->chunk_count = upload->size = 0;
     report(upload->stream, upload->builder.size_bytes);
 }
@@ -118,10 +129,11 @@ static int upload_once(const struct content_stream *stream, content_stream_produ
     upload.outcome = exchange(stream, (struct control_request){.action = CONTROL_CONTENT_RESERVE}, NULL);
     const struct content_ref ref = build(&upload, produce, context);
     if (!upload.outcome && !content_ref_equal(&ref, &stream->ref))
-        return CONTENT_STREAM_CHANGED;
+        upload.outcome = CONTENT_STREAM_CHANGED;
     flush(&upload);
-    if (upload.outcome)
-        return upload.outcome;
+    const int last_outcome = receive(stream, NULL);
+    if (upload.outcome || last_outcome)
+        return upload.outcome ? upload.outcome : last_outcome;
     // The fetch finds all pieces on the disk, unless a restart has lost the last writes.
     const int outcome = exchange(stream, (struct control_request){.action = CONTROL_CONTENT_FETCH}, NULL);
     return outcome == CONTROL_CONTENT_MISSING || outcome == CONTROL_CONTENT_UNREACHABLE

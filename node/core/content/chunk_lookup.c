@@ -19,6 +19,7 @@ enum {
     SLICE_BYTES_MIN = 1024,
     WINDOW_BYTES_FIRST = 4096,
     WINDOW_BYTES_MAX = 512 * 1024,
+    GATHER_MS = 2,        // so that the chunks of a piece are asked for in one message
     REPLY_MS = 10 * 1000, // also how long an unused source is remembered
 };
 
@@ -29,11 +30,12 @@ struct chunk_source { // each has its own window, so that a silent node delays o
     size_t sent_count; // the first ones, whose requests are on their way
     uint64_t sent_bytes, window_bytes;
     uint64_t base_ms; // the shortest round trip
-    struct timeout timer;
+    struct timeout timer, gather_timer;
 };
 
 static void free_source(struct contents *contents, struct chunk_source *source)
 {
+    timer_stop(&contents->self->timers, &source->gather_timer);
     timer_stop(&contents->self->timers, &source->timer);
     free(source->queue);
     free(source);
@@ -53,36 +55,40 @@ void chunk_lookup_deinit(struct contents *contents)
 
 static timer_callback on_silence;
 
-static bool send_want(struct contents *contents, struct chunk_source *source, struct chunk_lookup *lookup)
+static void add_want(struct contents *contents, struct chunk_source *source, struct chunk_lookup *lookup,
+                     struct buffer *body)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     lookup->number = query_id_new(contents->self, QUERY_CONTENT);
     lookup->sent_ms = contents->self->now_ms;
     lookup->slice_bytes =
         MIN_OF(source->window_bytes, MIN_OF(lookup->chunk.size_bytes + 1, (uint64_t)CONTENT_PACKED_SIZE_MAX));
     source->sent_bytes += lookup->slice_bytes;
     struct chunk_message want = {.number = lookup->number,
-                                 .content = lookup->request->whole,
+
                                  .hash = lookup->chunk.hash,
                                  .offset = (uint16_t)lookup->slices.size,
                                  .size = (uint16_t)lookup->slice_bytes};
     snprintf(want.job, sizeof want.job, "%s", lookup->request->job);
-    chunk_message_encode(&want, &body);
-    return links_send(contents->net, &source->node, MESSAGE_CHUNK_WANT, buffer_view(&body));
+    chunk_message_encode(&want, body);
 }
 
 static void fill_window(struct contents *contents, struct chunk_source *source)
 {
+    CLEANUP(buffer_deinit) struct buffer body = {0};
     struct timer_queue *timers = &contents->self->timers;
     while (source->sent_count < MIN_OF(source->count, (size_t)CHUNK_WINDOW_COUNT) &&
-           source->sent_bytes < source->window_bytes) {
-        struct chunk_lookup *lookup = source->queue[source->sent_count++];
-        if (!send_want(contents, source, lookup))
-            source->queue[0]->sent_ms = 0;
-    }
+           source->sent_bytes < source->window_bytes)
+        add_want(contents, source, source->queue[source->sent_count++], &body);
+    if (body.size && !links_send(contents->net, &source->node, MESSAGE_CHUNK_WANT, buffer_view(&body)))
+        source->queue[0]->sent_ms = 0;
     const uint64_t since_ms = source->count ? source->queue[0]->sent_ms : contents->self->now_ms;
     timer_stop(timers, &source->timer);
     timer_start(timers, &source->timer, since_ms + REPLY_MS, on_silence, contents);
+}
+
+static void on_gathered(void *contents, struct timeout *timer)
+{
+    fill_window(contents, CONTAINER_OF(timer, struct chunk_source, gather_timer));
 }
 
 // In one round trip, the window at most doubles or halves. It also gains a constant, so that the nodes which
@@ -141,7 +147,10 @@ static bool ask(struct contents *contents, struct chunk_lookup *lookup, const st
     }
     lookup->asked[lookup->asked_count++] = *node;
     *APPEND(source->queue, source->count, source->capacity) = lookup;
-    fill_window(contents, source);
+    if (!source->sent_count)
+        timer_stop(&contents->self->timers, &source->timer);
+    timer_start(&contents->self->timers, &source->gather_timer, contents->self->now_ms + GATHER_MS,
+                on_gathered, contents);
     return true;
 }
 
@@ -268,7 +277,7 @@ bool chunk_lookup_on_reply(struct contents *contents, const struct node_id *from
 {
     struct chunk_message reply;
     size_t at;
-    if (!chunk_message_decode(body, &reply))
+    if (!chunk_message_next(&body, &reply) || body.size)
         return false;
     struct chunk_source *source = find_source(contents, from, &at);
     for (at = 0; source && at < source->sent_count; at++)

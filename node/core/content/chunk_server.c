@@ -117,7 +117,7 @@ static void on_read(struct contents *contents, void *node, const struct bytes *r
     }
     struct chunk_map map = {.state = content_state_of(row) == EFFECT_CONTENT_COMPLETE ? CHUNK_MAP_COMPLETE
                                                                                       : CHUNK_MAP_NONE,
-                            .content = {want.message.content, want.polled_bytes}};
+                            .content = {want.message.hash, want.polled_bytes}};
     memcpy(map.job, want.message.job, sizeof map.job);
     chunk_server_send_map(contents, node, &map);
 }
@@ -136,20 +136,22 @@ static void start_read(struct contents *contents, const struct node_id *from, st
 
 bool chunk_server_on_want(struct contents *contents, const struct node_id *from, struct bytes body)
 {
-    struct want want = {0};
-    if (!chunk_message_decode(body, &want.message))
-        return false;
-    const bool is_taker = worker_only_takes_files(contents->jobs, from, want.message.job);
-    if (is_taker || worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_WANT, want.message.job))
-        start_read(contents, from, want,
-                   (struct effect_query){
-                       .kind = EFFECT_QUERY_CHUNK, .cause = want.message.hash, .is_collected = is_taker});
+    do {
+        struct want want = {0};
+        if (!chunk_message_next(&body, &want.message))
+            return false;
+        const bool is_taker = worker_only_takes_files(contents->jobs, from, want.message.job);
+        if (is_taker || worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_WANT, want.message.job))
+            start_read(contents, from, want,
+                       (struct effect_query){
+                           .kind = EFFECT_QUERY_CHUNK, .cause = want.message.hash, .is_collected = is_taker});
+    } while (body.size);
     return true;
 }
 
 void chunk_server_on_poll(struct contents *contents, const struct node_id *from, const struct chunk_map *poll)
 {
-    struct want want = {.message.content = poll->content.hash, .polled_bytes = poll->content.size_bytes};
+    struct want want = {.message.hash = poll->content.hash, .polled_bytes = poll->content.size_bytes};
     memcpy(want.message.job, poll->job, sizeof want.message.job);
     start_read(contents, from, want,
                (struct effect_query){.kind = EFFECT_QUERY_CONTENT, .cause = poll->content.hash});

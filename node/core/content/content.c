@@ -63,10 +63,11 @@ void content_deinit(struct contents *contents)
 // --- writing ---
 
 static void write_packed(struct contents *contents, const struct content_request *of, struct hash hash,
-                         struct bytes packed)
+                         struct bytes packed, bool can_wait)
 {
     outbox_write(&contents->self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_CHUNK,
                                                                  .class = EFFECT_WRITE_MUST,
+                                                                 .can_wait = can_wait,
                                                                  .job = of->job,
                                                                  .content = of->whole,
                                                                  .is_file = !of->is_payload,
@@ -78,7 +79,7 @@ void content_put_chunk(struct contents *contents, const struct content_request *
 {
     CLEANUP(buffer_deinit) struct buffer packed = {0};
     content_chunk_pack(chunk, &packed);
-    write_packed(contents, of, content_chunk_hash(chunk), buffer_view(&packed));
+    write_packed(contents, of, content_chunk_hash(chunk), buffer_view(&packed), false);
 }
 
 struct destination {
@@ -166,7 +167,8 @@ static void keep(struct contents *contents, struct content_transfer *transfer,
                                    : MAX_OF(transfer->result.outcome, lookup->outcome);
     transfer->result.has_downloaded |= lookup->asked_count > 0;
     if (packed.size && can_write && (transfer->is_fetch || lookup->is_damaged))
-        write_packed(contents, &transfer->request, lookup->chunk.hash, packed);
+        write_packed(contents, &transfer->request, lookup->chunk.hash, packed,
+                     transfer->is_fetch && transfer->parts);
 }
 
 static void on_part(struct contents *contents, struct chunk_lookup *lookup, struct bytes plain,

@@ -13,8 +13,8 @@
 enum {
     REPORT_MS = 250,
     REPLY_SIZE = 60 * 1024,
-    MARK_BYTES = 1024 * 1024, // an upload is at most twice this far ahead of the disk
-    CHUNK_COST_BYTES = 128,   // so that tiny chunks cannot fill the index
+    MARK_BYTES = 2 * 1024 * 1024, // an upload is at most twice this far ahead of the disk
+    CHUNK_COST_BYTES = 128,       // so that tiny chunks cannot fill the index
 };
 
 struct content_session { // of one connection, which has one request at a time

@@ -130,13 +130,17 @@ void outbox_datagram(struct outbox *outbox, const struct address *to, struct byt
 }
 
 void outbox_stream(struct outbox *outbox, enum effect_kind kind, uint64_t stream, const struct address *to,
-                   struct bytes data)
+                   struct buffer *data)
 {
     struct outbox_entry *entry = append(outbox, kind);
     entry->effect.is.stream.stream = stream;
     if (to)
         entry->effect.is.stream.to = *to;
-    entry->effect.is.stream.data = copy_bytes(entry, data);
+    if (!data)
+        return;
+    entry->effect.is.stream.data = buffer_view(data);
+    entry->owned[entry->owned_count++] = data->data;
+    *data = (struct buffer){0};
 }
 
 void outbox_notice(struct outbox *outbox, enum effect_level level, const char *format, ...)

@@ -32,8 +32,9 @@ void outbox_frame(struct outbox *outbox, const struct frame *frame);
 void outbox_reply(struct outbox *outbox, uint64_t client, const struct control_reply *reply);
 void outbox_datagram(struct outbox *outbox, const struct address *to, struct bytes data);
 // Queues an EFFECT_STREAM_* effect. `to` is used only for OPEN (otherwise NULL), and `data` only for SEND.
+// Takes the memory of `data`, which may be NULL, and leaves it empty.
 void outbox_stream(struct outbox *outbox, enum effect_kind kind, uint64_t stream, const struct address *to,
-                   struct bytes data);
+                   struct buffer *data);
 void outbox_notice(struct outbox *outbox, enum effect_level level, const char *format, ...) PRINTF_LIKE(3, 4);
 void outbox_exit(struct outbox *outbox);    // stops the agent after this node has left the fleet
 void outbox_restart(struct outbox *outbox); // restarts the network process from the state on disk

@@ -119,7 +119,7 @@ void links_close(struct net *net, struct link *link)
     if (links_is_relayed(link))
         relay_send_close(net, link);
     else
-        outbox_stream(&net->self->outbox, EFFECT_STREAM_CLOSE, link->id, NULL, (struct bytes){0});
+        outbox_stream(&net->self->outbox, EFFECT_STREAM_CLOSE, link->id, NULL, NULL);
     links_forget(net, link);
 }
 
@@ -168,7 +168,7 @@ void links_write(struct net *net, struct link *link)
         relay_write(net, link, buffer_view(output));
     } else {
         link->unread_size += output->size;
-        outbox_stream(&net->self->outbox, EFFECT_STREAM_SEND, link->id, NULL, buffer_view(output));
+        outbox_stream(&net->self->outbox, EFFECT_STREAM_SEND, link->id, NULL, output);
     }
     buffer_deinit(output); // a busy link never closes, and would keep the memory of its largest frame
 }
@@ -216,7 +216,7 @@ static struct link *open_at(struct net *net, const struct node_id *node, const s
     link->dialed = *address;
     link_table_index(&net->links, link, LINK_BY_NODE);
     link_table_move(&net->links, link, socket_dial_pool(net, node));
-    outbox_stream(&net->self->outbox, EFFECT_STREAM_OPEN, link->id, address, (struct bytes){0});
+    outbox_stream(&net->self->outbox, EFFECT_STREAM_OPEN, link->id, address, NULL);
     return link;
 }
 

@@ -355,10 +355,12 @@ void store_start(struct store *store)
 
 void store_flush(struct store *store)
 {
-    if (!store->new_queries.first && (!store->new_writes.first || clock_now_ms() < store->flush_ms))
+    const bool has_due_writes = store->new_writes.first && clock_now_ms() >= store->flush_ms;
+    if (!store->new_queries.first && !has_due_writes)
         return;
     uv_mutex_lock(&store->lock);
-    request_move(&store->new_writes, &store->writes);
+    if (has_due_writes)
+        request_move(&store->new_writes, &store->writes);
     request_move(&store->new_queries, &store->queries);
     uv_mutex_unlock(&store->lock);
     uv_cond_signal(&store->has_work);
@@ -379,8 +381,11 @@ void store_write(struct store *store, const struct effect_write *write)
 
 void store_query(struct store *store, const struct effect_query *query)
 {
+    // A query sees all earlier writes. Chunks are excepted, so that those of a piece share one sync.
     if (query->kind == EFFECT_QUERY_CHUNK)
         memory_expect_bulk();
+    else
+        store->flush_ms = 0;
     request_add(&store->new_queries, request_new_query(query));
 }
 
