@@ -38,7 +38,7 @@ enum features_platform program_platform(void)
     return FEATURES_AMD64;
 #elif defined(__aarch64__)
     return FEATURES_ARM64;
-#elif defined(__ARM_PCS_VFP)
+#elif defined(__ARMEL__) && defined(__ARM_FP) // any calling convention: tools/package builds with softfp
     return FEATURES_ARMHF;
 #elif defined(__riscv) && __riscv_xlen == 64
     return FEATURES_RISCV64;

@@ -8,6 +8,7 @@ import shutil
 import signal
 import sqlite3
 import subprocess
+import sys
 import unittest
 from pathlib import Path
 
@@ -185,6 +186,18 @@ class Upgrade(fleet_case.FleetCase):
         self.fleet.join("elder", one, binary=released.binary("1.0.0"))
         self.await_fleet(one)
         self.assertEqual(states(one.ask("upgrade", self.release(), status=DONE)), {"elder": "left_alone", "one": "ok"})
+
+
+class Platforms(unittest.TestCase):
+    @unittest.skipUnless(shutil.which("clang"), "needs clang")
+    def test_each_released_binary_asks_for_its_own_architecture(self):
+        sys.path.append(f"{fleet.ROOT}/tools/packaging")
+        import cross
+        source = re.sub("#include.*", "", Path(fleet.ROOT, "node/os/agent_program.c").read_text())
+        for name in ("amd64", "arm64", "armhf", "riscv64"):
+            target = cross.TARGETS[name]
+            text = subprocess.check_output(["clang", "-E", f"--target={target.triple}", *target.flags.split(), "-"], input=source, text=True)
+            self.assertIn(name.upper(), re.findall(r"FEATURES_(\w+)", text))
 
 
 if __name__ == "__main__":
