@@ -8,11 +8,13 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "node/os/agent_program.h"
 #include "node/os/atomic_file_update.h"
+#include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
 
@@ -22,7 +24,7 @@
 _Static_assert(UPGRADE_STATE_FORMAT_MAX == 2,
                "a trial must write the state in the format that it has inherited");
 
-enum { HANG_S = 60 };
+enum { HANG_S = 60, RESCUE_S = 5, HANDLER_STACK_SIZE = 256 << 10 };
 
 static const int FATAL[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP, SIGABRT, SIGALRM};
 
@@ -30,12 +32,14 @@ static struct {   // all that the signal handler needs
     pid_t runner; // 0 unless a trial is open
     pid_t network;
     const struct upgrade_state *state;
-    struct upgrade_state saved; // what `file` describes
+    struct upgrade_state saved;         // what `file` describes
+    volatile sig_atomic_t needs_rescue; // `saved` lacks the runs
     int file;
     char *program; // owned
     const char *const *argv;
     char **environment; // owned array; names `file`
     struct sigaction former[COUNT_OF(FATAL)];
+    stack_t former_stack;
 } trial;
 
 static int copy_database(const struct agent_dir *dir)
@@ -88,11 +92,43 @@ const char *trial_old_program(void)
     return trial.program;
 }
 
+static bool save(const struct upgrade_state *state)
+{
+    CLEANUP(file_close_fd) int file = upgrade_state_write(state);
+    if (file < 0 || dup3(file, trial.file, O_CLOEXEC) < 0)
+        return false;
+    trial.saved = *state;
+    return true;
+}
+
+// Adds the runs whose command is running to the checkpoint. One that is starting or ending may be half
+// updated, so the old program takes it from the journal, as after any crash. This is not async-signal-safe.
+// If it crashes or deadlocks, the handler runs again and skips it.
+static void rescue_runs(void)
+{
+    struct upgrade_state state = *trial.state;
+    struct processes *processes = state.processes;
+    size_t count = 0;
+    trial.needs_rescue = false;
+    alarm(RESCUE_S);
+    for (size_t i = 0; i < processes->count; i++) {
+        struct processes_run *run = processes->items[i];
+        if (run->frame.pid && run->child && run->child->report.phase == SUPERVISOR_RUNNING)
+            processes->items[count++] = run;
+    }
+    processes->count = count;
+    processes_thaw_all(processes, clock_now_ms());
+    state.streams = trial.saved.streams;
+    (void)save(&state);
+}
+
 void trial_abort(void)
 {
     static const char TEXT[] = "error: the new program has crashed, hung or failed to start; going back\n";
     if (!trial_is_open())
         return;
+    if (trial.needs_rescue && syscall(SYS_gettid) == trial.runner) // another thread would race the main loop
+        rescue_runs();
     alarm(0);
     (void)!write(STDERR_FILENO, TEXT, sizeof TEXT - 1);
     if (trial.network && kill(trial.network, SIGKILL) == 0)
@@ -108,12 +144,14 @@ void trial_abort(void)
 static void on_fatal_signal(int number)
 {
     trial_abort();
+    signal(number, SIG_DFL);
     raise(number);
 }
 
 bool trial_begin(const struct upgrade_state *state, int file, const char *const *argv)
 {
-    const struct sigaction action = {.sa_handler = on_fatal_signal, .sa_flags = (int)SA_RESETHAND};
+    static char stack[HANDLER_STACK_SIZE]; // the crash may be a stack overflow
+    const struct sigaction action = {.sa_handler = on_fatal_signal, .sa_flags = SA_NODEFER | SA_ONSTACK};
     CLEANUP(file_close_fd) int folder = program_open_folder(state->dir->path);
     size_t count = 0;
     if (!program_is_running(folder, PROGRAM_TRIAL) ||
@@ -127,6 +165,7 @@ bool trial_begin(const struct upgrade_state *state, int file, const char *const 
     trial.saved = *state;
     trial.file = file;
     trial.argv = argv;
+    (void)sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof stack}, &trial.former_stack);
     for (size_t i = 0; i < COUNT_OF(FATAL); i++)
         sigaction(FATAL[i], &action, &trial.former[i]);
     prctl(PR_SET_NAME, PROGRAM_CURRENT, 0, 0, 0);
@@ -149,10 +188,9 @@ void trial_checkpoint(bool has_runs, pid_t network)
         state.children = &no_children;
     }
     trial.network = network;
-    CLEANUP(file_close_fd) int file = upgrade_state_write(&state);
-    if (file < 0 || dup3(file, trial.file, O_CLOEXEC) < 0)
+    if (!save(&state))
         trial_abort();
-    trial.saved = state;
+    trial.needs_rescue = !has_runs;
     alarm(HANG_S);
 }
 
@@ -172,6 +210,7 @@ void trial_end(void)
     alarm(0);
     for (size_t i = 0; i < COUNT_OF(FATAL); i++)
         sigaction(FATAL[i], &trial.former[i], NULL);
+    (void)sigaltstack(&trial.former_stack, NULL);
     trial.runner = 0;
     close(trial.file);
     free(trial.program);

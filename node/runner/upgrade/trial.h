@@ -24,10 +24,12 @@ bool trial_begin(const struct upgrade_state *state, int file, const char *const 
 bool trial_is_open(void);
 const char *trial_old_program(void);
 // Saves what the old program inherits after a crash, and restarts the watchdog. Runs are included only until
-// the main loop begins, because a crash there may leave them in any state. `network` is the network process,
+// the main loop begins, because each turn outdates them. `network` is the network process,
 // or 0.
 void trial_checkpoint(bool has_runs, pid_t network);
-void trial_abort(void); // executes the old program with the last checkpoint; returns if there is no trial
+// Executes the old program with the last checkpoint and the runs that can be saved. Returns if there is no
+// trial.
+void trial_abort(void);
 int trial_commit(void) WARN_UNUSED; // returns 0 or -errno
 void trial_end(void);
 

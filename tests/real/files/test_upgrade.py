@@ -119,10 +119,12 @@ class Upgrade(fleet_case.FleetCase):
             command.send_signal(signal.SIGINT)
             command.communicate()
             wait_until(lambda: version_of(canary) == OLD, 60, "a cancelled trial goes back")
-        command = self.begin_trial(other, canary)
-        os.kill(canary.runner, signal.SIGSEGV)
-        self.assertEqual(states(json.loads(command.communicate()[0])), {"canary": "failed", "other": "not_run"})
-        self.assertEqual(version_of(canary), OLD)
+            for crash in (signal.SIGSEGV, signal.SIGALRM):  # the second is the watchdog's
+                command = self.begin_trial(other, canary)
+                os.kill(canary.runner, crash)
+                answer = json.loads(command.communicate()[0])
+                self.assertEqual(states(answer), {"canary": "failed", "other": "not_run"})
+                self.assertEqual((answer["nodes"][0]["exit_code"], version_of(canary)), (1, OLD))
         other.run("exec", *fleet.USER, "--", "true")
 
     def test_a_power_cut_undoes_the_trial_and_its_migration(self):

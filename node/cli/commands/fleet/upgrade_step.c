@@ -205,7 +205,7 @@ static int run_trial(struct step *step, bool needs_contact)
     const bool has_reason = answer[0] && strcmp(answer, HOT_UPGRADE_DONE) != 0;
     const int status = print_failure("%s failed, so the node stays on " KATYDID_VERSION ": %s", step->version,
                                      has_reason ? step->message.words[HOT_UPGRADE_DETAIL]
-                                                : "it ended while starting; see the agent's log");
+                                                : "it crashed, hung or did not start; see the agent's log");
     (void)receive(step); // until the old program is back
     return status;
 }
