@@ -144,6 +144,7 @@ class Upgrade(fleet_case.FleetCase):
         self.assertEqual(version_of(one), OLD)
         self.assertEqual(len(one.ended("before", "ok")), 1)
         one.run("run", "during", "--wait")
+        self.assertIn("undid an upgrade", one.run("status", status=None).stdout)
         wait_until(lambda: any(item["tasks_failed"] for item in one.status()["one_off"]["items"]), 60, "status lists the upgrade")
 
     @unittest.skipUnless(os.geteuid() == 0, "switching users requires root")
