@@ -210,6 +210,24 @@ class Systemd(Debian, fleet_case.FleetCase):
     system, reload, restart = "systemd", "systemctl reload katydid", "systemctl restart katydid"
     log = "journalctl -u katydid"
 
+    def test_upgrade_keeps_jobs_and_sandbox_and_lasts_over_a_reboot(self):
+        nas = Machine(self, "nas")
+        nas.type("/opt/katydid init --service > /dev/null")
+        nas.type("mkdir /opt/new && (cat /opt/katydid; echo newer) > /opt/new/katydid-$(dpkg --print-architecture)")
+        is_new = "cmp /opt/new/* /proc/$(systemctl show -P MainPID katydid)/exe && katydid --json members | grep '\"confined\": \"full\"'"
+        self.begin_long_job(nas, "long")
+        for line in ("katydid upgrade /opt/new", self.reload):
+            nas.type(line)
+            nas.wait(is_new)
+        self.end_long_job(nas, "long")
+        nas.type(self.restart)
+        nas.wait(is_new)
+        nas.reboot()
+        nas.wait(is_new)
+        nas.type("katydid service install")
+        nas.wait(is_new)
+        nas.type(f"katydid leave --erase && test ! -e {self.directory}/bin")
+
     def test_unit_is_valid_and_agent_has_a_cgroup(self):
         nas = Machine(self, "nas")
         self.assertEqual(nas.type("/opt/katydid init --service > /dev/null; systemd-analyze verify --man=no katydid.service 2>&1"), "")
