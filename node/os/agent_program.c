@@ -26,8 +26,7 @@ static bool is_packaged(void)
         return false;
     *name = '\0';
     snprintf(unit, sizeof unit, "%s/../lib/systemd/system/katydid.service", own);
-    return access(unit, F_OK) == 0 ||
-           (strcmp(own, "/usr/bin") == 0 && access("/var/lib/dpkg/info/katydid.md5sums", F_OK) == 0);
+    return access(unit, F_OK) == 0;
 }
 
 enum features_platform program_platform(void)
