@@ -179,6 +179,7 @@ class Upgrade(fleet_case.FleetCase):
             policy.write_text(text)
             answer = one.ask("upgrade", folder, status=FAILED)
             self.assertIn(f'"{code}"', json.dumps(answer["nodes"][0]))
+        self.assertIn("not a folder", one.run("upgrade", f"{folder}/{OWN}", status=FAILED).stderr)
         key = one.operator("anna", "--namespace", "main", "--user", "root")
         self.assertIn("restricted", one.run("upgrade", folder, "--operator", key, status=FAILED).stderr)
         Path(folder, "SHA256SUMS").write_text(f"{'0' * 64}  {OWN}\n")

@@ -38,7 +38,8 @@ static int load(struct release *release, const char *name, struct buffer *out)
     int error = file_load(path, RELEASE_SIZE_MAX, out);
     if (!error)
         error = out->size > RELEASE_SIZE_MAX ? -EFBIG : out->size == before ? -ENODATA : 0;
-    return error && error != -ENOENT ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
+    return error && error != -ENOENT && error != -ENOTDIR ? print_failure("%s: %s", path, strerror(-error))
+                                                          : COMMAND_DONE;
 }
 
 static int add_binary(struct release *release, enum features_platform platform)
@@ -92,7 +93,7 @@ int commands_upgrade(const struct command_line *line)
     for (enum features_platform platform = FEATURES_AMD64; platform < FEATURES_PLATFORM_COUNT; platform++)
         RETURN_IF_ERROR(add_binary(&release, platform));
     if (!release.content.size)
-        return print_failure("%s has no binaries; expected names like katydid-amd64 or katydid-arm64",
+        return print_failure("%s is not a folder with binaries named like katydid-amd64 or katydid-arm64",
                              release.folder);
     const struct bytes content = buffer_view(&release.content);
     const struct exec_upgrade upgrade = {content, content_ref_of(content), excuse, &release};
