@@ -189,44 +189,58 @@ static bool changes_files(uint64_t call)
            call == SYS_ftruncate || call == SYS_unlinkat || call == SYS_renameat2;
 }
 
-// Starts the store in a process that is killed before change number `count`. Returns false if it ends first.
-static bool kill_start_at(size_t count)
+// Starts the store in `folder`, in a process for run_to_next_change().
+static pid_t start_traced(const char *folder)
 {
-    int status;
+    char path[SUPPORT_DIR_SIZE + sizeof STORE_FILE];
+    snprintf(path, sizeof path, "%s/" STORE_FILE, folder);
     const pid_t child = fork();
     if (!child)
         _exit(ptrace(PTRACE_TRACEME, 0, NULL, NULL) || raise(SIGSTOP) ||
-              store_open(fixture.path, &fixture.options, &fixture.store) ||
-              store_write_now(fixture.store, NULL, 0));
-    while (waitpid(child, &status, 0) == child && WIFSTOPPED(status)) {
-        struct __ptrace_syscall_info call = {0};
-        if (WSTOPSIG(status) == SIGSTOP)
-            ptrace(PTRACE_SETOPTIONS, child, NULL, (long)PTRACE_O_TRACESYSGOOD);
-        else
-            assert_int_equal(WSTOPSIG(status), SIGTRAP | 0x80);
-        ptrace(PTRACE_GET_SYSCALL_INFO, child, sizeof call, &call);
-        if (call.op == PTRACE_SYSCALL_INFO_ENTRY && changes_files(call.entry.nr) && count-- == 0)
-            kill(child, SIGKILL);
-        else
-            ptrace(PTRACE_SYSCALL, child, NULL, NULL);
-    }
-    assert_true(status == 0 || status == SIGKILL);
-    return status == SIGKILL;
+              store_open(path, &fixture.options, &fixture.store) || store_write_now(fixture.store, NULL, 0));
+    assert_int_equal(waitpid(child, NULL, 0), child);
+    assert_int_equal(
+        ptrace(PTRACE_SETOPTIONS, child, NULL, (long)(PTRACE_O_TRACESYSGOOD | PTRACE_O_EXITKILL)), 0);
+    return child;
 }
 
+// Stops the process just before it next changes a file. Returns false if it ends first.
+static bool run_to_next_change(pid_t child)
+{
+    int status = -1;
+    while (!ptrace(PTRACE_SYSCALL, child, NULL, NULL) && waitpid(child, &status, 0) == child &&
+           WIFSTOPPED(status)) {
+        struct __ptrace_syscall_info call = {0};
+        assert_int_equal(WSTOPSIG(status), SIGTRAP | 0x80);
+        ptrace(PTRACE_GET_SYSCALL_INFO, child, sizeof call, &call);
+        if (call.op == PTRACE_SYSCALL_INFO_ENTRY && changes_files(call.entry.nr))
+            return true;
+    }
+    assert_int_equal(status, 0);
+    return false;
+}
+
+// The files of a stopped process are what a kill would leave, so one process serves for all kill points.
 static void kill_at_each_change(bool is_damaged)
 {
     restore_image();
     const struct contents expected = recover();
     assert_int_equal(expected.is_repaired, is_damaged);
     assert_true(expected.ledger_count > 0);
+    char live[SUPPORT_DIR_SIZE];
+    support_dir_make(live);
+    restore_image();
+    support_dir_copy(fixture.directory, live);
     size_t count = 0;
-    for (restore_image(); kill_start_at(count); count += stride(23)) {
+    for (const pid_t child = start_traced(live); run_to_next_change(child); count++) {
+        if (count % stride(23))
+            continue;
+        support_dir_copy(live, fixture.directory);
         const struct contents found = recover();
         assert_memory_equal(&found, &expected, sizeof found);
-        restore_image();
     }
-    print_message("killed at %zu points\n", count / stride(23));
+    support_dir_remove(live);
+    print_message("killed at %zu points\n", (count - 1) / stride(23) + 1);
     assert_true(count > 50);
 }
 
