@@ -157,6 +157,24 @@ static int64_t count_recovered(void)
     return count;
 }
 
+// Like count_recovered, but also returns -1 if damage was reported. Many power failures leave the same bytes
+// on disk, so the result is cached.
+static int64_t count_undamaged(void)
+{
+    static struct recovery {
+        bool is_known;
+        uint64_t hash;
+        int64_t count;
+    } cache[4096];
+    const uint64_t hash = support_dir_hash(replayed);
+    struct recovery *recovery = &cache[hash % COUNT_OF(cache)];
+    if (!recovery->is_known || recovery->hash != hash) {
+        const int64_t count = count_recovered();
+        *recovery = (struct recovery){true, hash, is_damage_found ? -1 : count};
+    }
+    return recovery->count;
+}
+
 // Replays a power failure at every point from operation `first` on, or only just before each sync, and counts
 // the cases that lose data. With `ignores_sync`, stops at the first.
 static size_t count_losses(size_t first, bool only_before_syncs)
@@ -167,7 +185,7 @@ static size_t count_losses(size_t first, bool only_before_syncs)
             continue;
         for (enum support_vfs_loss loss = 0; loss < SUPPORT_VFS_LOSS_COUNT; loss++) {
             uint64_t acknowledged = support_vfs_replay(count, loss, count, replayed);
-            if (count_recovered() >= (int64_t)acknowledged && !is_damage_found)
+            if (count_undamaged() >= (int64_t)acknowledged)
                 continue;
             losses++;
             if (support_vfs_faults.ignores_sync)
