@@ -172,6 +172,7 @@ list(TRANSFORM bounded REPLACE ".+" "${CMAKE_SOURCE_DIR}/\\0/*.c")
 file(GLOB_RECURSE bounded_sources CONFIGURE_DEPENDS ${bounded})
 add_executable(sim_tiny EXCLUDE_FROM_ALL random/seeds.c ${sim_sources} ${bounded_sources})
 target_compile_definitions(sim_tiny PRIVATE KATYDID_TINY)
+target_compile_options(sim_tiny PRIVATE -Og) # compiling takes longer than the tests below
 target_link_libraries(sim_tiny PRIVATE random_runs)
 katydid_test(sim.tiny NICE PROGRAM sim_tiny --seed 1 --count 20 --parallel 2)
 katydid_test(sim.tiny_crossings NICE PROGRAM sim_tiny --crossings --seed 1 --count 50 --parallel 2)
