@@ -7,6 +7,9 @@
 static const struct command_option GLOBAL[] = {
     {"dir", "DIR", .help = "the node's data directory",
      .default_text = "$KATYDID_DIR, or the standard location"},
+    {"url", "URL",
+     .help = "use the agent at ssh://[USER@]HOST[:PORT][/DIR]; `apply` also takes the address of an HTTP API",
+     .default_text = "$KATYDID_URL"},
     {"json", NULL, .help = "print JSON for scripts"},
     {"keys", "PATH", .help = "the directory that holds your keys",
      .default_text = "$KATYDID_KEYS, or under ~/.config/katydid"},

@@ -44,6 +44,7 @@ struct command {
         const char *usage; // the arguments as shown in the usage line, without options
         size_t count_min, count_max;
     } arguments;
+    enum { COMMAND_SSH, COMMAND_SSH_OR_HTTP, COMMAND_LOCAL } reach; // what --url may be
     bool takes_rest; // true if the words after `--` go to command_line.rest
     const char *help;
     const char *example; // example command line without the leading "katydid "

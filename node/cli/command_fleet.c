@@ -188,18 +188,19 @@ static const struct command_option BACKUP[] = {
 
 static const struct command COMMANDS[] = {
     COMMAND("init", commands_init, "", 0, 0, "create a fleet with this machine as its first node",
-            .example = "init --name nas --label role=storage", COMMAND_OPTIONS(INIT)),
+            .reach = COMMAND_LOCAL, .example = "init --name nas --label role=storage", COMMAND_OPTIONS(INIT)),
     COMMAND("agent", commands_agent, "", 0, 0, "run the node in the foreground, logging to standard error",
-            .example = "agent --listen 192.0.2.7:5289", COMMAND_OPTIONS(AGENT)),
+            .reach = COMMAND_LOCAL, .example = "agent --listen 192.0.2.7:5289", COMMAND_OPTIONS(AGENT)),
     COMMAND("service", commands_service, "install|remove|show [MANAGER]", 1, 2,
-            "install, remove or show the system service for the agent", .example = "service install",
+            "install, remove or show the system service for the agent", .reach = COMMAND_LOCAL,
+            .example = "service install",
             .details =
                 "The service starts the agent at boot. MANAGER is systemd, openrc or procd; by default it is "
                 "detected. Options for the agent go into KATYDID_OPTIONS in /etc/default/katydid."),
     COMMAND(
         "restart", commands_restart, "[-- AGENT-OPTION...]", 0, 0,
-        "restart or upgrade the agent without stopping running jobs", .example = "restart",
-        .takes_rest = true,
+        "restart or upgrade the agent without stopping running jobs", .reach = COMMAND_LOCAL,
+        .example = "restart", .takes_rest = true,
         .details =
             "The binary that runs this command replaces the running agent. Options after `--` replace all "
             "of the agent's current options."),
@@ -212,7 +213,7 @@ static const struct command COMMANDS[] = {
     COMMAND("invite", commands_invite, "", 0, 0, "create a token that lets a new node join the fleet",
             .example = "invite --label site=berlin | ssh gw-1 katydid join -", COMMAND_OPTIONS(INVITE)),
     COMMAND("join", commands_join, "-|FILE", 1, 1, "join a fleet with an invite token",
-            .example = "join - --name gw-1", COMMAND_OPTIONS(JOIN),
+            .reach = COMMAND_LOCAL, .example = "join - --name gw-1", COMMAND_OPTIONS(JOIN),
             .details =
                 "Reads the token from FILE, or from standard input for -. Run this before you start the "
                 "agent."),
@@ -239,7 +240,7 @@ static const struct command COMMANDS[] = {
         .details = "Use `clock trust` on a machine that has no time source but whose clock you know to be "
                    "correct."),
     COMMAND("leave", commands_leave, "", 0, 0, "remove this node from the fleet for good and stop its agent",
-            .example = "leave --erase", COMMAND_OPTIONS(LEAVE)),
+            .reach = COMMAND_LOCAL, .example = "leave --erase", COMMAND_OPTIONS(LEAVE)),
     COMMAND("expel", commands_expel, "NODE", 1, 1, "remove a lost or stolen node from the fleet for good",
             .example = "expel gw-1", COMMAND_OPTIONS(EXPEL)),
     COMMAND("label", commands_label, "NODE K=V|K-...", 2, LIMIT_LABEL_COUNT_MAX,

@@ -22,9 +22,7 @@
 static const struct command_option APPLY[] = {
     {"dry-run", NULL, .help = "show what would change without changing anything"},
     {"exit-code", NULL, .help = "with --dry-run: exit with 6 if anything would change"},
-    {"url", "URL",
-     .help =
-         "use the agent whose HTTP API is at this address instead of a local one; needs --operator and curl"},
+
     {"prune", NULL,
      .help = "also delete jobs that are in the same namespaces but are not defined in the files"},
     {"yes", NULL, .help = "with --prune: delete without asking"},
@@ -207,16 +205,16 @@ static const struct command COMMANDS[] = {
             "also `katydid help triggers` and `katydid help dependencies`."),
     COMMAND(
         "apply", commands_apply, "FILE...|-", 1, 256, "create or update jobs from YAML job files",
-        .example = "apply jobs.yaml --dry-run", COMMAND_OPTIONS(APPLY),
+        .reach = COMMAND_SSH_OR_HTTP, .example = "apply jobs.yaml --dry-run", COMMAND_OPTIONS(APPLY),
         .details =
             "All files are validated before anything changes. See `katydid help job-file` for the format."),
     COMMAND("check", commands_check, "FILE...|-", 1, 256,
-            "validate job files and explain when their jobs would run", .example = "check jobs.yaml",
-            COMMAND_OPTIONS(CHECK),
+            "validate job files and explain when their jobs would run", .reach = COMMAND_SSH_OR_HTTP,
+            .example = "check jobs.yaml", COMMAND_OPTIONS(CHECK),
             .details =
                 "Reports the errors of all jobs and files at once. Needs no agent and changes nothing."),
     COMMAND("schema", commands_schema, "", 0, 0, "print the JSON Schema of job files, for editors",
-            .example = "schema > katydid.schema.json"),
+            .reach = COMMAND_SSH_OR_HTTP, .example = "schema > katydid.schema.json"),
     COMMAND("export", commands_export, "", 0, 0, "print all jobs as a YAML job file",
             .example = "export > jobs.yaml"),
     COMMAND("import", commands_import, "crontab|systemd|anacron|kubernetes [FILE|DIRECTORY|TIMER]", 1, 2,

@@ -2,7 +2,10 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "node/cli/client/client.h"
 #include "node/cli/client/directory_location.h"
+#include "node/cli/client/ssh_tunnel.h"
+#include "node/cli/client/trust_verification.h"
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/upgrade_step.h"
@@ -36,12 +39,39 @@ static void defer_to_upgrade(char **argv)
     const char *given = NULL;
     for (char **word = argv; *word && strcmp(*word, "--") != 0 && !given; word++)
         given = strcmp(*word, "--dir") == 0 ? word[1] : text_after(*word, "--dir=");
-    AUTO_FREE char *directory = given ? base_copy_text(given) : location_agent(&(struct command_line){0});
+    AUTO_FREE char *directory =
+        given ? base_copy_text(given) : location_local_agent(&(struct command_line){0});
     const int error = hot_upgrade_is_resuming() ? 0 : program_defer(directory, argv);
     if (error)
         print_notice("cannot execute the upgraded program in %s/" PROGRAM_FOLDER
                      ", so version " KATYDID_VERSION " runs: %s",
                      directory, strerror(-error));
+}
+
+// Serves `--url ssh://` for another machine. `given` is the node's directory, or NULL.
+static int serve_tunnel(const char *given)
+{
+    CLEANUP(client_close) struct client client = {0};
+    AUTO_FREE char *directory =
+        given ? base_copy_text(given) : location_local_agent(&(struct command_line){0});
+    struct tunnel_host host;
+    struct pin pin;
+    RETURN_IF_ERROR(client_open_at(directory, &client));
+    client_close(&client);
+    RETURN_IF_ERROR(trust_load_pin(directory, &pin));
+    snprintf(host.owner, sizeof host.owner, "%s", location_owner(directory));
+    snprintf(host.user, sizeof host.user, "%s", location_user() ? location_user() : "-");
+    tunnel_serve(&pin, &host, client_connect_raw, directory);
+    return COMMAND_DONE;
+}
+
+static int run(const struct command_line *line)
+{
+    RETURN_IF_ERROR(location_check(line));
+    const int status = line->command->run(line);
+    if (status != COMMAND_DONE)
+        client_notice_changes();
+    return status;
 }
 
 int command_main(int argc, char **argv)
@@ -62,9 +92,11 @@ int command_main(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], HOT_UPGRADE_STEP) == 0)
         return flush_output(upgrade_step_main(argc - 2, argv + 2));
     defer_to_upgrade(argv);
+    if (argc > 1 && strcmp(argv[1], TUNNEL_ARGUMENT) == 0)
+        return serve_tunnel(argc > 3 ? argv[3] : NULL);
     int status = command_line_parse(&command_table, argc, argv, &line);
     if (status == 0)
-        status = line.wants_help ? commands_help(&line) : line.command->run(&line);
+        status = line.wants_help ? commands_help(&line) : run(&line);
     command_line_deinit(&line);
     return flush_output(status);
 }

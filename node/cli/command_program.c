@@ -3,12 +3,13 @@
 #include "node/cli/commands.h"
 
 static const struct command COMMANDS[] = {
-    COMMAND("version", commands_version, "", 0, 0, "print the version", .example = "version"),
+    COMMAND("version", commands_version, "", 0, 0, "print the version", .reach = COMMAND_SSH_OR_HTTP,
+            .example = "version"),
     COMMAND("help", commands_help, "[COMMAND|TOPIC]", 0, 1, "show help for a command or a topic",
-            .example = "help add"),
+            .reach = COMMAND_SSH_OR_HTTP, .example = "help add"),
     COMMAND(
         "completion", commands_completion, "bash|zsh|fish [-- WORD...]", 1, 1,
-        "print a tab-completion script for a shell",
+        "print a tab-completion script for a shell", .reach = COMMAND_SSH_OR_HTTP,
         .example = "completion bash > ~/.local/share/bash-completion/completions/katydid", .takes_rest = true,
         .details = "The script calls this command each time you press Tab. Given the words of a command line "
                    "after `--`, it prints the completions of the last word."),

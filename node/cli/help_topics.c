@@ -116,6 +116,7 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_ALERT, KATYDID_PROGRAM, KATYDID_DIR",
      .help = "for alert channels: the alert, the katydid binary and the data directory"},
     {"KATYDID_DIR", .help = "the default for --dir", .heading = "Read by the katydid command"},
+    {"KATYDID_URL", .help = "the default for --url, unless --dir is given"},
     {"KATYDID_KEYS", .help = "the default for --keys"},
     {"KATYDID_PASSPHRASE", .help = "the passphrase for your keys, instead of a prompt"},
     {"TZDIR", .help = "the directory of the time zone files; the agent passes it on to jobs, and `service "

@@ -12,13 +12,39 @@
 
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/remote_agent.h"
+#include "node/cli/client/ssh_tunnel.h"
 #include "node/cli/output/print.h"
 #include "node/cli/setup/service_manager.h"
 #include "node/os/clock.h"
+#include "node/os/file.h"
 
 enum {
     RECONNECT_COUNT_MAX = 50,
 };
+
+// What this process knows about its requests through a tunnel, on all of its connections
+static struct {
+    bool has_broken_off;                             // a connection has failed, or a reply was not understood
+    unsigned sent_count, answered_count, made_count; // of those that change something
+} changes;
+
+void client_notice_changes(void)
+{
+    if (!changes.has_broken_off)
+        return;
+    if (changes.sent_count > changes.answered_count)
+        print_notice("a change was sent but not confirmed, so it may have been made; `katydid history` shows "
+                     "whether it was");
+    else if (changes.made_count)
+        print_notice("the changes sent before that were made, and runs go on; `katydid history` lists them");
+    else
+        print_notice("nothing was changed");
+}
+
+static bool is_change(enum control_request_kind kind)
+{
+    return kind == CONTROL_PUT || (!control_is_unprivileged(kind) && kind != CONTROL_BACKUP);
+}
 
 static bool has_no_node(const char *directory)
 {
@@ -31,6 +57,11 @@ static bool has_no_node(const char *directory)
 
 static int fail_connect(const char *directory, int error)
 {
+    struct tunnel_host host;
+    if (!directory[0]) // the tunnel has said why
+        return COMMAND_NO_AGENT;
+    if (tunnel_find(directory, &host))
+        return print_status(COMMAND_NO_AGENT, "%s or its agent does not answer any more", host.name);
     if (error == EACCES || error == EPERM)
         return print_status(COMMAND_NO_AGENT,
                             "%s belongs to another user; run this as that user or as root, or start the "
@@ -71,30 +102,62 @@ int client_connect(const char *directory, const char *name, int type, int *ret_s
 
 static int connect_control(const char *directory, int *ret_socket)
 {
-    return client_connect(directory, "control", SOCK_STREAM, ret_socket);
+    const int error = client_connect(directory, "control", SOCK_STREAM, ret_socket);
+    if (error || !tunnel_find(directory, &(struct tunnel_host){0}))
+        return error;
+    uint8_t far_error = ENOTCONN; // see multiplexer.h
+    while (read(*ret_socket, &far_error, 1) < 0 && errno == EINTR)
+        ;
+    if (far_error)
+        file_close_fd(ret_socket);
+    changes.has_broken_off |= far_error != 0;
+    return -far_error;
+}
+
+int client_connect_raw(void *directory)
+{
+    int socket = -1;
+    const int error = connect_control(directory, &socket);
+    if (!error)
+        (void)fcntl(socket, F_SETFL, O_NONBLOCK);
+    return error ? error : socket;
+}
+
+static int open_at(const char *directory, struct client *ret_client)
+{
+    *ret_client = (struct client){.socket = -1,
+                                  .directory = base_copy_text(directory),
+                                  .is_elsewhere = tunnel_find(directory, &(struct tunnel_host){0})};
+    return connect_control(directory, &ret_client->socket);
+}
+
+int client_open_at(const char *directory, struct client *ret_client)
+{
+    const int error = open_at(directory, ret_client);
+    return error ? fail_connect(directory, -error) : COMMAND_DONE;
 }
 
 int client_open(const struct command_line *line, struct client *ret_client)
 {
-    *ret_client = (struct client){.socket = -1};
-    if (command_line_has(line, "url"))
+    const char *url = location_url(line);
+    *ret_client = (struct client){.socket = -1, .is_elsewhere = true};
+    if (url && !text_starts_with(url, TUNNEL_SCHEME))
         return remote_new(line, &ret_client->remote);
-    ret_client->directory = location_agent(line);
-    int error = connect_control(ret_client->directory, &ret_client->socket);
-    return error ? fail_connect(ret_client->directory, -error) : COMMAND_DONE;
+    AUTO_FREE char *directory = location_agent(line);
+    return client_open_at(directory, ret_client);
 }
 
 bool client_open_quietly(const char *directory, struct client *ret_client)
 {
-    *ret_client = (struct client){.socket = -1, .directory = base_copy_text(directory)};
-    return connect_control(directory, &ret_client->socket) == 0;
+    return open_at(directory, ret_client) == 0;
 }
 
 bool client_open_again(const struct client *origin, struct client *ret_client)
 {
     if (!origin->remote)
         return client_open_quietly(origin->directory, ret_client);
-    *ret_client = (struct client){.socket = -1, .remote = base_copy(origin->remote, sizeof *origin->remote)};
+    *ret_client = (struct client){
+        .socket = -1, .is_elsewhere = true, .remote = base_copy(origin->remote, sizeof *origin->remote)};
     return true;
 }
 
@@ -137,7 +200,7 @@ void client_close(struct client *client)
 }
 
 // Writes the request to the socket. A write error is ignored here and surfaces when the reply is read.
-static void write_request(const struct client *client)
+static void write_request(struct client *client)
 {
     struct bytes rest = buffer_view(&client->request);
     while (rest.size) {
@@ -147,6 +210,10 @@ static void write_request(const struct client *client)
         if (size <= 0)
             return;
         rest = bytes_of(rest.data + size, rest.size - (size_t)size);
+    }
+    if (client->change == CLIENT_CHANGE_UNSENT) {
+        client->change = CLIENT_CHANGE_SENT;
+        changes.sent_count++;
     }
 }
 
@@ -165,6 +232,7 @@ static void exchange_remote(struct client *client, struct bytes request)
 // Ends the request with COMMAND_FAILED and the error message `text`. Always returns false.
 static bool fail_request(struct client *client, const char *text)
 {
+    changes.has_broken_off |= client->is_elsewhere && !client->remote && !client->wait;
     client->is_ended = true;
     client->end = (struct control_reply){
         .kind = CONTROL_REPLY_END, .last = true, .exit_status = COMMAND_FAILED, .text = text};
@@ -190,6 +258,7 @@ void client_send(struct client *client, const struct control_request *request)
     client->decoded_size = 0;
     client->reply_count = 0;
     client->reconnect_count = 0;
+    client->change = is_change(request->kind) ? CLIENT_CHANGE_UNSENT : CLIENT_CHANGE_NONE;
     client->is_ended = client->is_truncated = false;
     client->end = (struct control_reply){.text = ""};
     if (!is_well_formed(buffer_view(&message)))
@@ -221,7 +290,8 @@ static bool wait_for_bytes(struct client *client)
         if (waited_ms >= CLIENT_NOTICE_MS && !is_notified && client->awaited)
             print_notice("waiting for %s ...", client->awaited);
         else if (waited_ms >= CLIENT_NOTICE_MS && !is_notified)
-            print_notice("waiting for the agent at %s to answer ...", client->directory);
+            print_notice("waiting for the agent at %s to answer ...",
+                         client->is_elsewhere ? "the URL" : client->directory);
         is_notified = is_notified || waited_ms >= CLIENT_NOTICE_MS;
         if (waited_ms >= CLIENT_TIMEOUT_MS)
             return fail_request(
@@ -238,11 +308,14 @@ static bool reconnect(struct client *client)
         return fail_request(client, "the agent disconnected in the middle of its response; try again");
     if (client->reconnect_count++ >= RECONNECT_COUNT_MAX)
         return fail_request(client, "the agent keeps closing the connection, perhaps because too many "
-                                    "clients are connected; see its log");
+                                    "clients are connected or it is an older version; see its log");
     poll(NULL, 0, 100);
     close(client->socket);
     client->socket = -1;
-    if (connect_control(client->directory, &client->socket))
+    const int error = connect_control(client->directory, &client->socket);
+    if (error == -ENOTCONN)
+        return fail_request(client, "the ssh connection was lost, and cannot be opened again");
+    if (error)
         return fail_request(client,
                             "the agent stopped before it answered; start it again and repeat the command");
     buffer_clear(&client->input);
@@ -313,6 +386,8 @@ static bool next(struct client *client, struct control_reply *ret_reply)
         client->end_arena = client->arena;
         client->arena = (struct arena){0};
         client->end = reply;
+        changes.answered_count += client->change == CLIENT_CHANGE_SENT;
+        changes.made_count += client->change == CLIENT_CHANGE_SENT && !reply.exit_status;
         client->is_own_only |= reply.is_own_only;
         client->unasked_count = MAX_OF(client->unasked_count, reply.unasked_count);
         client->is_ended = true;

@@ -20,10 +20,12 @@ struct client {
     char *directory; // owned; the node's state directory (DIR)
     int socket;
     struct remote
-        *remote;       // owned; replaces `directory` and `socket` with --url (remote_agent.h), otherwise NULL
-    bool no_timeout;   // disables the reply timeout, for commands that stream output or wait for a run
-    bool wants_health; // looking up a job asks every node about its health, not only the owner
-    bool folds_last;   // looking up a per-node job gives its last run as a whole
+        *remote; // owned; replaces `directory` and `socket` with an HTTP URL (remote_agent.h), otherwise NULL
+    bool is_elsewhere; // the agent is on another machine
+    enum { CLIENT_CHANGE_NONE, CLIENT_CHANGE_UNSENT, CLIENT_CHANGE_SENT } change; // what the request is
+    bool no_timeout;        // disables the reply timeout, for commands that stream output or wait for a run
+    bool wants_health;      // looking up a job asks every node about its health, not only the owner
+    bool folds_last;        // looking up a per-node job gives its last run as a whole
     uint32_t unasked_count; // the most workers that an answer has left out
     bool is_own_only;       // an answer came from a worker and covered only its own runs
     const char *awaited;    // what the "waiting for ..." notice names, or NULL to name the agent
@@ -45,6 +47,7 @@ struct client {
 // Connects to the agent. Returns COMMAND_DONE, or prints an error and returns COMMAND_NO_AGENT or
 // COMMAND_FAILED.
 int client_open(const struct command_line *line, struct client *ret_client);
+int client_open_at(const char *directory, struct client *ret_client); // the same, for a directory
 // Connects to the agent in `directory` without printing errors. Call client_close() even after a failure.
 bool client_open_quietly(const char *directory, struct client *ret_client);
 // Like client_open_quietly(), for a second connection to the agent of `origin`.
@@ -54,6 +57,10 @@ bool client_open_again(const struct client *origin, struct client *ret_client);
 bool client_open_until(const struct client *origin, uint64_t *end_ms, struct client *ret_client);
 // Connects to the Unix socket `name` in `directory`. Returns 0 or -errno and prints nothing.
 int client_connect(const char *directory, const char *name, int type, int *ret_socket) WARN_UNUSED;
+// Returns a non-blocking connection to the agent in `directory`, a string, or -errno.
+int client_connect_raw(void *directory) WARN_UNUSED;
+// If a connection through ssh has failed, prints whether the command's changes were made.
+void client_notice_changes(void);
 void client_close(struct client *client); // safe on a zeroed struct
 
 void client_send(struct client *client, const struct control_request *request);

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/cli/client/ssh_tunnel.h"
 #include "node/cli/output/print.h"
 #include "proto/base/name_validation.h"
 
@@ -47,13 +49,60 @@ static bool has_node(const char *directory)
     return access(path, F_OK) == 0;
 }
 
-char *location_agent(const struct command_line *line)
+char *location_local_agent(const struct command_line *line)
 {
     char *directory = location_dir(line);
     if (find_chosen(line, "dir", "KATYDID_DIR") || has_node(directory) || !has_node(system_dir()))
         return directory;
     free(directory);
     return base_copy_text(system_dir());
+}
+
+const char *location_url(const struct command_line *line)
+{
+    return command_line_has(line, "dir") ? NULL : find_chosen(line, "url", "KATYDID_URL");
+}
+
+int location_require_local(const struct command_line *line, const char *what)
+{
+    return location_url(line) ? print_usage("`%s` is about this machine, but --url or KATYDID_URL names "
+                                            "another; run it there, or with --url ''",
+                                            what)
+                              : COMMAND_DONE;
+}
+
+int location_check(const struct command_line *line)
+{
+    const char *url = location_url(line), *given = command_line_find(line, "url");
+    if (given && given[0] && !url)
+        return print_usage(
+            "--dir and --url exclude each other; for a directory on the host, write ssh://HOST/DIR");
+    if (line->command->reach == COMMAND_LOCAL)
+        return location_require_local(line, line->command->name);
+    if (!url || tunnel_url_is_valid(url) ||
+        (line->command->reach == COMMAND_SSH_OR_HTTP && !text_starts_with(url, TUNNEL_SCHEME)))
+        return COMMAND_DONE;
+    return print_usage("--url or KATYDID_URL: expected ssh://[USER@]HOST[:PORT][/DIR]; only `apply` also "
+                       "takes http:// and https://");
+}
+
+char *location_agent(const struct command_line *line)
+{
+    const char *url = location_url(line);
+    if (!url)
+        return location_local_agent(line);
+    AUTO_FREE char *known = print_new("%s/.config/katydid/.hosts", home());
+    return base_copy_text(tunnel_url_is_valid(url) ? tunnel_open(url, known) : "");
+}
+
+const char *location_owner(const char *directory)
+{
+    static struct tunnel_host host;
+    struct stat status;
+    if (tunnel_find(directory, &host))
+        return host.owner;
+    const struct passwd *owner = stat(directory, &status) == 0 ? getpwuid(status.st_uid) : NULL;
+    return owner ? owner->pw_name : location_login();
 }
 
 char *location_keys(const struct command_line *line, const struct fleet_id *fleet)

@@ -12,9 +12,19 @@
 // Returns the node's data directory: --dir, else $KATYDID_DIR, else the system directory for root, else
 // ~/.local/share/katydid. The caller frees it.
 char *location_dir(const struct command_line *line);
-// Returns the directory of the agent to connect to. Like location_dir(), but falls back to the system-wide
-// node if the user chose no directory and has no node of their own.
+// Like location_dir(), but falls back to the system-wide node if the user chose no directory and has no node
+// of their own.
+char *location_local_agent(const struct command_line *line);
+const char *
+location_url(const struct command_line *line); // --url, else $KATYDID_URL; NULL without those, or with --dir
+// These check that the URL suits the command, or that there is none. They return a command_status and print
+// errors.
+int location_check(const struct command_line *line) WARN_UNUSED;
+int location_require_local(const struct command_line *line, const char *what) WARN_UNUSED;
+// Returns the directory of the agent to connect to: the local one, or with a URL that of tunnel_open(). The
+// caller frees it.
 char *location_agent(const struct command_line *line);
+const char *location_owner(const char *directory); // the user who owns an agent's directory, in static memory
 // Returns the key directory: --keys, else $KATYDID_KEYS, else ~/.config/katydid/<first 16 hexadecimal digits
 // of the fleet id>. The caller frees it.
 char *location_keys(const struct command_line *line, const struct fleet_id *fleet);

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "node/cli/client/directory_location.h"
 #include "node/cli/output/print.h"
 #include "node/io/http/operator_endpoint.h"
 #include "node/os/file.h"
@@ -19,7 +20,7 @@ enum { RESPONSE_SIZE_MAX = 256 * 1024 * 1024, STATUS_SIZE = 3 };
 
 int remote_new(const struct command_line *line, struct remote **ret_remote)
 {
-    const char *url = command_line_find(line, "url"), *path = command_line_find(line, "operator");
+    const char *url = location_url(line), *path = command_line_find(line, "operator");
     if ((!text_starts_with(url, "http://") && !text_starts_with(url, "https://")) || strpbrk(url, "?#@ "))
         return print_usage("--url: expected the address of an agent's HTTP API, like "
                            "https://jobs.example.org or http://10.0.0.4:5280");

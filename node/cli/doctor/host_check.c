@@ -140,7 +140,8 @@ static const char *store_path(struct doctor_context *doctor)
 
 void host_check_advise_disk(struct doctor_context *doctor)
 {
-    report_command(&doctor->report, "df -h %s", arena_text_quote(&doctor->arena, store_path(doctor)));
+    if (!doctor->client.is_elsewhere)
+        report_command(&doctor->report, "df -h %s", arena_text_quote(&doctor->arena, store_path(doctor)));
 }
 
 void host_check_disk(struct doctor_context *doctor)

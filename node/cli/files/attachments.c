@@ -78,7 +78,7 @@ static const char *find_obstacle(struct session *session)
 {
     bool is_worker = false;
     if (session->client.remote || session->is_printing)
-        return "--url and --print-records carry no files; run the command on a peer without them";
+        return "HTTP and --print-records carry no files; run the command on a peer, or with --url ssh://PEER";
     client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
     for (struct control_reply reply; client_next(&session->client, CONTROL_REPLY_MEMBER, &reply);)
         is_worker |= reply.is.member.self && reply.is.member.is_worker;

@@ -104,10 +104,8 @@ static void set_command(const struct destination *destination, const char *to, b
 // the agent even if it was started without --group.
 static const char *find_user(const struct command_line *line)
 {
-    struct stat status;
     AUTO_FREE char *directory = location_agent(line);
-    const struct passwd *owner = stat(directory, &status) == 0 ? getpwuid(status.st_uid) : NULL;
-    return owner ? owner->pw_name : location_login();
+    return location_owner(directory);
 }
 
 static int fill(const struct command_line *line, struct arena *arena, struct job_file_node *map)

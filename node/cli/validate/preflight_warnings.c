@@ -123,7 +123,7 @@ size_t warnings_check_local(struct warnings *warnings, struct session *session,
         if (!demand_may_run(&session->signer, definition, member))
             continue;
         count++;
-        check.node = member->self && !session->client.remote ? member->name : check.node;
+        check.node = member->self && !session->client.is_elsewhere ? member->name : check.node;
     }
     if (warnings->notice_count <= WARNINGS_NOTICE_COUNT_MAX)
         check_local(&check);

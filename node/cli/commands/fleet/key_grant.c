@@ -115,11 +115,13 @@ int key_request(const struct command_line *line)
         return print_usage("`%.80s` is not a valid operator name", name);
     keystore_generate(KEYSTORE_OPERATOR, name, &key);
     AUTO_FREE char *directory = location_agent(line);
+    if (!directory[0])
+        return COMMAND_NO_AGENT;
     struct pin pin;
     int status = trust_load_pin(directory, &pin);
     if (status != COMMAND_DONE) {
         print_notice("a key belongs to one fleet: run this command on a node of that fleet, or select a node "
-                     "with --dir");
+                     "with --url ssh://HOST or --dir");
         return status;
     }
     key.fleet = pin.fleet;

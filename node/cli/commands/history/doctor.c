@@ -173,6 +173,10 @@ static int run_checks(struct doctor_context *doctor, const struct command_line *
     struct pin pin;
     AUTO_FREE char *directory = location_agent(line);
     bool is_open = doctor_open(doctor, directory), answers = false;
+    if (is_open && doctor->client.is_elsewhere) {
+        report_skipped(&doctor->report, "the node's disk and service (run `katydid doctor` there)");
+        return fetch_status(doctor) ? check_fleet(doctor, line) : print_failure("the agent does not answer");
+    }
     if (!is_open && trust_read_pin(doctor->client.directory, &pin))
         return fail_to_connect(line);
     if (!is_open)

@@ -44,9 +44,9 @@ static uint64_t size_of_files(int directory, const char *name)
 }
 
 // Returns the disk space used by the data directory, or 0 if it is not readable.
-static uint64_t stored_bytes(const char *path)
+static uint64_t stored_bytes(const struct client *client)
 {
-    int directory = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int directory = client->is_elsewhere ? -1 : open(client->directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (directory < 0)
         return 0;
     uint64_t size_bytes = size_of_files(directory, "net") + size_of_files(directory, "runner");
@@ -328,7 +328,7 @@ int commands_status(const struct command_line *line)
     RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_STATUS, &reply));
     if (command_line_has(line, "json")) {
         json_t *object = reply_json(&reply, NULL);
-        json_object_set_new(object, "stored_bytes", document_number(stored_bytes(client.directory)));
+        json_object_set_new(object, "stored_bytes", document_number(stored_bytes(&client)));
         CLEANUP(one_off_deinit) struct one_off_work work = {0};
         one_off_fetch(&client, &work);
         json_object_set_new(object, "one_off", one_off_document(&work));
@@ -338,7 +338,7 @@ int commands_status(const struct command_line *line)
         print_dropped(&reply.is.status);
         print_damage(&reply.is.status);
         if (command_line_has(line, "node"))
-            print_node(&reply.is.status, stored_bytes(client.directory));
+            print_node(&reply.is.status, stored_bytes(&client));
     }
     return (int)client.end.exit_status; // nonzero if something needs attention
 }

@@ -21,19 +21,11 @@ enum { IDLE_CHECK_MS = 60 * 1000, IDLE_MAX_MS = 60 * 60 * 1000 };
 struct server {
     struct router site;
     struct web_signing signing;
-    const char *directory;
     uv_loop_t loop;
     uv_timer_t idle_timer;
     uv_signal_t signals[3];
     char start[64]; // path of a temporary HTML file that redirects the browser to this server, or ""
 };
-
-static int connect_to_agent(void *context)
-{
-    const struct server *server = context;
-    int socket, error = client_connect(server->directory, "control", SOCK_STREAM | SOCK_NONBLOCK, &socket);
-    return error ? error : socket;
-}
 
 static void serve_signing(struct router *site, struct http_client *client, const struct http_request *request)
 {
@@ -113,12 +105,11 @@ static void watch_shutdown(struct server *server)
     }
 }
 
-static int serve(const struct command_line *line, const char *directory, const struct address *address)
+static int serve(const struct command_line *line, char *directory, const struct address *address)
 {
-    struct server server = {.site.gateway = {.connect = connect_to_agent, .context = &server},
+    struct server server = {.site.gateway = {.connect = client_connect_raw, .context = directory},
                             .site.serve_signing = serve_signing,
-                            .signing = {.loop = &server.loop, .line = line},
-                            .directory = directory};
+                            .signing = {.loop = &server.loop, .line = line, .directory = directory}};
     auth_make_token(server.site.auth.token);
     int result = uv_loop_init(&server.loop);
     if (result)
@@ -141,6 +132,7 @@ static int serve(const struct command_line *line, const char *directory, const s
 static int print_token(const struct command_line *line)
 {
     char token[AUTH_TOKEN_SIZE];
+    RETURN_IF_ERROR(location_require_local(line, "web --token"));
     AUTO_FREE char *directory = location_dir(line), *path = print_new("%s/net", directory);
     int net = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     int error = net < 0 ? -errno : auth_load_token(net, token), status = COMMAND_DONE;

@@ -66,8 +66,9 @@ static void add_option(struct words *words, const char *option, const char *valu
 
 static struct words words_of(const struct web_signing_call *call, const char *command, const char *argument)
 {
-    static const char *const PASSED_ON[] = {"--dir", "--keys", "--operator"};
+    static const char *const PASSED_ON[] = {"--keys", "--operator"};
     struct words words = {{"katydid", command, argument}, 3};
+    add_option(&words, "--dir", call->signing->directory); // with a URL, this shares the tunnel
     for (size_t i = 0; i < COUNT_OF(PASSED_ON); i++)
         add_option(&words, PASSED_ON[i], command_line_find(call->signing->line, PASSED_ON[i] + 2));
     return words;

@@ -33,6 +33,7 @@ struct web_signing_call;
 
 struct web_signing {
     uv_loop_t *loop;                 // set by the caller
+    const char *directory;           // borrowed; of the agent
     const struct command_line *line; // set by the caller; supplies --dir, --keys and --operator
     struct web_signing_call *calls;  // owned
 };

@@ -554,7 +554,7 @@ static int read_files(const struct command_line *line, struct job_set *set)
     };
     if (user && !name_is_user(bytes_of_text(user)))
         return print_usage("--user `%.80s` is not a valid user name", user);
-    if (command_line_has(line, "url")) { // this machine's users mean nothing on the nodes
+    if (location_url(line)) { // this machine's users mean nothing on the nodes
         context.user = user;
         context.user_hint =
             "with --url, specify the job's user: put `user: NAME` in the file, or pass --user NAME";

@@ -338,7 +338,7 @@ static int print_crontab_result(struct task *task)
 static void find_own_name(const struct command_line *line, char ret_name[NAME_SIZE])
 {
     struct pin pin;
-    AUTO_FREE char *directory = location_agent(line);
+    AUTO_FREE char *directory = location_local_agent(line);
     option_host_name(ret_name);
     if (trust_read_pin(directory, &pin) == 0)
         memcpy(ret_name, pin.node_name, NAME_SIZE);

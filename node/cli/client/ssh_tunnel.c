@@ -1,0 +1,292 @@
+#include "node/cli/client/ssh_tunnel.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "node/cli/client/multiplexer.h"
+#include "node/cli/command.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "node/os/file.h"
+
+// The host's first line is GREETING PROTOCOL VERSION FLEET NODE-KEY NODE OWNER USER. Later versions may add
+// words.
+#define GREETING  "katydid-tunnel "
+#define PROTOCOL  "1"
+#define HOST_LINK "ssh-host" // in the directory; its target has the words of struct tunnel_host
+#define WORD      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+enum {
+    NOISE_SIZE_MAX = 64 * 1024, // what the shell's start-up files may print before the greeting
+    REDIAL_MS = 1000,
+    STATUS_NO_SSH = 125,
+    STATUS_NO_COMMAND = 127,
+    STATUS_SSH_FAILED = 255,
+};
+
+struct tunnel {
+    const char *url, *directory;
+    struct tunnel_host host;
+    int lifeline; // ends with the command's process
+    int stream;   // ssh's standard input and output
+    pid_t ssh;
+    char greeting[1024];
+};
+
+static const char *path_of(const char *url)
+{
+    return strchrnul(url + strlen(TUNNEL_SCHEME), '/');
+}
+
+// The path goes to a shell, and parts of the rest may go to one through a ProxyCommand.
+bool tunnel_url_is_valid(const char *url)
+{
+    const char *host = text_after(url, TUNNEL_SCHEME);
+    return host && !strchr("-/", host[0]) && strlen(host) < sizeof(struct tunnel_host){0}.name &&
+           !host[strspn(host, WORD "@:[]/+")];
+}
+
+bool tunnel_find(const char *directory, struct tunnel_host *ret_host)
+{
+    AUTO_FREE char *link = print_new("%s/" HOST_LINK, directory);
+    char words[sizeof *ret_host + 1] = "";
+    return readlink(link, words, sizeof words - 1) > 0 &&
+           sscanf(words, "%255s %63s %63s", ret_host->name, ret_host->owner, ret_host->user) == 3;
+}
+
+void tunnel_serve(const struct pin *pin, const struct tunnel_host *host, int (*connect)(void *context),
+                  void *context)
+{
+    signal(SIGPIPE, SIG_IGN);
+    dprintf(STDOUT_FILENO, "\n" GREETING PROTOCOL " " KATYDID_VERSION " %s %s %s %s %s\n",
+            print_hex(&pin->fleet, HASH_SIZE).text, print_hex(&pin->node_key, PUBLIC_KEY_SIZE).text,
+            pin->node_name, host->owner, host->user);
+    multiplexer_run(&(struct multiplexer_end){STDIN_FILENO, STDOUT_FILENO, -1, -1, connect, context});
+}
+
+// --- the session ---
+
+// A later session asks and prints nothing, because the command is using the terminal.
+static _Noreturn void execute_ssh(const struct tunnel *tunnel, int stream, bool is_first)
+{
+    const char *path = path_of(tunnel->url);
+    const char *command =
+        print_new("env PATH=\"$PATH:/usr/local/bin:$HOME/.local/bin\" katydid " TUNNEL_ARGUMENT "%s",
+                  strlen(path) > 1 ? print_new(" --dir '%s'", path) : "");
+    dup2(stream, STDIN_FILENO);
+    dup2(stream, STDOUT_FILENO);
+    if (!is_first)
+        dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
+    signal(SIGTERM, SIG_DFL);
+    unsetenv("KATYDID_PASSPHRASE");
+    execlp("ssh", "ssh", "-Tax", "-oClearAllForwardings=yes", "-oRemoteCommand=none", "-oConnectTimeout=20",
+           "-oServerAliveInterval=10", is_first ? "-T" : "-oBatchMode=yes", "--",
+           print_new(TUNNEL_SCHEME "%s", tunnel->host.name), command, (char *)NULL);
+    _exit(STATUS_NO_SSH);
+}
+
+// Waits until `fd` is readable. Returns false if the command has ended.
+static bool await(const struct tunnel *tunnel, int fd)
+{
+    struct pollfd ready[] = {{.fd = fd, .events = POLLIN}, {.fd = tunnel->lifeline, .events = POLLIN}};
+    while (poll(ready, COUNT_OF(ready), -1) < 0 && errno == EINTR)
+        ;
+    return !ready[1].revents;
+}
+
+// Starts ssh, and reads the greeting. Call hang_up() even after a failure.
+static bool dial(struct tunnel *tunnel, bool is_first)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
+        return false;
+    tunnel->ssh = fork();
+    if (!tunnel->ssh)
+        execute_ssh(tunnel, ends[1], is_first);
+    close(ends[1]);
+    tunnel->stream = ends[0];
+    char *line = tunnel->greeting;
+    for (size_t at = 0, size = 0; size < NOISE_SIZE_MAX && await(tunnel, ends[0]); size++) {
+        if (read(ends[0], line + at, 1) != 1)
+            break;
+        if (line[at] != '\n') {
+            at += at + 1 < sizeof tunnel->greeting;
+            continue;
+        }
+        line[at] = '\0';
+        at = 0;
+        if (text_starts_with(line, GREETING))
+            return true;
+    }
+    return false;
+}
+
+// Returns ssh's exit status, if it ends by itself within `patience_ms`.
+static int hang_up(struct tunnel *tunnel, uint64_t patience_ms)
+{
+    const uint64_t until_ms = clock_now_ms() + patience_ms;
+    int status = -1;
+    file_close_fd(&tunnel->stream);
+    while (tunnel->ssh > 0 && !waitpid(tunnel->ssh, &status, WNOHANG)) {
+        if (clock_now_ms() >= until_ms)
+            kill(tunnel->ssh, SIGTERM);
+        (void)poll(NULL, 0, 2);
+    }
+    tunnel->ssh = 0;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : STATUS_SSH_FAILED;
+}
+
+static const char *explain(int ssh_status)
+{
+    switch (ssh_status) {
+    case STATUS_NO_SSH:
+        return "cannot run ssh; install OpenSSH's client";
+    case STATUS_NO_COMMAND:
+        return "katydid is not in the PATH there; use a node of the fleet";
+    case STATUS_SSH_FAILED:
+        return "ssh could not log in";
+    case COMMAND_USAGE:
+        return "its katydid is too old for --url ssh://; upgrade it, or use another node";
+    case COMMAND_NO_AGENT:
+        return "cannot use its agent; for another directory, write ssh://HOST/DIR";
+    default:
+        return "katydid did not answer there";
+    }
+}
+
+// Returns NULL, or why the host cannot be used.
+static const char *parse_greeting(struct tunnel *tunnel, struct pin *ret_pin, bool is_first)
+{
+    char protocol[16] = "", version[64] = "", fleet[2 * HASH_SIZE + 1], key[2 * PUBLIC_KEY_SIZE + 1];
+    const int count =
+        sscanf(tunnel->greeting, GREETING "%15s %63[+~" WORD "] %64s %64s %63s %63s %63s", protocol, version,
+               fleet, key, ret_pin->node_name, tunnel->host.owner, tunnel->host.user);
+    if (is_first && strcmp(version, KATYDID_VERSION) != 0)
+        print_notice("%s has katydid %s, and this machine has " KATYDID_VERSION, tunnel->host.name, version);
+    if (strcmp(protocol, PROTOCOL) != 0)
+        return "these versions cannot work together; upgrade the older one";
+    const bool is_valid = count == 7 && hex_decode(fleet, &ret_pin->fleet, HASH_SIZE) &&
+                          hex_decode(key, &ret_pin->node_key, PUBLIC_KEY_SIZE);
+    return is_valid ? NULL : explain(0);
+}
+
+// --- the tunnel's process ---
+
+// Trusts the fleet on first use. Where `known` is read-only, a URL is new each time, as for ssh.
+static const char *check_fleet(const struct tunnel *tunnel, const char *known, const struct pin *pin)
+{
+    const struct hash name = hash_tagged("katydid-url", bytes_of_text(tunnel->url));
+    AUTO_FREE char *link = print_new("%s/%s", known, print_hex(&name, 8).text);
+    const struct print_text fleet = print_hex(&pin->fleet, HASH_SIZE);
+    char former[2 * HASH_SIZE + 1] = "";
+    if (!file_make_parents(link, 0700))
+        (void)!symlink(fleet.text, link);
+    if (readlink(link, former, sizeof former - 1) < 0 || strcmp(former, fleet.text) == 0)
+        return NULL;
+    return print_new("it belongs to another fleet than before; if you expect that, remove %s", link);
+}
+
+// Fills the directory. Returns the listening socket, or -1.
+static int furnish(const struct tunnel *tunnel, const struct pin *pin)
+{
+    AUTO_FREE char *words = print_new("%s %s %s", tunnel->host.name, tunnel->host.owner, tunnel->host.user);
+    CLEANUP(file_close_fd) int top = open(tunnel->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (top < 0 || symlinkat(words, top, HOST_LINK) || mkdirat(top, "runner", 0700))
+        return -1;
+    CLEANUP(file_close_fd) int runner = openat(top, "runner", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/control", top);
+    int listener =
+        pin_save(runner, pin) ? -1 : socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (listener >= 0 &&
+        (bind(listener, (const struct sockaddr *)&address, sizeof address) || listen(listener, SOMAXCONN)))
+        file_close_fd(&listener);
+    return listener;
+}
+
+// Opens a new session to the same node when a connection needs one. Returns false if the command has ended.
+static bool redial(struct tunnel *tunnel, int listener, const struct pin *pin)
+{
+    for (uint64_t next_ms = 0; await(tunnel, listener);) {
+        struct pin found = {0};
+        if (clock_now_ms() >= next_ms) {
+            (void)hang_up(tunnel, 0);
+            if (dial(tunnel, false) && !parse_greeting(tunnel, &found, false) &&
+                memcmp(&found, pin, sizeof found) == 0)
+                return true;
+            next_ms = clock_now_ms() + REDIAL_MS;
+        }
+        CLEANUP(file_close_fd) int refused = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    }
+    return false;
+}
+
+// Returns NULL, or why the tunnel could not be opened.
+static const char *keep(struct tunnel *tunnel, const char *known)
+{
+    struct pin pin = {0};
+    if (!dial(tunnel, true))
+        return explain(hang_up(tunnel, REDIAL_MS));
+    const char *error = parse_greeting(tunnel, &pin, true);
+    error = error ? error : check_fleet(tunnel, known, &pin);
+    if (error)
+        return error;
+    const int listener = furnish(tunnel, &pin);
+    if (listener < 0)
+        return print_new("%s: %s; set TMPDIR", tunnel->directory, strerror(errno));
+    (void)!write(tunnel->lifeline, "", 1);
+    do
+        multiplexer_run(&(struct multiplexer_end){tunnel->stream, tunnel->stream, listener,
+                                                  .lifeline = tunnel->lifeline});
+    while (redial(tunnel, listener, &pin));
+    return NULL;
+}
+
+static _Noreturn void run(struct tunnel tunnel, const char *known)
+{
+    // After Ctrl-C, a command may still cancel its runs. ssh inherits this.
+    static const int IGNORED[] = {SIGINT, SIGQUIT, SIGHUP, SIGTERM, SIGPIPE};
+    for (size_t i = 0; i < COUNT_OF(IGNORED); i++)
+        signal(IGNORED[i], SIG_IGN);
+    const char *host = tunnel.url + strlen(TUNNEL_SCHEME);
+    snprintf(tunnel.host.name, sizeof tunnel.host.name, "%.*s", (int)(path_of(tunnel.url) - host), host);
+    const char *error = keep(&tunnel, known);
+    if (error)
+        print_status(COMMAND_NO_AGENT, "%s: %s. Nothing was changed", tunnel.host.name, error);
+    (void)file_remove_tree(AT_FDCWD, tunnel.directory);
+    (void)hang_up(&tunnel, REDIAL_MS);
+    _exit(0);
+}
+
+const char *tunnel_open(const char *url, const char *known)
+{
+    static char *directory;
+    int lifeline[2];
+    pid_t child;
+    if (directory)
+        return directory;
+    const char *parent = getenv("TMPDIR");
+    directory = print_new("%s/katydid-ssh-XXXXXX", parent && parent[0] == '/' ? parent : "/tmp");
+    fflush(NULL);
+    if (!mkdtemp(directory) || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, lifeline) ||
+        (child = fork()) < 0) {
+        print_status(COMMAND_NO_AGENT, "cannot open a tunnel in %s: %s", directory, strerror(errno));
+        directory[0] = '\0';
+        return directory;
+    }
+    close(lifeline[child != 0]);
+    if (!child)
+        run((struct tunnel){url, directory, .lifeline = lifeline[1], .stream = -1}, known);
+    if (read(lifeline[0], &(char){0}, 1) != 1)
+        directory[0] = '\0';
+    return directory;
+}
