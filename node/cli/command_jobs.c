@@ -34,6 +34,19 @@ static const struct command_option APPLY[] = {
     PRINT_RECORDS,
 };
 
+static const struct command_option HISTORY[] = {
+    {"diff", NULL, .help = "show the lines that each version has changed"},
+    {"since", "TIME", .help = "all changes from this time on, like 7d"},
+    {"by", "NAME", .help = "only the changes of this operator"},
+    {"limit", "N", .help = "show at most N changes", .default_text = "50"},
+};
+
+static const struct command_option REVERT[] = {
+    {"dry-run", NULL, .help = "show what would change without changing anything"},
+    {"print", NULL, .help = "only print that version as a job file"},
+    {"replaces", "RECORDS", .help = "only if nobody else has changed the job; see `katydid help apply`"},
+};
+
 static const struct command_option CHECK[] = {
     {"clash", "N", .help = "warn when more than N jobs are due at the same instant", .default_text = "5"},
 };
@@ -249,6 +262,17 @@ static const struct command COMMANDS[] = {
             .details = COMMAND_PATTERNS),
     COMMAND("rm", commands_rm, "JOB...", 1, SIZE_MAX, "delete a job; its history is kept for 30 days",
             .example = "rm backup", .details = COMMAND_PATTERNS),
+    COMMAND("history", commands_history, "[JOB]", 0, 1, "show who changed what, and when",
+            .example = "history backup --diff", COMMAND_OPTIONS(HISTORY),
+            .details = "Lists edits, deletions, pauses, manual runs, commands, labels, invites, keys and "
+                       "secrets, newest first. `katydid history exec` lists the one-off commands. For the "
+                       "results of runs, see `katydid runs`."),
+    COMMAND("revert", commands_revert, "JOB [VERSION]", 1, 2,
+            "go back to an earlier version of a job, also after `rm`", .example = "revert backup",
+            COMMAND_OPTIONS(REVERT),
+            .details =
+                "Without VERSION, undoes the last edit or the deletion. VERSION is a number or a record from "
+                "`katydid history JOB --diff`. The result is a new version, signed with your key."),
     COMMAND("run", commands_run, "JOB [OPTION]... [-- ARG...]", 1, 1, "start a manual run of a job",
             .example = "run backup --wait", .takes_rest = true, COMMAND_OPTIONS(RUN),
             .details = "Arguments after `--` replace the job's own arguments for this run."),

@@ -22,6 +22,8 @@ int commands_completion(const struct command_line *line);
 int commands_doctor(const struct command_line *line);
 int commands_drain(const struct command_line *line);
 int commands_edit(const struct command_line *line);
+int commands_history(const struct command_line *line);
+int commands_revert(const struct command_line *line);
 int commands_exec(const struct command_line *line);
 int commands_cp(const struct command_line *line);
 int commands_fetch(const struct command_line *line);

@@ -134,6 +134,8 @@ static void load_row(struct core *core, const struct event_row *row)
         backlog_load(&core->schedule.backlogs, row->is.meta.value);
     else if (strncmp(row->is.meta.key, WITHDRAWALS_META_PREFIX, strlen(WITHDRAWALS_META_PREFIX)) == 0)
         withdrawals_load(&core->ingest, row->is.meta.value);
+    else if (strcmp(row->is.meta.key, AUDIT_META) == 0)
+        core->ledger.audit.is_kept = true;
     else if (strcmp(row->is.meta.key, "boot") == 0)
         sources_load(&core->sources, row->is.meta.value);
     else if (strncmp(row->is.meta.key, "clock/", 6) == 0)

@@ -68,6 +68,9 @@ enum effect_write_kind {
     // Keeps the content, which may be zero, in place of the job's earlier attachment. That is cached, unless
     // `after_ms` is 0.
     EFFECT_WRITE_CONTENT_PIN,
+    EFFECT_WRITE_AUDIT, // adds `envelope` to the audit log (ledger/audit_entry.h), as EFFECT_WRITE_RECORD
+                        // does
+    EFFECT_WRITE_AUDIT_EXPIRE, // deletes its entries that were obsolete by `before_ms`
 };
 
 // What happens to a write when the disk is full: EFFECT_WRITE_MAY is refused immediately, while
@@ -164,6 +167,11 @@ enum effect_query_kind {
     // Returns a struct effect_files as a list. It has the collected files of `job` that are missing, or for
     // "" the complete files that any job needs, after the row `since_ms`.
     EFFECT_QUERY_FILES,
+    // These return lists from the audit log (ledger/audit_entry.h).
+    EFFECT_QUERY_AUDIT,      // a page of the entries about `job` before the key `ids`, newest first
+    EFFECT_QUERY_AUDIT_GAPS, // each struct audit_gap
+    EFFECT_QUERY_AUDIT_KEYS, // the MESSAGE_AUDIT_WANT that follows the key `ids`; `until_ms` is the present
+    EFFECT_QUERY_AUDIT_MISSING, // the answer to the MESSAGE_AUDIT_WANT in `ids`
 };
 
 enum effect_content_state {

@@ -8,7 +8,7 @@
 #include "proto/record/task_list.h"
 
 static const struct codec_field REQUEST_FIELDS[] = {
-    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_CONTENT),
+    CODEC_NUMBER(1, struct control_request, kind, CONTROL_STATUS, CONTROL_AUDIT),
     CODEC_NUMBER(800, struct control_request, action, 0, CONTROL_CONTENT_READ),
     CODEC_ID_OR_ZERO(801, struct control_request, content.hash),
     CODEC_NUMBER(802, struct control_request, content.size_bytes, 0, CONTENT_SIZE_MAX),
@@ -624,6 +624,7 @@ bool control_is_unprivileged(enum control_request_kind kind)
     case CONTROL_LOGS:
     case CONTROL_DATA:
     case CONTROL_CONTENT:
+    case CONTROL_AUDIT:
     case CONTROL_WHY:
     case CONTROL_OWNER:
     case CONTROL_WAIT:

@@ -99,6 +99,10 @@ enum control_request_kind {
     // run's cause.
     CONTROL_DATA,
     CONTROL_CONTENT, // does `action` with the `content` of `job`; ends with an enum control_content_status
+    // With an audit_key in `records`: a page of the audit log before it, about `job` or everything,
+    // as RECORD. Without: updates the log from other peers, and sends each audit_gap as LOG and the table's
+    // versions of `job`.
+    CONTROL_AUDIT,
 };
 
 enum control_content_action {

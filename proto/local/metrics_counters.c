@@ -90,6 +90,8 @@ enum metrics_class metrics_class_of(uint8_t message_type)
     case MESSAGE_CHUNK_WANT:
     case MESSAGE_CHUNK:
     case MESSAGE_CHUNK_MAP:
+    case MESSAGE_AUDIT_WANT:
+    case MESSAGE_AUDIT:
         return METRICS_LEDGER;
     case MESSAGE_OFFER:
     case MESSAGE_MISSING:

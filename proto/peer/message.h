@@ -100,6 +100,8 @@ enum message_type {
     MESSAGE_CHUNK_WANT, // since 1.1, like its reply (proto/peer/chunk_message.h)
     MESSAGE_CHUNK,
     MESSAGE_CHUNK_MAP,
+    MESSAGE_AUDIT_WANT, // this and the next: node/ledger/audit_entry.h
+    MESSAGE_AUDIT,
     MESSAGE_TYPE_COUNT,
 };
 

@@ -18,6 +18,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_SECRET_PAGES,
                                         FEATURES_VIEWS,
                                         FEATURES_DELIVERIES,
+                                        FEATURES_AUDIT,
                                         FEATURES_FILES,
                                         FEATURES_LARGE_ROLLOUTS,
 #ifdef KATYDID_TESTING

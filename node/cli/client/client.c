@@ -17,6 +17,7 @@
 #include "node/cli/setup/service_manager.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "proto/base/text.h"
 
 enum {
     RECONNECT_COUNT_MAX = 50,
@@ -103,7 +104,7 @@ int client_connect(const char *directory, const char *name, int type, int *ret_s
 static int connect_control(const char *directory, int *ret_socket)
 {
     const int error = client_connect(directory, "control", SOCK_STREAM, ret_socket);
-    if (error || !tunnel_find(directory, &(struct tunnel_host){0}))
+    if (error || !tunnel_find(directory, &(struct tunnel_host){.name = ""}))
         return error;
     uint8_t far_error = ENOTCONN; // see multiplexer.h
     while (read(*ret_socket, &far_error, 1) < 0 && errno == EINTR)
@@ -127,7 +128,7 @@ static int open_at(const char *directory, struct client *ret_client)
 {
     *ret_client = (struct client){.socket = -1,
                                   .directory = base_copy_text(directory),
-                                  .is_elsewhere = tunnel_find(directory, &(struct tunnel_host){0})};
+                                  .is_elsewhere = tunnel_find(directory, &(struct tunnel_host){.name = ""})};
     return connect_control(directory, &ret_client->socket);
 }
 

@@ -10,6 +10,7 @@
 #include "node/cli/client/ssh_tunnel.h"
 #include "node/cli/output/print.h"
 #include "proto/base/name_validation.h"
+#include "proto/base/text.h"
 
 static const char *home(void)
 {

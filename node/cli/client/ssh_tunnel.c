@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -17,6 +18,7 @@
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "proto/base/text.h"
 
 // The host's first line is GREETING PROTOCOL VERSION FLEET NODE-KEY NODE OWNER USER. Later versions may add
 // words.
@@ -51,7 +53,7 @@ static const char *path_of(const char *url)
 bool tunnel_url_is_valid(const char *url)
 {
     const char *host = text_after(url, TUNNEL_SCHEME);
-    return host && !strchr("-/", host[0]) && strlen(host) < sizeof(struct tunnel_host){0}.name &&
+    return host && !strchr("-/", host[0]) && strlen(host) < TUNNEL_HOST_SIZE &&
            !host[strspn(host, WORD "@:[]/+")];
 }
 

@@ -12,10 +12,12 @@
 #define TUNNEL_SCHEME   "ssh://"
 #define TUNNEL_ARGUMENT "--ssh-tunnel"
 
+enum { TUNNEL_HOST_SIZE = 256 };
+
 struct tunnel_host {
-    char name[256];        // as in the URL
-    char owner[NAME_SIZE]; // of the node's directory
-    char user[NAME_SIZE];  // location_user() there, or "-"
+    char name[TUNNEL_HOST_SIZE]; // as in the URL
+    char owner[NAME_SIZE];       // of the node's directory
+    char user[NAME_SIZE];        // location_user() there, or "-"
 };
 
 bool tunnel_url_is_valid(const char *url);

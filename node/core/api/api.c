@@ -30,6 +30,11 @@ enum {
 
 typedef void api_continue(struct api *api, struct answer *answer);
 
+static void start_audit(struct api *api, uint64_t client, const struct control_request *request)
+{
+    audit_log_on_request(&api->ledger->audit, client, request);
+}
+
 static void start_content(struct api *api, uint64_t client, const struct control_request *request)
 {
     content_clients_on_request(&api->ledger->contents, client, request);
@@ -65,6 +70,7 @@ static const struct {
     [CONTROL_METRICS] = {api_metrics, NULL},
     [CONTROL_DATA] = {api_data, api_data_done},
     [CONTROL_CONTENT] = {start_content, NULL},
+    [CONTROL_AUDIT] = {start_audit, NULL},
     [CONTROL_BACKUP] = {api_backup, NULL},
     [CONTROL_PREFLIGHT] = {api_preflight, NULL},
     [CONTROL_WATCH] = {api_watch, NULL},

@@ -142,6 +142,7 @@ static void apply_directory(struct core *core)
     gossip_set_admitted(core->fleet.gossip, core->net.peers.count - attached_count + 1,
                         fleet_is_worker(&core->fleet, &core->self.id) ? 0 : attached_count);
     gossip_update_roles(core->fleet.gossip);
+    audit_log_follow_role(&core->ledger.audit);
     withdrawals_follow_directory(&core->ingest);
     expulsion_update(core);
 }

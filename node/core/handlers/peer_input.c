@@ -196,6 +196,10 @@ static bool route_query(struct core *core, const struct node_id *from, uint8_t t
         return chunk_server_on_want(&core->ledger.contents, from, body);
     case MESSAGE_CHUNK:
         return chunk_lookup_on_reply(&core->ledger.contents, from, body);
+    case MESSAGE_AUDIT_WANT:
+        return audit_log_on_want(&core->ledger.audit, from, body);
+    case MESSAGE_AUDIT:
+        return audit_log_on_entries(&core->ledger.audit, from, body);
     case MESSAGE_CHUNK_MAP:
         return swarm_on_map(&core->ledger.contents, from, body);
     case MESSAGE_QUERY_COUNTS:

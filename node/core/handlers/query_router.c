@@ -45,6 +45,9 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
     case QUERY_CONTENT:
         content_state_on_row(&core->ledger.contents, query, &row->is.list);
         return;
+    case QUERY_AUDIT:
+        audit_log_on_row(&core->ledger.audit, query, row->is.list);
+        return;
     case QUERY_BACKLOG:
         backlog_on_row(&core->schedule.backlogs, query, row->is.list);
         return;
@@ -106,6 +109,9 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         return;
     case QUERY_CONTENT:
         content_state_on_row(&core->ledger.contents, query, NULL);
+        return;
+    case QUERY_AUDIT:
+        audit_log_on_rows_done(&core->ledger.audit, query, failed);
         return;
     case QUERY_BACKLOG:
         backlog_on_rows_done(&core->schedule.backlogs, query, failed);

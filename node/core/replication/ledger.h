@@ -16,6 +16,7 @@
 
 #include "node/core/content/content.h"
 #include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/audit_log.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/replication/provisional_results.h"
@@ -33,6 +34,7 @@ struct ledger {
     struct catch_up catch_up;
     struct provisional provisional;
     struct retention retention;
+    struct audit_log audit;
     struct contents contents;
 };
 

@@ -27,6 +27,7 @@ enum query_owner {
     QUERY_CONTENT,
     QUERY_BACKLOG,
     QUERY_DELIVERIES,
+    QUERY_AUDIT,
 };
 
 // Returns a new id for a disk query of the module `owner`. The id is unique within this process and is never

@@ -52,6 +52,8 @@ static uint64_t reply_delay_ms(const struct link *link, enum message_type type)
     case MESSAGE_REPLY:
     case MESSAGE_CHUNK:
     case MESSAGE_CHUNK_MAP:
+    case MESSAGE_AUDIT:
+    case MESSAGE_AUDIT_WANT:
     case MESSAGE_PROVISIONAL:
     case MESSAGE_LIVE_RUN:
     case MESSAGE_INBOX:

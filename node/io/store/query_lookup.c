@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/store/audit_table.h"
 #include "node/io/store/backlog_table.h"
 #include "node/io/store/chunk_table.h"
 #include "node/io/store/content_table.h"
@@ -635,6 +636,11 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         return chunk_table_read(set, query);
     case EFFECT_QUERY_CONTENT:
         return content_table_read(set, query);
+    case EFFECT_QUERY_AUDIT:
+    case EFFECT_QUERY_AUDIT_GAPS:
+    case EFFECT_QUERY_AUDIT_KEYS:
+    case EFFECT_QUERY_AUDIT_MISSING:
+        return audit_table_read(set, query);
     case EFFECT_QUERY_FILES:
         return content_table_list(set, query);
     case EFFECT_QUERY_BACKLOG:

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "node/io/store/audit_table.h"
 #include "node/io/store/backlog_table.h"
 #include "node/io/store/chunk_table.h"
 #include "node/io/store/content_table.h"
@@ -439,6 +440,9 @@ static int forget_job(struct database *database, const char *job)
 
 int writer_perform(struct database *database, const struct effect_write *write)
 {
+    const int outcome = audit_table_on_write(database, write);
+    if (outcome)
+        return outcome;
     switch (write->kind) {
     case EFFECT_WRITE_RECORD:
         return add_record(database, write);
@@ -476,8 +480,10 @@ int writer_perform(struct database *database, const struct effect_write *write)
         return content_table_pin(database, write);
     case EFFECT_WRITE_TOMBSTONE:
         return tombstone_table_write(database, write->value);
-    case EFFECT_WRITE_RETAIN:
-        return 0; // old history is deleted in small steps by commit_batches.c, not here
+    case EFFECT_WRITE_AUDIT:
+    case EFFECT_WRITE_AUDIT_EXPIRE:
+    case EFFECT_WRITE_RETAIN: // old history is deleted in small steps by commit_batches.c, not here
+        return 0;
     }
     assert(false && "unknown write kind");
     return 0;

@@ -102,6 +102,8 @@ static int copy_table(struct salvage *salvage, const char *name, const char *val
 {
     // These rows are derived from the ledger, and salvage_verify makes the missing ones again.
     const bool is_derived = strcmp(name, "item") == 0 || strcmp(name, "segment") == 0;
+    if (strcmp(name, "audit_share") == 0) // a trigger counts what is copied
+        return 0;
     if (salvage->skips_history &&
         (is_derived || strcmp(name, "ledger") == 0 || strcmp(name, "event_log") == 0))
         return 0;

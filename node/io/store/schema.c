@@ -166,6 +166,18 @@ static const char *const STEPS[] = {
      " (new.account, new.cost, iif(new.need, new.cost, 0)) ON CONFLICT (account)"
      " DO UPDATE SET held = held + excluded.held, needed = needed + excluded.needed;"
      " DELETE FROM content_share WHERE account IN (old.account, new.account) AND held = 0; END;"),
+    // The audit log (audit_table.h). An entry costs about 200 bytes more than its record.
+    ("CREATE TABLE audit (row INTEGER PRIMARY KEY, key BLOB UNIQUE, subject TEXT, share BLOB, role INTEGER, "
+     "envelope BLOB);"
+     "CREATE INDEX audit_subject ON audit (subject, key);"
+     "CREATE INDEX audit_oldest ON audit (share, key);"
+     "CREATE TABLE audit_share (share BLOB PRIMARY KEY, size INTEGER) WITHOUT ROWID;"
+     "CREATE TABLE audit_gap (share BLOB PRIMARY KEY, key BLOB) WITHOUT ROWID;"
+     "CREATE TRIGGER audit_added AFTER INSERT ON audit BEGIN"
+     " INSERT INTO audit_share VALUES (new.share, length(new.envelope) + 200)"
+     " ON CONFLICT (share) DO UPDATE SET size = size + excluded.size; END;"
+     "CREATE TRIGGER audit_gone AFTER DELETE ON audit BEGIN"
+     " UPDATE audit_share SET size = size - length(old.envelope) - 200 WHERE share = old.share; END;"),
 };
 
 size_t schema_version(void)

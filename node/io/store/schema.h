@@ -21,6 +21,7 @@
 //     settled     the ranges of deliveries that have left that table
 //     delivery_id the ids by which senders name their recent requests
 //     hold        how much of a job's history its waiting retries need
+//     audit       copies of the operators' records, for `katydid history`
 //     meta        small key-value pairs
 //     state       one row: what the redo log needs, deletions for lack of space, and the last repair
 #ifndef NODE_IO_STORE_SCHEMA_H

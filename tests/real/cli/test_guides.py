@@ -12,8 +12,9 @@ from guide import blocks_of, follow, read
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "batches", "fleets", "alerts", "migrating", "troubleshooting", "security",
           "secrets", "streams", "webhooks", "files")
-# real.ci, real.http, real.workers, real.snakemake, real.upgrade, real.at_most_once and real.voter_loss run the commands of these.
-COVERED_ELSEWHERE = ("recipes", "ci", "http-api", "workers", "at-most-once", "snakemake", "upgrades")
+# real.audit_log, real.ssh, real.ci, real.http, real.workers, real.snakemake, real.upgrade, real.at_most_once and real.voter_loss run the commands of these.
+COVERED_ELSEWHERE = ("recipes", "ci", "http-api", "workers", "at-most-once", "snakemake", "upgrades",
+                     "history", "remote")
 
 
 def documents():

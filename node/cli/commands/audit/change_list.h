@@ -1,0 +1,33 @@
+// change_list.h - reads the audit log (ledger/audit_entry.h) from the agent, and verifies its signatures.
+//
+// Functions that return int return a command_status and print errors to stderr.
+#ifndef NODE_CLI_COMMANDS_AUDIT_CHANGE_LIST_H
+#define NODE_CLI_COMMANDS_AUDIT_CHANGE_LIST_H
+
+#include "node/cli/client/session.h"
+#include "node/ledger/audit_entry.h"
+
+struct change {
+    struct audit_entry entry;
+    struct record_id id;
+};
+
+struct change_list { // set the first two members, and zero the rest
+    struct session *session;
+    const char *subject;   // a job, or "" for everything
+    struct change **items; // newest first
+    size_t count, capacity;
+    struct audit_key cursor; // the agent has sent all from this one on; zero at first
+    bool is_complete;
+    struct buffer gaps; // of struct audit_gap
+    struct arena arena;
+};
+
+void change_list_deinit(struct change_list *list);
+int change_list_refresh(struct change_list *list)
+    WARN_UNUSED; // has the agent ask other peers; call first, if at all
+// Gets the change at `index`, or NULL past the last. It lives as long as the list.
+int change_list_get(struct change_list *list, size_t index, const struct change **ret_change) WARN_UNUSED;
+const char *change_signer_name(const struct trust *trust, const struct node_id *signer);
+
+#endif

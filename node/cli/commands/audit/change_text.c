@@ -1,0 +1,295 @@
+#include "node/cli/commands/audit/change_text.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/client/verified_nodes.h"
+#include "node/cli/files/destination.h"
+#include "node/cli/jobfile/diff.h"
+#include "node/cli/jobfile/job_yaml_export.h"
+#include "node/cli/jobfile/zone_file.h"
+#include "node/cli/output/arena_text.h"
+#include "node/cli/output/local_time.h"
+#include "node/os/clock.h"
+#include "proto/record/secret_record.h"
+
+// The records in this file have been decoded before, by audit_entry_read().
+#define DECODE(kind, change, name)                                                                           \
+    CLEANUP(arena_deinit) struct arena name##_arena = {0};                                                   \
+    struct kind name = {0};                                                                                  \
+    (void)!kind##_decode((change)->entry.envelope.body, &name##_arena, &(name))
+// Adds words to the detail.
+#define SAY(out, ...)                                                                                        \
+    (buffer_add(&(out)->detail, " ", (out)->detail.size > 0), buffer_add_format(&(out)->detail, __VA_ARGS__))
+
+void change_text_deinit(struct change_text *text)
+{
+    buffer_deinit(&text->detail);
+    free(text->diff);
+}
+
+static struct print_text time_of(int64_t at_ms)
+{
+    return local_time_short(zone_file_local().zone, at_ms, clock_wall_ms());
+}
+
+static void say_words(struct change_text *out, const char *lead, const char *const *words, size_t count)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    for (size_t i = 0; i < count; i++)
+        SAY(out, "%s%s", i ? "" : lead, arena_text_quote(&arena, words[i]));
+}
+
+static void say_labels(struct change_text *out, const char *lead, const struct labels *labels)
+{
+    for (size_t i = 0; i < labels->count; i++)
+        SAY(out, "%s%s=%s", i ? "" : lead, labels->items[i].key, labels->items[i].value);
+}
+
+static void say_nodes(struct change_text *out, struct session *session, const struct node_id *nodes,
+                      size_t count)
+{
+    if (count && !session->directory.peers.count)
+        (void)!nodes_load(session);
+    for (size_t i = 0; i < count; i++) {
+        const struct directory_node *node = directory_find(&session->directory, &nodes[i]);
+        SAY(out, "%s%s", i ? "" : "on ", node ? node->name : print_hex(&nodes[i], 4).text);
+    }
+}
+
+// --- jobs ---
+
+static void say_command(struct change_text *out, const struct definition *job)
+{
+    const bool is_copy = job->argument_count > 2 && strcmp(job->argv[1], DESTINATION_ARGUMENT) == 0;
+    if (job->batch.count)
+        SAY(out, "%s", print_count(job->batch.total_count, "task").text);
+    if (job->node[0])
+        SAY(out, "on %s", job->node);
+    say_labels(out, "where ", &job->where);
+    say_words(out, "on ", job->selectors, job->selector_count);
+    say_words(out, "not on ", job->not_nodes, job->not_node_count);
+    say_words(out, "sending ", job->files.sources, job->files.source_count);
+    say_words(out, "collecting ", job->files.collect, job->files.collect_count);
+    SAY(out, "as %s:", job->user);
+    if (job->shell || job->script)
+        SAY(out, "%s", job->shell ? job->shell : "(a script)");
+    // A signer can name any program, so the words are shown even for the built-in steps.
+    say_words(out, "", job->argv, job->argument_count);
+    if (job->standard_input)
+        SAY(out, "< (input)");
+    out->action = job->is_upgrade ? "upgrade" : job->batch.count ? "submit" : is_copy ? "cp" : "exec";
+}
+
+// Finds the version that `job` was edited from, and prints it to `out`. Leaves that empty if it is gone.
+static int print_base(struct change_list *list, const struct change *change, const struct definition *job,
+                      struct buffer *out)
+{
+    CLEANUP(change_list_deinit)
+    struct change_list own = {list->session, .subject = change->entry.subject, .cursor = change->entry.key};
+    const struct change *base = NULL;
+    for (size_t i = 0; !base || !hash_equal(&base->id.hash, &job->edited_from); i++) {
+        if (i < list->count)
+            base = list->items[i];
+        else
+            RETURN_IF_ERROR(change_list_get(&own, i - list->count, &base));
+        if (!base)
+            return COMMAND_DONE;
+    }
+    if (base->entry.envelope.kind == ENVELOPE_DEFINITION) {
+        DECODE(definition, base, before);
+        job_yaml_print_brief(&before, name_short_job(change->entry.subject), out);
+    }
+    return COMMAND_DONE;
+}
+
+// Says the first lines that the diff adds, or else those that it removes.
+static void say_diff(struct change_text *out)
+{
+    enum { LINE_COUNT = 3 };
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    const bool adds = out->diff[0] == '+' || strstr(out->diff, "\n+");
+    size_t count = 0;
+    for (const char *rest = out->diff; *rest;) {
+        const char *line = arena_text_next_line(&arena, &rest);
+        if ((!adds || line[0] == '+') && ++count <= LINE_COUNT)
+            buffer_add_format(&out->detail, "%s%s",
+                              count > 1 ? "; "
+                              : adds    ? ""
+                                        : "without ",
+                              line + 1 + strspn(line + 1, " "));
+    }
+    if (count > LINE_COUNT)
+        SAY(out, "and %s", print_count(count - LINE_COUNT, "more line").text);
+    if (!count)
+        SAY(out, "signed again, or its webhook changed");
+}
+
+static int describe_definition(struct change_list *list, const struct change *change, struct change_text *out)
+{
+    CLEANUP(buffer_deinit) struct buffer before = {0}, after = {0};
+    DECODE(definition, change, job);
+    if (job.version > 1)
+        RETURN_IF_ERROR(print_base(list, change, &job, &before));
+    if (!job.batch.count)
+        job_yaml_print_brief(&job, out->subject, &after);
+    FILE *file = open_memstream(&out->diff, &out->diff_size);
+    if (!file)
+        abort();
+    diff_print(buffer_view(&before), buffer_view(&after), file);
+    fclose(file);
+    if (before.size)
+        say_diff(out);
+    else
+        say_command(out, &job);
+    out->submission = job.batch.submission + job.batch.round;
+    if (change->entry.role == AUDIT_VERSION || job.version > 1) {
+        out->action = job.version > 1 ? "edit" : "add";
+        out->version = job.version;
+    }
+    return COMMAND_DONE;
+}
+
+static void say_tasks(struct change_text *out, const struct task_change *tasks)
+{
+    static const char *const ACTIONS[] = {NULL, "pause", "resume", "cancel", "priority"};
+    if (!tasks->kind || tasks->kind >= COUNT_OF(ACTIONS))
+        return;
+    out->action = ACTIONS[tasks->kind];
+    SAY(out, "%s", print_count(tasks->last - tasks->first + 1, "task").text);
+}
+
+static void describe_pause(const struct change *change, struct change_text *out)
+{
+    DECODE(pause, change, pause);
+    out->action = pause.lift_count ? "resume" : "pause";
+    if (pause.until_ms)
+        SAY(out, "until %s", time_of(pause.until_ms).text);
+    if (pause.note)
+        SAY(out, "%s", pause.note);
+    say_tasks(out, &pause.tasks);
+}
+
+static void describe_request(struct session *session, const struct change *change, struct change_text *out)
+{
+    DECODE(run_request, change, request);
+    out->action = request.action == RUN_REQUEST_CANCEL ? "cancel"
+                  : request.action == RUN_REQUEST_EMIT ? "emit"
+                  : ledger_root_is_zero(&request.root) ? "run"
+                                                       : "retry";
+    if (request.until_ms)
+        SAY(out, "from %s until %s", time_of(request.from_ms).text, time_of(request.until_ms).text);
+    say_nodes(out, session, request.targets, request.target_count);
+    if (request.user[0])
+        SAY(out, "as %s", request.user);
+    say_words(out, "with ", request.variables, request.variable_count);
+    say_words(out, "-- ", request.arguments, request.argument_count);
+    say_tasks(out, &request.tasks);
+}
+
+static void set_subject(struct change_text *out, const char *namespace_name, const char *name)
+{
+    char full[NAME_JOB_SIZE];
+    name_join_job(namespace_name, name, full);
+    snprintf(out->subject, sizeof out->subject, "%s", name_short_job(full));
+}
+
+static void describe_removal(const struct change *change, struct change_text *out)
+{
+    DECODE(removal, change, removal);
+    out->action = removal.is_secret ? "secret rm" : "rm";
+    if (removal.is_secret)
+        set_subject(out, removal.namespace_name, removal.name);
+}
+
+// --- the fleet ---
+
+static void describe_secret(const struct change *change, struct change_text *out)
+{
+    DECODE(secret, change, secret);
+    out->action = secret.value_stamp ? "secret sync" : "secret set";
+    out->version = secret.version;
+    set_subject(out, secret.namespace_name, secret.name);
+    say_words(out, "for ", secret.selection.nodes, secret.selection.node_count);
+    say_labels(out, "where ", &secret.selection.where);
+}
+
+static void describe_node(const struct change *change, struct change_text *out)
+{
+    DECODE(node_record, change, node);
+    out->action = node.is_expelled ? "expel" : "node";
+    SAY(out, "%s %s", node.is_worker ? "worker" : "peer", node.labels.count ? "with" : "without labels");
+    say_labels(out, "", &node.labels);
+}
+
+static void describe_invite(const struct change *change, struct change_text *out)
+{
+    DECODE(invite, change, invite);
+    out->action = invite.uses ? "invite" : "invite revoke";
+    snprintf(out->subject, sizeof out->subject, "%s", invite.name_pattern);
+    if (invite.uses)
+        SAY(out, "%s until %s", print_count(invite.uses, invite.is_worker ? "worker" : "peer").text,
+            time_of(invite.expires_ms).text);
+    say_labels(out, "with ", &invite.labels);
+}
+
+int change_text_of(struct change_list *list, const struct change *change, struct change_text *out)
+{
+    snprintf(out->subject, sizeof out->subject, "%s", name_short_job(change->entry.subject));
+    switch (change->entry.envelope.kind) {
+    case ENVELOPE_DEFINITION:
+        return describe_definition(list, change, out);
+    case ENVELOPE_PAUSE:
+        describe_pause(change, out);
+        break;
+    case ENVELOPE_RUN_REQUEST:
+        describe_request(list->session, change, out);
+        break;
+    case ENVELOPE_DELETE:
+        describe_removal(change, out);
+        break;
+    case ENVELOPE_SECRET:
+        describe_secret(change, out);
+        break;
+    case ENVELOPE_NODE:
+        describe_node(change, out);
+        break;
+    default:
+        describe_invite(change, out);
+    }
+    return COMMAND_DONE;
+}
+
+void change_text_of_authority(struct session *session, const struct authority_entry *entry,
+                              struct change_text *out)
+{
+    const struct scope *scope = &entry->operator_.scope;
+    const struct node_id revoked = node_id_of(&entry->revoke.key);
+    const struct authority_log_operator *holder = authority_log_find_operator(&session->trust.log, &revoked);
+    switch (entry->change) {
+    case AUTHORITY_OPERATOR:
+        out->action = "key grant";
+        snprintf(out->subject, sizeof out->subject, "%s", entry->operator_.name);
+        say_words(out, "may ", scope->actions, scope->action_count);
+        say_words(out, "in ", scope->namespaces, scope->namespace_count);
+        say_words(out, "as ", scope->users, scope->user_count);
+        say_labels(out, "where ", &scope->labels);
+        if (entry->operator_.not_after_ms)
+            SAY(out, "until %s", time_of(entry->operator_.not_after_ms).text);
+        break;
+    case AUTHORITY_REVOKE:
+        out->action = "key revoke";
+        snprintf(out->subject, sizeof out->subject, "%s",
+                 holder ? holder->name : print_hex(&revoked, 4).text);
+        break;
+    case AUTHORITY_VOTERS:
+        out->action = "voters";
+        say_nodes(out, session, entry->voters.nodes, entry->voters.node_count);
+        break;
+    case AUTHORITY_SETTING:
+        out->action = "setting";
+        snprintf(out->subject, sizeof out->subject, "%s", entry->setting.key);
+        SAY(out, "%s", entry->setting.value);
+    }
+}

@@ -1,0 +1,186 @@
+// the `history` command: lists who has changed what, from the audit log and the authority log.
+#include <string.h>
+
+#include "node/cli/commands/audit/change_text.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/zone_file.h"
+#include "node/cli/options/option.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/table_grid.h"
+#include "node/os/clock.h"
+
+enum { LIMIT_DEFAULT = 50 };
+
+struct listing {
+    struct change_list list;
+    const char *by; // or NULL
+    uint32_t limit;
+    int64_t since_ms;
+    size_t authority_count; // entries of the authority log that are yet to be listed
+    uint64_t submission;    // of the last row
+    bool has_more;
+    json_t *rows;
+    struct grid grid;
+    bool prints_diffs;
+};
+
+static void listing_deinit(struct listing *listing)
+{
+    change_list_deinit(&listing->list);
+    json_decref(listing->rows);
+    grid_deinit(&listing->grid);
+}
+
+static struct print_text time_of(int64_t at_ms)
+{
+    return local_time_exact(zone_file_local().zone, at_ms, clock_wall_ms());
+}
+
+static bool is_wanted(struct listing *listing, const struct node_id *signer)
+{
+    if (listing->by && strcmp(listing->by, change_signer_name(&listing->list.session->trust, signer)) != 0)
+        return false;
+    listing->has_more = json_array_size(listing->rows) == listing->limit;
+    return !listing->has_more;
+}
+
+static void add_row(struct listing *listing, const struct change *change, struct change_text *text)
+{
+    const struct node_id *signer = &change->entry.envelope.signer;
+    const char *name = change_signer_name(&listing->list.session->trust, signer);
+    const int64_t at_ms = stamp_wall_ms(change->entry.stamp);
+    const bool is_signed = change->entry.class != AUDIT_REDACTED;
+    json_t *detail = document_bytes(buffer_view(&text->detail));
+    json_array_append_new(
+        listing->rows,
+        json_pack("{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:o, s:o}", "at", document_time(at_ms), "by",
+                  name, "key", document_hex(signer, sizeof *signer), "action", text->action, "subject",
+                  text->subject, "version", text->version ? document_number(text->version) : json_null(),
+                  "record", is_signed ? document_hex(&change->id, HASH_SIZE) : json_null(), "verified",
+                  is_signed, "detail", detail, "diff", document_text_or_null(text->diff)));
+    const struct print_text version = text->version ? print_format("%llu", (unsigned long long)text->version)
+                                                    : print_format("-"),
+                            when = time_of(at_ms);
+    const char *const cells[] = {when.text,     name,         text->action,
+                                 text->subject, version.text, json_string_value(detail)};
+    for (size_t i = 0; i < COUNT_OF(cells); i++)
+        grid_add(&listing->grid, cells[i]);
+    if (!listing->prints_diffs)
+        return;
+    const bool is_version = text->version && text->diff;
+    print_line(
+        "%s  %s  %s %s  %s", when.text, name, text->action, text->subject,
+        is_version
+            ? print_format("version %.20s, record %.8s", version.text, print_hex(&change->id, 4).text).text
+            : json_string_value(detail));
+    printf("%s\n", text->diff ? text->diff : "");
+}
+
+// Lists the entries of the authority log from `since_ms` on. One without a time comes as early as its order
+// allows.
+static void list_authority(struct listing *listing, int64_t since_ms)
+{
+    struct session *session = listing->list.session;
+    for (; listing->authority_count && !listing->has_more; listing->authority_count--) {
+        CLEANUP(change_text_deinit) struct change_text text = {0};
+        const struct authority_log_entry *item = session->trust.log.chain[listing->authority_count - 1];
+        struct change change = {.id = item->id,
+                                .entry.stamp = MAX_OF(stamp_of_wall_ms(item->entry.operator_.granted_ms),
+                                                      item->entry.revoke.stamp)};
+        const struct authority_log_entry *dated = item;
+        while (dated->previous && !dated->entry.operator_.granted_ms && !dated->entry.revoke.stamp)
+            dated = dated->previous;
+        if (MAX_OF(dated->entry.operator_.granted_ms, stamp_wall_ms(dated->entry.revoke.stamp)) < since_ms)
+            return;
+        if (item->entry.revoke.more || envelope_parse(buffer_view(&item->envelope), &change.entry.envelope) ||
+            !is_wanted(listing, &change.entry.envelope.signer))
+            continue;
+        change_text_of_authority(session, &item->entry, &text);
+        add_row(listing, &change, &text);
+    }
+}
+
+static int list_changes(struct listing *listing)
+{
+    for (size_t i = 0; !listing->has_more; i++) {
+        CLEANUP(change_text_deinit) struct change_text text = {0};
+        const struct change *change;
+        RETURN_IF_ERROR(change_list_get(&listing->list, i, &change));
+        const int64_t at_ms = change ? stamp_wall_ms(change->entry.stamp) : 0;
+        list_authority(listing, MAX_OF(at_ms, listing->since_ms));
+        if (!change || at_ms < listing->since_ms)
+            break;
+        if (!is_wanted(listing, &change->entry.envelope.signer))
+            continue;
+        RETURN_IF_ERROR(change_text_of(&listing->list, change, &text));
+        // The records of a batch share a row, unless they differ.
+        const uint64_t submission =
+            text.submission ^ short_hash(change->entry.envelope.signer.b, buffer_view(&text.detail));
+        if (!text.submission || submission != listing->submission)
+            add_row(listing, change, &text);
+        listing->submission = submission;
+    }
+    return COMMAND_DONE;
+}
+
+static json_t *report_gaps(const struct listing *listing)
+{
+    static const char *const CLASSES[AUDIT_CLASS_COUNT] = {"changes", "commands", "runs and batches",
+                                                           "secrets and commands with input"};
+    json_t *gaps = json_array();
+    for (struct reader list = reader_of(buffer_view(&listing->list.gaps)); list.rest.size;) {
+        struct audit_gap gap;
+        reader_copy(&list, &gap, sizeof gap);
+        const int64_t until_ms = stamp_wall_ms(audit_key_stamp(&gap.last));
+        const char *name = change_signer_name(&listing->list.session->trust, &gap.signer),
+                   *what = CLASSES[gap.class % AUDIT_CLASS_COUNT];
+        if (until_ms < listing->since_ms)
+            continue;
+        json_array_append_new(
+            gaps, json_pack("{s:s, s:s, s:o}", "by", name, "what", what, "until", document_time(until_ms)));
+        print_notice(
+            "this node had no space to keep the %s of %s up to %s; a peer with a larger disk may have them",
+            what, name, time_of(until_ms).text);
+    }
+    return gaps;
+}
+
+int commands_history(const struct command_line *line)
+{
+    static const char *const HEADINGS[] = {"WHEN", "WHO", "ACTION", "~OF", ">VERSION", "DETAIL"};
+    const struct typed_time_context context = {zone_file_local().zone, clock_wall_ms(), TYPED_TIME_PAST};
+    const bool is_json = command_line_has(line, "json");
+    char job[NAME_JOB_SIZE] = "";
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(listing_deinit)
+    struct listing listing = {.list = {&session, .subject = job},
+                              .by = command_line_find(line, "by"),
+                              .limit = command_line_has(line, "since") ? UINT32_MAX : LIMIT_DEFAULT,
+                              .rows = json_array(),
+                              .prints_diffs = command_line_has(line, "diff") && !is_json};
+    grid_init(&listing.grid, HEADINGS, COUNT_OF(HEADINGS));
+    if (line->argument_count)
+        RETURN_IF_ERROR(job_view_name(line->arguments[0], job));
+    RETURN_IF_ERROR(option_count(line, "limit", INT32_MAX, &listing.limit));
+    RETURN_IF_ERROR(option_time(line, "since", &context, &listing.since_ms));
+    RETURN_IF_ERROR(session_open(line, &session));
+    listing.authority_count = job[0] ? 0 : session.trust.log.chain_count;
+    RETURN_IF_ERROR(change_list_refresh(&listing.list));
+    RETURN_IF_ERROR(list_changes(&listing));
+    json_auto_t *gaps = report_gaps(&listing);
+    if (job[0] && !listing.list.count)
+        return print_status(COMMAND_NOT_FOUND,
+                            "the history has no job %s; `katydid history` lists all changes",
+                            name_short_job(job));
+    if (is_json)
+        document_print(
+            json_pack("{s:O, s:b, s:O}", "changes", listing.rows, "more", listing.has_more, "gaps", gaps));
+    else if (!json_array_size(listing.rows))
+        print_line("no changes match");
+    else if (!listing.prints_diffs)
+        grid_print(&listing.grid, stdout);
+    if (listing.has_more && !is_json)
+        print_notice("there are older changes; see them with --since or --limit");
+    return COMMAND_DONE;
+}

@@ -1,0 +1,260 @@
+#include "node/core/replication/audit_log.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/core/clock/clock_trust.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/links.h"
+#include "node/core/transport/net.h"
+
+enum {
+    FIRST_ROUND_MS = 30 * 1000, // on a new peer
+    RESTART_ROUND_MS = 10 * 60 * 1000,
+    ROUND_MS = 6 * 3600 * 1000,
+    REPLY_MS = 20 * 1000,
+    CLIENT_MS = 3000, // a client waits this long for the round
+    CLIENT_PULL_COUNT = 3,
+    PAGE_COUNT_MAX = 4096, // more than the largest log needs
+    NODE_QUERY_COUNT_MAX = 4,
+};
+
+struct audit_query {
+    uint64_t id;
+    enum effect_query_kind kind;
+    uint64_t client;
+    struct node_id node;
+};
+
+void audit_log_deinit(struct audit_log *log)
+{
+    free(log->queries);
+    free(log->clients);
+}
+
+static void start_query(struct audit_log *log, struct audit_query asker, struct effect_query query)
+{
+    asker.id = query.query = query_id_new(log->net->self, QUERY_AUDIT);
+    asker.kind = query.kind;
+    *APPEND(log->queries, log->query_count, log->query_capacity) = asker;
+    outbox_query(&log->net->self->outbox, &query);
+}
+
+static void reply_record(struct audit_log *log, uint64_t client, struct bytes record)
+{
+    outbox_reply(&log->net->self->outbox, client,
+                 &(struct control_reply){.kind = CONTROL_REPLY_RECORD, .text = "", .is.record = record});
+}
+
+static void reply_last(struct audit_log *log, uint64_t client, uint32_t exit_status, const char *text)
+{
+    outbox_reply(&log->net->self->outbox, client,
+                 &(struct control_reply){
+                     .kind = CONTROL_REPLY_END, .last = true, .exit_status = exit_status, .text = text});
+}
+
+static void release_clients(void *context, struct timeout *timer)
+{
+    struct audit_log *log = context;
+    timer_stop(&log->net->self->timers, timer);
+    while (log->client_count)
+        start_query(log, (struct audit_query){.client = log->clients[--log->client_count]},
+                    (struct effect_query){.kind = EFFECT_QUERY_AUDIT_GAPS});
+}
+
+// --- pulling ---
+
+static timer_callback on_timer;
+
+static void plan(struct audit_log *log, uint64_t delay_ms)
+{
+    struct self *self = log->net->self;
+    timer_stop(&self->timers, &log->timer);
+    timer_start_lazy(&self->timers, &log->timer, self->now_ms + delay_ms, on_timer, log);
+}
+
+static void ask(struct audit_log *log)
+{
+    plan(log, REPLY_MS);
+    start_query(log, (struct audit_query){.node = log->partner},
+                (struct effect_query){.kind = EFFECT_QUERY_AUDIT_KEYS,
+                                      .ids = bytes_of(&log->cursor, sizeof log->cursor),
+                                      .until_ms = log->net->self->wall_ms});
+}
+
+// Moves on to the next online peer in the ring of ids. Metered links are used only for a client.
+static bool choose_partner(struct audit_log *log)
+{
+    const struct self *self = log->net->self;
+    const struct fleet *fleet = log->net->fleet;
+    const struct directory_node *node = directory_find(&self->directory, &log->partner);
+    for (size_t i = 0; i <= self->directory.peers.count; i++) {
+        node = directory_next_peer(&self->directory, node);
+        if (!node || node->is_worker || node_id_equal(&node->id, &self->id) ||
+            fleet_is_offline(fleet, &node->id))
+            continue;
+        const struct features *features = fleet_features(fleet, &node->id);
+        const bool is_metered =
+            self->profile == PROFILE_METERED || fleet_profile(fleet, &node->id) == PROFILE_METERED;
+        if (features && features_has(features, FEATURES_AUDIT) && (log->client_count || !is_metered)) {
+            log->partner = node->id;
+            return true;
+        }
+    }
+    return false;
+}
+
+// Starts the first of `count` pulls, or ends the round. Expiry comes last, because a pull may bring expired
+// entries back.
+static void pull(struct audit_log *log, size_t count)
+{
+    struct self *self = log->net->self;
+    log->has_failed &= log->pull_count > 0;
+    log->pull_count = count && log->is_kept && choose_partner(log) ? count : 0;
+    log->cursor = audit_key_at(0);
+    log->page_count = 0;
+    if (log->pull_count) {
+        ask(log);
+        return;
+    }
+    if (log->is_kept && clock_is_trusted(self) && self->wall_ms > AUDIT_KEEP_MS)
+        outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE,
+                                                           .can_wait = true,
+                                                           .before_ms = self->wall_ms - AUDIT_KEEP_MS});
+    release_clients(log, &log->client_timer);
+    plan(log, log->has_failed ? RESTART_ROUND_MS : ROUND_MS);
+}
+
+static void on_timer(void *context, struct timeout *timer)
+{
+    struct audit_log *log = context;
+    (void)timer;
+    log->has_failed = true; // unless this begins a round
+    pull(log, log->pull_count ? log->pull_count - 1 : 1);
+}
+
+void audit_log_follow_role(struct audit_log *log)
+{
+    struct self *self = log->net->self;
+    const bool is_peer = !fleet_is_worker(log->net->fleet, &self->id), has_changed = is_peer != log->is_kept;
+    log->is_kept = is_peer;
+    if (has_changed)
+        outbox_write_meta(&self->outbox, AUDIT_META, bytes_of("1", is_peer));
+    if (has_changed && !is_peer)
+        outbox_write_meta(&self->outbox, EFFECT_ERASE_META, bytes_of_text("1"));
+    if (is_peer && (has_changed || !timer_is_running(&log->timer))) {
+        log->partner = self->id;
+        plan(log, has_changed ? FIRST_ROUND_MS : RESTART_ROUND_MS);
+    }
+}
+
+// An entry needs no permission: what a stolen key has done belongs in the log too.
+static void add_entry(struct self *self, struct bytes record)
+{
+    CLEANUP(buffer_deinit) struct buffer scratch = {0};
+    struct audit_entry entry;
+    const struct public_key *key = audit_entry_read(record, &scratch, &entry)
+                                       ? authority_log_find_key(&self->authority, &entry.envelope.signer)
+                                       : NULL;
+    if (key && (entry.class == AUDIT_REDACTED || !envelope_verify(&entry.envelope, &self->fleet, key, NULL)))
+        outbox_write(&self->outbox,
+                     &(struct effect_write){.kind = EFFECT_WRITE_AUDIT, .envelope = entry.envelope.raw});
+    else
+        self->rejected++;
+}
+
+bool audit_log_on_entries(struct audit_log *log, const struct node_id *from, struct bytes body)
+{
+    struct audit_range range;
+    if (!audit_range_decode(body, &range))
+        return false;
+    if (!log->pull_count || !node_id_equal(from, &log->partner) ||
+        memcmp(&range.after, &log->cursor, sizeof range.after) != 0)
+        return true;
+    for (struct reader list = reader_of(range.items); list.rest.size && !list.failed;)
+        add_entry(log->net->self, reader_bytes(&list, reader_u32(&list)));
+    log->cursor = range.until;
+    if (audit_key_stamp(&range.until) == UINT64_MAX || ++log->page_count == PAGE_COUNT_MAX)
+        pull(log, log->pull_count - 1);
+    else
+        ask(log);
+    return true;
+}
+
+// --- serving ---
+
+bool audit_log_on_want(struct audit_log *log, const struct node_id *from, struct bytes body)
+{
+    size_t count = 0;
+    if (!audit_range_decode(body, &(struct audit_range){.items.size = 0}))
+        return false;
+    for (size_t i = 0; i < log->query_count; i++)
+        count += node_id_equal(&log->queries[i].node, from);
+    if (count < NODE_QUERY_COUNT_MAX)
+        start_query(log, (struct audit_query){.node = *from},
+                    (struct effect_query){.kind = EFFECT_QUERY_AUDIT_MISSING, .ids = body});
+    return true;
+}
+
+// The table's versions are there to revert to, even if the log has had no space for them.
+static void reply_versions(struct audit_log *log, uint64_t client, const char *name)
+{
+    char namespace_name[NAME_SIZE], short_name[NAME_SIZE];
+    const struct table_job *job = name_split_job(name, namespace_name, short_name)
+                                      ? table_find_job(&log->net->self->table, namespace_name, short_name)
+                                      : NULL;
+    for (const struct table_record *record = job ? job->records : NULL; record; record = record->next)
+        if (record->kind == TABLE_RECORD_DEFINITION)
+            reply_record(log, client, table_record_bytes(record));
+}
+
+void audit_log_on_request(struct audit_log *log, uint64_t client, const struct control_request *request)
+{
+    struct self *self = log->net->self;
+    if (!log->is_kept) {
+        reply_last(log, client, 1,
+                   "this node is a worker, and only peers keep the history; use one from `katydid members`");
+    } else if (request->record_count) {
+        start_query(log, (struct audit_query){.client = client},
+                    (struct effect_query){
+                        .kind = EFFECT_QUERY_AUDIT, .job = request->job, .ids = request->records[0]});
+    } else {
+        reply_versions(log, client, request->job);
+        *APPEND(log->clients, log->client_count, log->client_capacity) = client;
+        timer_start(&self->timers, &log->client_timer, self->now_ms + CLIENT_MS, release_clients, log);
+        if (!log->pull_count)
+            pull(log, MIN_OF(self->directory.peers.count - 1, (size_t)CLIENT_PULL_COUNT));
+    }
+}
+
+void audit_log_on_row(struct audit_log *log, uint64_t id, struct bytes row)
+{
+    const struct audit_query *query = FIND_BY(log->queries, log->query_count, id, &id);
+    assert(query);
+    if (query->kind == EFFECT_QUERY_AUDIT)
+        reply_record(log, query->client, row);
+    else if (query->kind == EFFECT_QUERY_AUDIT_GAPS)
+        outbox_reply(&log->net->self->outbox, query->client,
+                     &(struct control_reply){
+                         .kind = CONTROL_REPLY_LOG, .text = "", .is.log = {.stream = 1, .data = row}});
+    else
+        (void)links_send(log->net, &query->node,
+                         query->kind == EFFECT_QUERY_AUDIT_KEYS ? MESSAGE_AUDIT_WANT : MESSAGE_AUDIT, row);
+    if (query->kind == EFFECT_QUERY_AUDIT_KEYS) // the store may have skipped a gap
+        memcpy(&log->cursor, row.data, sizeof log->cursor);
+}
+
+void audit_log_on_rows_done(struct audit_log *log, uint64_t id, bool has_failed)
+{
+    struct audit_query *query = FIND_BY(log->queries, log->query_count, id, &id);
+    assert(query);
+    const bool is_behind = query->kind == EFFECT_QUERY_AUDIT_GAPS && (log->pull_count || log->has_failed);
+    if (query->client)
+        reply_last(log, query->client, has_failed,
+                   has_failed  ? "cannot read the database; see the agent's log"
+                   : is_behind ? "another peer has not sent its history yet; this may be incomplete"
+                               : "");
+    *query = log->queries[--log->query_count];
+}

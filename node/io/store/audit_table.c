@@ -1,0 +1,205 @@
+#include "node/io/store/audit_table.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "crdt/hlc_stamp.h"
+#include "node/ledger/audit_entry.h"
+
+enum { KEY_COUNT = BOUND(1024, 2), PAGE_BYTES = BOUND(48 * 1024, 512) };
+
+static int evict(struct database *database)
+{
+    static const char oldest[] = "SELECT row FROM audit WHERE share = (SELECT share FROM audit_share WHERE "
+                                 "(SELECT sum(size) FROM audit_share) > ?1 ORDER BY size DESC) ORDER BY key";
+    static const char note[] = "INSERT INTO audit_gap SELECT share, key FROM audit WHERE row = ?1 ON "
+                               "CONFLICT (share) DO UPDATE SET key = max(key, excluded.key)";
+    int outcome = 0;
+    while (!outcome && database->audit_bytes) {
+        int64_t row = 0;
+        outcome = database_number(database, oldest, SQL_VALUES(SQL_NUMBER(database->audit_bytes)), &row);
+        if (!row)
+            break;
+        outcome = database_run(database, note, SQL_VALUES(SQL_NUMBER(row)));
+        outcome =
+            outcome ? outcome
+                    : database_run(database, "DELETE FROM audit WHERE row = ?1", SQL_VALUES(SQL_NUMBER(row)));
+    }
+    return outcome;
+}
+
+static int add(struct database *database, struct bytes record)
+{
+    CLEANUP(buffer_deinit) struct buffer scratch = {0};
+    struct audit_entry entry;
+    if (!audit_entry_read(record, &scratch, &entry))
+        return 0;
+    const struct audit_gap share = {.signer = entry.envelope.signer, .class = (uint8_t)entry.class};
+    const int outcome = database_run(
+        database,
+        "INSERT OR IGNORE INTO audit SELECT NULL, ?1, ?2, ?3, ?4, ?5 FROM meta WHERE key = '" AUDIT_META "'",
+        SQL_VALUES(SQL_ID(entry.key), SQL_TEXT(entry.subject),
+                   SQL_BYTES(bytes_of(&share, offsetof(struct audit_gap, last))), SQL_NUMBER(entry.role),
+                   SQL_BYTES(entry.envelope.raw)));
+    return outcome || !sqlite3_changes(database->connection) ? outcome : evict(database);
+}
+
+// Adds records that are older than the log, up to a part of the budget that one transaction can hold.
+static int add_stored(struct database *database, const char *sql, const struct sql_value *values)
+{
+    sqlite3_stmt *rows = database_prepare(database, sql, values);
+    uint64_t size_bytes = 0;
+    int outcome = 0;
+    while (!outcome && size_bytes <= (database->audit_bytes - 1) / 16 &&
+           database_next(database, rows, &outcome)) {
+        size_bytes += database_column_bytes(rows, 0).size;
+        outcome = add(database, database_column_bytes(rows, 0));
+    }
+    sqlite3_reset(rows);
+    return outcome;
+}
+
+static int begin(struct database *database)
+{
+    const int outcome =
+        database_execute(database, "INSERT OR IGNORE INTO meta VALUES ('" AUDIT_META "', x'01')");
+    return outcome ? outcome : add_stored(database, "SELECT envelope FROM record ORDER BY row DESC", NULL);
+}
+
+static int expire(struct database *database, int64_t before_ms)
+{
+    static const char sql[] = "DELETE FROM audit WHERE row IN (SELECT row FROM audit a WHERE key < ?1 AND "
+                              "(role < 2 OR EXISTS (SELECT 1 FROM audit WHERE subject = a.subject AND key > "
+                              "a.key AND key < ?1 AND role > 0)) ORDER BY key LIMIT 1000)";
+    const struct audit_key key = audit_key_at(stamp_of_wall_ms(before_ms));
+    const int outcome = database_run(database, sql, SQL_VALUES(SQL_ID(key)));
+    return outcome ? outcome
+                   : database_run(database, "DELETE FROM audit_gap WHERE key < ?1", SQL_VALUES(SQL_ID(key)));
+}
+
+int audit_table_on_write(struct database *database, const struct effect_write *write)
+{
+    switch (write->kind) {
+    case EFFECT_WRITE_RECORD:
+    case EFFECT_WRITE_AUDIT:
+        return add(database, write->envelope);
+    case EFFECT_WRITE_RECORD_DROP:
+        return add_stored(database, "SELECT envelope FROM record WHERE id = ?1 AND stamp IN (0, ?2)",
+                          SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp)));
+    case EFFECT_WRITE_AUDIT_EXPIRE:
+        return expire(database, write->before_ms);
+    case EFFECT_WRITE_META:
+        if (strcmp(write->key, AUDIT_META) != 0)
+            return 0;
+        return write->value.size ? begin(database)
+                                 : database_execute(database, "DELETE FROM audit; DELETE FROM audit_gap");
+    default:
+        return 0;
+    }
+}
+
+// --- queries ---
+
+static void emit_list(struct result_set *set, struct bytes list)
+{
+    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
+}
+
+static void emit_range(struct result_set *set, struct audit_range range, const struct buffer *items)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    range.items = buffer_view(items);
+    audit_range_encode(&range, &body);
+    emit_list(set, buffer_view(&body));
+}
+
+// Starts after the gaps, because what was dropped would be fetched and dropped again. A gap in the future
+// counts for nothing.
+static int list_keys(struct result_set *set, const struct effect_query *query)
+{
+    static const char start[] = "SELECT max(?1, ifnull(max(key), ?1)) FROM audit_gap WHERE key < ?2";
+    CLEANUP(buffer_deinit) struct buffer keys = {0};
+    const struct audit_key now = audit_key_at(stamp_of_wall_ms(query->until_ms));
+    struct audit_range range = {.until = audit_key_at(UINT64_MAX)};
+    int outcome = 0;
+    sqlite3_stmt *rows =
+        database_prepare(set->database, start, SQL_VALUES(SQL_BYTES(query->ids), SQL_ID(now)));
+    while (database_next(set->database, rows, &outcome))
+        database_column_id(rows, 0, &range.after, sizeof range.after);
+    rows = database_prepare(set->database, "SELECT key FROM audit WHERE key > ?1 ORDER BY key LIMIT ?2",
+                            SQL_VALUES(SQL_ID(range.after), SQL_NUMBER(KEY_COUNT)));
+    for (struct audit_key key = {{0}}; !outcome && database_next(set->database, rows, &outcome);) {
+        database_column_id(rows, 0, &key, sizeof key);
+        buffer_add(&keys, &key, sizeof key);
+        if (keys.size == KEY_COUNT * sizeof key)
+            range.until = key;
+    }
+    if (!outcome)
+        emit_range(set, range, &keys);
+    return outcome;
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct audit_key));
+}
+
+static int list_missing(struct result_set *set, struct bytes want)
+{
+    CLEANUP(buffer_deinit) struct buffer entries = {0};
+    struct audit_range range;
+    struct audit_key key, last;
+    int outcome = 0;
+    if (!audit_range_decode(want, &range))
+        return 0;
+    sqlite3_stmt *rows = database_prepare(
+        set->database, "SELECT key, envelope FROM audit WHERE key > ?1 AND key <= ?2 ORDER BY key",
+        SQL_VALUES(SQL_ID(range.after), SQL_ID(range.until)));
+    for (last = range.after;
+         database_next(set->database, rows, &outcome) && database_column_id(rows, 0, &key, sizeof key);
+         last = key) {
+        const struct bytes entry = database_column_bytes(rows, 1);
+        if (range.items.size &&
+            bsearch(&key, range.items.data, range.items.size / sizeof key, sizeof key, compare_keys))
+            continue;
+        if (entries.size && entries.size + entry.size > PAGE_BYTES) {
+            range.until = last;
+            break;
+        }
+        buffer_add_u32(&entries, (uint32_t)entry.size);
+        buffer_add(&entries, entry.data, entry.size);
+    }
+    sqlite3_reset(rows);
+    if (!outcome)
+        emit_range(set, range, &entries);
+    return outcome;
+}
+
+static int list_page(struct result_set *set, const char *sql, const struct effect_query *query)
+{
+    sqlite3_stmt *rows =
+        database_prepare(set->database, sql, SQL_VALUES(SQL_BYTES(query->ids), SQL_TEXT(query->job)));
+    int outcome = 0;
+    for (size_t size = 0; size < PAGE_BYTES && database_next(set->database, rows, &outcome);
+         size += database_column_bytes(rows, 0).size)
+        emit_list(set, database_column_bytes(rows, 0));
+    sqlite3_reset(rows);
+    return outcome;
+}
+
+int audit_table_read(struct result_set *set, const struct effect_query *query)
+{
+    static const char of_all[] = "SELECT envelope FROM audit WHERE key < ?1 ORDER BY key DESC";
+    static const char of_one[] =
+        "SELECT envelope FROM audit WHERE subject = ?2 AND key < ?1 ORDER BY key DESC";
+    switch (query->kind) {
+    case EFFECT_QUERY_AUDIT_KEYS:
+        return list_keys(set, query);
+    case EFFECT_QUERY_AUDIT_MISSING:
+        return list_missing(set, query->ids);
+    case EFFECT_QUERY_AUDIT_GAPS:
+        return list_page(set, "SELECT CAST(share || key AS BLOB) FROM audit_gap", query);
+    default:
+        return list_page(set, query->job[0] ? of_one : of_all, query);
+    }
+}

@@ -1,0 +1,17 @@
+// audit_table.h - the audit log on disk (ledger/audit_entry.h).
+//
+// It copies the operators' records as they are stored, in the same transaction. Beyond its budget, the
+// largest share loses its oldest entries, and a gap is noted.
+#ifndef NODE_IO_STORE_AUDIT_TABLE_H
+#define NODE_IO_STORE_AUDIT_TABLE_H
+
+#include "node/core/effect.h"
+#include "node/io/store/database.h"
+#include "node/io/store/result_set.h"
+
+// Call before each write. Also performs EFFECT_WRITE_AUDIT and EFFECT_WRITE_AUDIT_EXPIRE.
+int audit_table_on_write(struct database *database, const struct effect_write *write) WARN_UNUSED;
+int audit_table_read(struct result_set *set,
+                     const struct effect_query *query) WARN_UNUSED; // EFFECT_QUERY_AUDIT*
+
+#endif

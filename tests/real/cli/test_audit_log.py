@@ -1,0 +1,83 @@
+# test_audit_log.py - `history` and `revert`, and how peers keep the records behind them.
+import pathlib
+
+import fleet
+import fleet_case
+from guide import follow
+
+
+def changes(node, *options):
+    return node.ask("history", *options)["changes"]
+
+
+class History(fleet_case.FleetCase):
+    def test_every_kind_of_change_names_its_author(self):
+        one = self.fleet.first_node()
+        ann = ("--operator", one.operator("ann"))
+        one.add("backup", "--daily", "03:00", "--", "true")
+        for command in (("set", "backup", "--note", "weekly"), ("pause", "backup"), ("resume", "backup"), ("run", "backup"),
+                        ("label", "one", "role=nas"), ("invite",), ("submit", *fleet.USER, "--wait", "--", "true"),
+                        ("rm", "backup")):
+            one.run(*ann, *command)
+        one.run(*ann, "exec", "--node", "one", *fleet.USER, "--", "wc", "-c", stdin="hidden input\0")
+        one.run(*ann, "secret", "set", "token", "--node", "one", stdin="hidden value")
+        one.run(*ann, "secret", "rm", "token")
+        listed = {change["action"]: change for change in reversed(changes(one, "--by", "ann"))}
+        self.assertEqual(list(listed), ["edit", "pause", "resume", "run", "node", "invite", "submit", "rm", "exec", "secret set",
+                                        "secret rm"])
+        self.assertEqual(listed["edit"]["diff"].split(), ["+", "note:", "weekly"])
+        self.assertIn("wc -c", listed["exec"]["detail"])
+        self.assertIn("role=nas", listed["node"]["detail"])
+        self.assertEqual([action for action, change in listed.items() if not change["verified"]], ["exec", "secret set"])
+        self.assertNotIn("hidden", one.run("history", "--diff").stdout)
+        self.assertTrue(one.ask("history", "--limit", "2")["more"])
+        self.assertEqual([change["action"] for change in changes(one, "exec")], ["exec"])
+        one.run("history", "nothing", status=fleet.NOT_FOUND)
+
+        one.run("key", "revoke", "ann")
+        self.assertEqual(changes(one)[0]["action"], "key revoke")
+        self.assertIn("may no longer", one.run("revert", "backup", status=fleet.FAILED).stderr)
+        one.run("revert", "backup", listed["edit"]["record"])
+        self.assertIn("weekly", one.run("export").stdout)
+
+    def test_revert_restores_versions_and_files(self):
+        one = self.fleet.first_node()
+        data = pathlib.Path(self.fleet.path("data"))
+        data.write_text("first")
+        one.add("backup", "--every", "1h", "--attach", str(data), "--shell", "cat $KATYDID_FILES/data")
+        first = one.run("export").stdout
+        one.run("revert", "backup", status=fleet.NOT_FOUND)
+        data.write_text("second")
+        one.run("set", "backup", "--attach", str(data))
+        data.unlink()
+        follow("docs/history.md", one)
+        self.assertEqual(one.run("export").stdout, first)
+        one.run("revert", "backup", "2")
+        one.run("rm", "backup")
+        one.run("revert", "backup", "--dry-run")
+        one.stop()
+        one.start()
+        one.run("show", "backup", status=fleet.NOT_FOUND)
+        one.run("revert", "backup")
+        self.assertIn("second", one.run("run", "backup", "--wait").stdout + one.run("logs", "backup").stdout)
+
+    def test_a_new_peer_inherits_it_and_a_worker_loses_it(self):
+        one = self.fleet.first_node()
+        one.add("old", "--daily", "03:00", "--", "true")
+        for number in range(12):
+            one.run("set", "old", "--shell", f": audited{number} {'x' * 9000}")
+        one.run("rm", "old")
+        two = self.fleet.join("two", one)
+        expected = changes(one, "old")
+        self.assertEqual(len(expected), 14)
+        fleet.wait_until(lambda: (two.ask("history", "old", status=None) or {}).get("changes") == expected, 60, "two has it all")
+        two.run("role", "one", "worker")
+        fleet.wait_until(lambda: one.run("history", status=None).returncode == fleet.FAILED, 60, "one is a worker")
+        fleet.wait_until(lambda: not any(b"audited" in path.read_bytes() for path in pathlib.Path(one.directory, "net").iterdir()
+                                         if path.is_file()), 120, "the worker has erased the history")
+        two.run("revert", "old", "2")
+        self.assertIn("audited0 ", two.run("export").stdout)
+
+
+if __name__ == "__main__":
+    fleet_case.main()

@@ -1,0 +1,141 @@
+# test_ssh.py - commands from a machine outside the fleet, through a real sshd.
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import urllib.request
+
+import fleet
+import fleet_case
+import sshd
+from guide import blocks_of
+
+
+def write_script(path, text):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f"#!/bin/bash\n{text}\n")
+    path.chmod(0o755)
+
+
+class Laptop(fleet_case.FleetCase):
+    def setUp(self):
+        super().setUp()
+        self.stack = self.enterContext(contextlib.ExitStack())
+        self.nas = self.fleet.first_node("nas")
+        self.home, self.account = pathlib.Path(self.fleet.path("laptop")), pathlib.Path(self.fleet.path("account"))
+        self.serve(self.nas)
+        key = str(self.account / "key")
+        (self.account / ".bashrc").write_text("PATH=~/.local/bin:$PATH\necho welcome\n")
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
+        self.server = sshd.start_sshd(self.nas.address, key, self.stack)
+        # ssh finds its configuration by the passwd file, not by $HOME.
+        write_script(self.home / "bin/ssh",
+                     f'echo $$ >>~/sessions\nexec {shutil.which("ssh")} -F /dev/null -i {key} -p {sshd.SSH_PORT} '
+                     f'-oHostName={self.nas.address} -oKexAlgorithms=curve25519-sha256 -oLogLevel=ERROR '
+                     f'-oStrictHostKeyChecking=accept-new -oUserKnownHostsFile={key}.hosts "$@"')
+        self.environment = {**self.fleet.environment, "HOME": str(self.home), "TMPDIR": str(self.home), "KATYDID_KEYS": "",
+                            "PATH": f"{self.home}/bin:{os.path.dirname(fleet.BINARY)}:{os.environ['PATH']}"}
+        self.shell(blocks_of("docs/remote.md")[0][1])
+        self.environment["KATYDID_URL"] = "ssh://nas"
+
+    def serve(self, node, line='exec "$K" "$@"'):
+        """Makes `katydid` in the ssh account use the node."""
+        shared = " ".join(f"{name}='{value}'" for name, value in self.fleet.environment.items()
+                          if name in ("HOME", "KATYDID_KEYS", "ASAN_OPTIONS"))
+        write_script(self.account / ".local/bin/katydid", f"export {shared} KATYDID_DIR={node.directory} K={fleet.BINARY}\n{line}")
+
+    def start(self, line):
+        process = subprocess.Popen(["bash", "-eo", "pipefail", "-c", line.replace("AS", " ".join(fleet.USER))], cwd=self.home,
+                                   env=self.environment, text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                                   stderr=subprocess.PIPE, start_new_session=True,
+                                   preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
+        self.stack.enter_context(process)
+        self.stack.callback(process.kill)
+        return process
+
+    def finish(self, process, status=0):
+        output = "".join(process.communicate(timeout=120 * fleet.PATIENCE))
+        self.assertEqual(process.returncode, status, f"{process.args[-1]}\n{output}")
+        return output
+
+    def shell(self, line, status=0):
+        return self.finish(self.start(line), status)
+
+    def sessions(self):
+        return [int(pid) for pid in (self.home / "sessions").read_text().split()]
+
+    def test_commands_work_with_one_login_each(self):
+        (self.home / "big").write_bytes(os.urandom(3_000_000))
+        before = len(self.sessions())
+        self.assertIn("hello", self.shell("katydid exec --node nas AS -- echo hello"))
+        self.assertEqual(len(self.sessions()), before + 1)
+        self.shell(f"katydid cp big nas:{self.account}/ AS; mkdir back; katydid cp nas:{self.account}/big back/ AS; "
+                   "cmp big $(find back -type f)")
+        self.shell("katydid add job --daily 03:00 AS -- true; katydid run job --wait; katydid submit --wait AS -- true; "
+                   "echo word | katydid secret set word --node nas; katydid label nas a=b; katydid rm job; katydid revert job")
+        self.assertIn("disk and service", self.shell("katydid doctor || [ $? = 1 ]"))
+        self.assertEqual({change["by"] for change in self.nas.ask("history", "job")["changes"]}, {"ann"})
+        self.assertIn("about this machine", self.shell("katydid leave", fleet.USAGE))
+        self.assertIn("expected ssh://", self.shell("katydid jobs --url ssh://-oa=b", fleet.USAGE))
+        fleet.wait_until(lambda: not list(self.home.glob("katydid-ssh-*")), 30, "the tunnels have cleaned up")
+
+    def test_following_and_interrupting(self):
+        self.shell(f"katydid add job --daily 03:00 AS --shell 'echo one; until [ -e {self.home}/go ]; do sleep 0.1; done; echo two'; "
+                   "katydid run job")
+        fleet.wait_until(lambda: "one" in self.nas.run("logs", "job", status=None).stdout, 60, "the job runs")
+        follower = self.start("exec katydid logs job --follow")
+        self.assertEqual(follower.stdout.readline(), "one\n")
+        os.kill(self.sessions()[-1], signal.SIGKILL)
+        (self.home / "go").touch()
+        self.assertIn("two", self.finish(follower))
+        command = self.start("exec katydid exec --node nas AS --shell 'echo $$; exec sleep 600'")
+        pid = int(command.stdout.readline())
+        os.killpg(command.pid, signal.SIGINT)
+        fleet.wait_until(lambda: not os.path.exists(f"/proc/{pid}"), 60, "Ctrl-C cancels the command")
+
+    def test_page_outlives_a_session(self):
+        link = json.loads("".join(iter(self.start("exec katydid web --json --no-browser").stdout.readline, "}\n")) + "}")
+        request = urllib.request.Request(f"http://{link['address']}/v1/members", headers={"Authorization": f"Bearer {link['token']}"})
+
+        def answers():
+            with contextlib.suppress(OSError), urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as reply:
+                return b'"nas"' in reply.read()
+        self.assertTrue(answers())
+        os.kill(self.sessions()[-1], signal.SIGKILL)
+        fleet.wait_until(answers, 60, "the page has a new session")
+
+    def test_failures_say_whether_the_change_was_made(self):
+        add = "katydid add job --daily 03:00 AS --note marker -- true"
+        # The first session breaks when the text passes, and there is no second.
+        cut = ('mkdir %s || exit 255\n/usr/bin/python3 -c "import os\nwhile (d := os.read(0, 65536)) and b\'%s\' not in d: '
+               'os.write(1, d)" | "$K" "$@"')
+        self.serve(self.nas, cut % (self.account / "first", "main/job"))
+        self.assertIn("nothing was changed", self.shell(add, fleet.FAILED))
+        self.serve(self.nas, cut % (self.account / "second", "marker"))
+        self.assertIn("sent but not confirmed", self.shell(add, fleet.FAILED))
+        self.serve(self.nas, (cut % (self.account / "third", "marker")).replace("exit 255", 'exec "$K" "$@"'))
+        self.shell(add)
+        for line, cause in (("exit 2", "too old"), ("echo katydid-tunnel 2 9.0.0", "has katydid 9.0.0"), ("missing", "PATH")):
+            self.serve(self.nas, line)
+            self.assertRegex(self.shell(add, fleet.NO_AGENT), f"(?s){cause}.*Nothing was changed")
+        other = self.fleet.node("other")
+        other.init("--keys", self.fleet.path("other-keys"))
+        other.start("--keys", self.fleet.path("other-keys"))
+        self.serve(other)
+        self.assertIn("another fleet than before", self.shell(add, fleet.NO_AGENT))
+        self.shell(f"katydid show job --url ssh://nas{self.nas.directory}")
+
+        self.serve(self.nas)
+        waiting = self.start("katydid add slow --daily 03:00 AS -- sleep 600; exec katydid run slow --wait")
+        fleet.wait_until(lambda: "slow" in self.nas.run("queue").stdout, 60, "the run has begun")
+        self.server.kill()
+        os.kill(self.sessions()[-1], signal.SIGKILL)
+        self.assertRegex(self.finish(waiting, fleet.FAILED), "were made|sent but not confirmed")
+        self.nas.run("cancel", "slow")
+
+
+if __name__ == "__main__":
+    fleet_case.main()

@@ -1,0 +1,137 @@
+// test_audit_table.c - what the audit log keeps within its budget, and after a year.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "crdt/hlc_stamp.h"
+#include "node/io/store/audit_table.h"
+#include "node/io/store/store.h"
+#include "node/ledger/audit_entry.h"
+#include "proto/record/change_records.h"
+#include "proto/record/secret_record.h"
+
+static struct database database;
+
+static void perform(struct effect_write write)
+{
+    assert_int_equal(audit_table_on_write(&database, &write), 0);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    assert_int_equal(database_open(&database, ":memory:", &(struct store_options){0}), 0);
+    perform((struct effect_write){.kind = EFFECT_WRITE_META, .key = AUDIT_META, .value = bytes_of_text("1")});
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    database_deinit(&database);
+    return 0;
+}
+
+static int64_t number_of(const char *sql)
+{
+    int64_t number = 0;
+    assert_int_equal(database_number(&database, sql, NULL, &number), 0);
+    return number;
+}
+
+static void store(uint8_t signer, enum envelope_kind kind, struct buffer *body)
+{
+    CLEANUP(buffer_deinit) struct buffer record = {0};
+    envelope_write(
+        &(struct envelope){
+            .kind = (uint8_t)kind, .version = 1, .signer = {{signer}}, .body = buffer_view(body)},
+        &record);
+    perform((struct effect_write){.kind = EFFECT_WRITE_RECORD, .envelope = buffer_view(&record)});
+    buffer_deinit(body);
+}
+
+static void pause_job(uint8_t signer, const char *name, int64_t at_ms)
+{
+    struct buffer body = {0};
+    struct pause pause = {.namespace_name = "main", .incarnation = 1, .stamp = stamp_of_wall_ms(at_ms)};
+    snprintf(pause.name, sizeof pause.name, "%s", name);
+    pause_encode(&pause, &body);
+    store(signer, ENVELOPE_PAUSE, &body);
+}
+
+static void label_node(int64_t at_ms)
+{
+    struct buffer body = {0};
+    node_record_encode(
+        &(struct node_record){
+            .node_key = {{1}}, .runner_key = {{1}}, .name = "nas", .weight = 1, .serial = 1, .at_ms = at_ms},
+        &body);
+    store(1, ENVELOPE_NODE, &body);
+}
+
+static void a_flood_displaces_only_its_own_share(void **state)
+{
+    (void)state;
+    database.audit_bytes = 10000;
+    pause_job(1, "kept", 1);
+    pause_job(2, "kept", 2);
+    for (int64_t at_ms = 3; at_ms < 200; at_ms++)
+        pause_job(2, "exec.01234567.tmp000024", at_ms);
+    assert_int_equal(number_of("SELECT count(*) FROM audit WHERE subject = 'main/kept'"), 2);
+    assert_in_range(number_of("SELECT sum(length(envelope) + 200) FROM audit"), 9000, 10000);
+    assert_int_equal(number_of("SELECT count(*) FROM audit_gap"), 1);
+    assert_int_equal(
+        number_of("SELECT count(*) FROM audit a JOIN audit_gap g USING (share) WHERE a.key <= g.key"), 0);
+}
+
+static void a_version_ages_from_its_replacement(void **state)
+{
+    (void)state;
+    pause_job(1, "job", 10);
+    label_node(10);
+    label_node(20);
+    label_node(1000);
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 4);
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE, .before_ms = 500});
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 2);
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE, .before_ms = 2000});
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 1);
+}
+
+static void the_pages_of_a_secret_leave_one_entry_without_the_value(void **state)
+{
+    (void)state;
+    static const char SEALED[SECRET_PADDING_SIZE + SECRET_TAG_SIZE] = "sealed";
+    for (uint8_t page = 0; page < 2; page++) {
+        struct buffer body = {0};
+        secret_encode(&(struct secret){.namespace_name = "main",
+                                       .name = "token",
+                                       .incarnation = 1,
+                                       .version = 1,
+                                       .stamp = 1,
+                                       .page = {page, 1},
+                                       .ephemeral_key = {{2, page}},
+                                       .recipients = &(struct secret_recipient){.id = {{page}}},
+                                       .recipient_count = 1,
+                                       .ciphertext = bytes_of(SEALED, sizeof SEALED)},
+                      &body);
+        store(1, ENVELOPE_SECRET, &body);
+    }
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 1);
+    assert_int_equal(number_of("SELECT instr(envelope, CAST('sealed' AS BLOB)) FROM audit"), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_flood_displaces_only_its_own_share, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_version_ages_from_its_replacement, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_pages_of_a_secret_leave_one_entry_without_the_value, set_up,
+                                        tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
