@@ -81,8 +81,7 @@ void content_state_write(struct contents *contents, enum effect_write_kind kind,
                          const struct content_request *request)
 {
     CLEANUP(buffer_deinit) struct buffer in_use = {0};
-    const struct job *job = jobs_find(contents->jobs, request->job);
-    const bool is_gone = kind == EFFECT_WRITE_CONTENT_PIN && (!job || !job->row || job->row->is_withdrawn);
+    const bool is_gone = kind == EFFECT_WRITE_CONTENT_PIN && !jobs_find_present(contents->jobs, request->job);
     if (contents->self->storage != EVENT_STORAGE_OK)
         return;
     swarm_list_content(contents, &in_use);

@@ -59,8 +59,7 @@ static void on_page(struct contents *contents, void *context, const struct bytes
         memcpy(&handover->page, row->data, sizeof handover->page);
     for (size_t i = 0; i < handover->page.count; i++) {
         const struct effect_file *file = &handover->page.items[i];
-        const struct job *job = jobs_find(contents->jobs, file->job);
-        if (!job || !job->row || job->row->is_withdrawn || (is_worker && node_id_is_zero(&file->executor)))
+        if (!jobs_find_present(contents->jobs, file->job) || (is_worker && node_id_is_zero(&file->executor)))
             continue;
         swarm_hand_over(contents, &(struct content_request){.job = file->job, .ref = file->ref},
                         on_handed_over, contents);

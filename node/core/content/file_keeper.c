@@ -70,12 +70,6 @@ static bool find(const struct keeper *keeper, const char *name, size_t *ret_at)
     return sorted_find(SORTED(keeper->jobs, keeper->count, sorted_pointers_by_text), name, ret_at);
 }
 
-static const struct job *find_job(const struct contents *contents, const struct kept_job *kept)
-{
-    const struct job *job = jobs_find(contents->jobs, kept->name);
-    return job && job->row && !job->row->is_withdrawn ? job : NULL;
-}
-
 // --- what is needed ---
 
 static bool has_ended(const struct jobs *jobs, const struct job *job, const struct run_request *request,
@@ -206,7 +200,7 @@ static void end_pass(struct contents *contents, struct kept_job *kept, struct la
 static void keep_attachment(struct contents *contents, struct kept_job *kept,
                             const struct effect_files *files)
 {
-    const struct job *job = find_job(contents, kept);
+    const struct job *job = jobs_find_present(contents->jobs, kept->name);
     const enum need need = need_of(contents->jobs, job, kept, files);
     const bool is_pinned = need >= NEED_HANDOVER;
     struct lane *lane = &kept->attachment;
@@ -234,7 +228,7 @@ static void keep_attachment(struct contents *contents, struct kept_job *kept,
 
 static void keep_collected(struct contents *contents, struct kept_job *kept, const struct effect_files *files)
 {
-    const struct job *job = find_job(contents, kept);
+    const struct job *job = jobs_find_present(contents->jobs, kept->name);
     const struct keeper_fetch fetch = {.kept = kept, .lane = &kept->collected};
     if (!job || fleet_is_worker(contents->jobs->fleet, &contents->self->id) ||
         !owner_is_replica(contents->jobs, job)) {
@@ -252,7 +246,7 @@ static void keep_collected(struct contents *contents, struct kept_job *kept, con
 // Returns true if the job's attachment is not the one that was last seen.
 static bool update_attached(struct contents *contents, struct kept_job *kept)
 {
-    const struct job *job = find_job(contents, kept);
+    const struct job *job = jobs_find_present(contents->jobs, kept->name);
     const struct content_ref attached =
         job ? jobs_definition(contents->jobs, job)->files.attached : (struct content_ref){0};
     if (content_ref_equal(&attached, &kept->attached))
@@ -283,7 +277,7 @@ static void on_read(struct contents *contents, void *context, const struct bytes
     size_t at;
     if (!row || !kept->knows_pin) {
         kept->review_ms = MIN_OF(kept->review_ms, self->now_ms + RETRY.first_ms);
-    } else if (!find_job(contents, kept) && find(contents->keeper, kept->name, &at)) {
+    } else if (!jobs_find_present(contents->jobs, kept->name) && find(contents->keeper, kept->name, &at)) {
         SORTED_REMOVE(contents->keeper->jobs, contents->keeper->count, at);
         free(kept);
     }
@@ -291,7 +285,7 @@ static void on_read(struct contents *contents, void *context, const struct bytes
 
 static void start_review(struct contents *contents, struct kept_job *kept)
 {
-    const struct job *job = find_job(contents, kept);
+    const struct job *job = jobs_find_present(contents->jobs, kept->name);
     update_attached(contents, kept);
     const struct table_run_request *request = kept->attached.size_bytes && transient_is_job(kept->name)
                                                   ? jobs_find_uncancelled(contents->jobs, job)

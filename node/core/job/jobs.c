@@ -106,6 +106,12 @@ struct job *jobs_find(const struct jobs *jobs, const char *name)
     return find(jobs, name, &at) ? jobs->items[at] : NULL;
 }
 
+const struct job *jobs_find_present(const struct jobs *jobs, const char *name)
+{
+    const struct job *job = jobs_find(jobs, name);
+    return job && job->row && !job->row->is_withdrawn ? job : NULL;
+}
+
 struct job *jobs_find_incarnation(const struct jobs *jobs, const char *name, uint64_t incarnation)
 {
     struct job *job = jobs_find(jobs, name);

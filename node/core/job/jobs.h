@@ -353,6 +353,8 @@ struct job *jobs_find(const struct jobs *jobs, const char *name); // NULL if not
 struct job *jobs_get(struct jobs *jobs, const char *name);        // creates an empty job if not found
 // Returns NULL also if the name now belongs to another incarnation. The job may be deleted.
 struct job *jobs_find_incarnation(const struct jobs *jobs, const char *name, uint64_t incarnation);
+// Returns NULL also if the job is deleted, or withdrawn from this worker.
+const struct job *jobs_find_present(const struct jobs *jobs, const char *name);
 // Returns the run request that is a run's `cause`, or NULL if it is none or has expired.
 const struct table_run_request *jobs_find_request(const struct jobs *jobs, const struct hash *cause);
 // Returns the job's latest run request, or NULL if the whole job has been cancelled since.
