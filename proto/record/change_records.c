@@ -143,7 +143,8 @@ bool run_request_has_context(const struct run_request *request, const char *entr
 static void check_retry(struct codec *codec, const struct run_request *request)
 {
     if (ledger_root_is_zero(&request->root))
-        codec_check(codec, !request->context_count && !request->done_count && !request->done_nodes.size);
+        codec_check(codec, !request->context_count && !request->done_count && !request->done_nodes.size &&
+                               !request->upstream_files.size);
     else
         codec_check(codec, request->action == RUN_REQUEST_RUN && !request->from_ms);
     for (size_t i = 0; i < request->context_count; i++)
@@ -203,6 +204,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_ANY(627, struct run_request, tasks.first),
     CODEC_ANY(628, struct run_request, tasks.last),
     CODEC_ANY(629, struct run_request, tasks.priority),
+    CODEC_BYTES(800, struct run_request, upstream_files, LIMIT_UPSTREAM_COUNT_MAX *CONTENT_ENTRY_SIZE),
     CODEC_ANY(15, struct run_request, has_arguments),
     CODEC_TEXTS(16, struct run_request, arguments, argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX,
                 RUN_REQUEST_OVERRIDE_SIZE_MAX),

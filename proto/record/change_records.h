@@ -108,6 +108,7 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     const struct node_id *done;
     size_t done_count;
     struct bytes done_nodes; // the nodes among those, if `done` cannot hold them (proto/record/node_filter.h)
+    struct bytes upstream_files; // hash | size u64 for each job in the context's KATYDID_UPSTREAM_JOB
     struct task_change tasks;
 };
 

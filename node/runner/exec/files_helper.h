@@ -17,10 +17,6 @@
 
 #define FILES_TREE "tree" // within the folder of a copy
 
-// Begins the entry in the context of a retry that has "HASH:SIZE " for each upstream job. Version 1.0 accepts
-// no new name there, so the variable's real value follows in another entry.
-#define FILES_RETRY_CONTEXT "KATYDID_UPSTREAM_RUNS=files "
-
 struct child;
 
 enum files_folder { FILES_ATTACHED, FILES_UPSTREAM, FILES_FOLDER_COUNT };

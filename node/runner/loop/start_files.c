@@ -5,7 +5,6 @@
 #include "proto/record/transient_job.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 static void add_source(struct files_task *task, const char *job, const struct content_ref *content,
@@ -44,8 +43,8 @@ static const char *find_context(const struct check *check, const char *prefix)
 // Takes the upstream runs from the verified results, or from the signed request of a retry.
 static void add_upstreams(struct files_task *task, struct check *check)
 {
-    const char *jobs = find_context(check, "KATYDID_UPSTREAM_JOB="),
-               *files = find_context(check, FILES_RETRY_CONTEXT);
+    const char *jobs = find_context(check, "KATYDID_UPSTREAM_JOB=");
+    struct reader files = reader_of(jobs ? check->request->request.upstream_files : (struct bytes){0});
     size_t count = 0;
     for (; count < check->upstream_count; count++)
         add_upstream(task, check, check->upstream->results[count]);
@@ -54,17 +53,10 @@ static void add_upstreams(struct files_task *task, struct check *check)
         if (check->upstream->results[i]->has_ok_tasks)
             check->files_failure = reason_make(REASON_FILES_NOT_UNPACKED,
                                                "the upstream run has several tasks; use `katydid fetch`");
-    for (; jobs && files && count < LIMIT_UPSTREAM_COUNT_MAX; count++) {
-        struct proofs_result result = {0};
-        char hash[2 * HASH_SIZE + 1], size[12];
-        int used = 0;
-        if (sscanf(files, "%64[0-9a-f]:%11[0-9] %n", hash, size, &used) != 2 ||
-            !hex_decode(hash, &result.files.hash, HASH_SIZE))
-            break;
-        result.files.size_bytes = strtoull(size, NULL, 10);
+    for (; jobs && files.rest.size; count++) {
+        struct proofs_result result = {.files = content_manifest_next(&files)};
         snprintf(result.job, sizeof result.job, "%.*s", (int)strcspn(jobs, " "), jobs);
         add_upstream(task, check, &result);
-        files += used;
         jobs += strlen(result.job);
         jobs += strspn(jobs, " ");
     }

@@ -25,7 +25,6 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
-#include "node/runner/exec/files_helper.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
 #include "proto/record/node_filter.h"
@@ -44,7 +43,7 @@ struct repeat {
     const char *job;               // its short name
     const char *node;              // for a job on every node: the only node that is to run it, or NULL
     struct hash payload;           // the request's data, if the event has a payload
-    struct buffer payload_data, done_nodes;
+    struct buffer payload_data, done_nodes, upstream_files;
     struct run_request request;
     const char *context[RUN_REQUEST_CONTEXT_COUNT_MAX];
     const char *variables[LIMIT_INPUT_COUNT_MAX];
@@ -59,6 +58,7 @@ static void repeat_deinit(struct repeat *repeat)
     arena_deinit(&repeat->arena);
     buffer_deinit(&repeat->payload_data);
     buffer_deinit(&repeat->done_nodes);
+    buffer_deinit(&repeat->upstream_files);
     task_rows_deinit(&repeat->runs);
     task_rows_deinit(&repeat->tasks);
     free(repeat->targets);
@@ -258,6 +258,7 @@ static int copy_request(struct repeat *repeat, struct bytes record)
     request->variables = old.variables;
     request->variable_count = old.variable_count;
     request->data = old.data;
+    request->upstream_files = old.upstream_files;
     request->payload_bytes = old.payload_bytes;
     request->targets = old.targets;
     request->target_count = old.target_count;
@@ -295,12 +296,12 @@ static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstrea
 
 static void copy_upstream_files(struct repeat *repeat, const struct upstream_runs *upstream)
 {
-    const char *entry = FILES_RETRY_CONTEXT;
-    for (size_t i = 0; i < upstream->count; i++)
-        entry = arena_text_format(&repeat->arena, "%s%s:%llu ", entry,
-                                  print_hex(&upstream->items[i].files.hash, HASH_SIZE).text,
-                                  (unsigned long long)upstream->items[i].files.size_bytes);
-    repeat->context[repeat->request.context_count++] = entry;
+    for (const struct upstream_run *item = upstream->items; item < upstream->items + upstream->count;
+         item++) {
+        buffer_add(&repeat->upstream_files, &item->files.hash, HASH_SIZE);
+        buffer_add_u64(&repeat->upstream_files, item->files.size_bytes);
+    }
+    repeat->request.upstream_files = buffer_view(&repeat->upstream_files);
 }
 
 static int copy_upstream(struct repeat *repeat)
