@@ -98,14 +98,19 @@ static void refuse_guest(struct control_client *client)
     control_server_reply(client->server, client->id, buffer_view(&encoded), true);
 }
 
+static bool has_grant(const struct control_client *client, const char *job, const struct content_ref *content)
+{
+    const struct hash grant = frame_grant(job, content);
+    return memmem(client->grants.data, client->grants.size, &grant, HASH_SIZE);
+}
+
 static bool is_granted(const struct control_client *client, const struct control_request *request)
 {
     if (request->kind != CONTROL_CONTENT || request->action == CONTROL_CONTENT_REPLICATE)
         return false;
-    const struct hash reading = frame_grant(request->job, &request->content),
-                      adding = frame_grant(request->job, NULL);
-    const bool may_read = memmem(client->grants.data, client->grants.size, &reading, HASH_SIZE);
-    const bool may_add = memmem(client->grants.data, client->grants.size, &adding, HASH_SIZE);
+    const bool may_read = has_grant(client, request->job, &request->content) ||
+                          has_grant(client, request->job, &(struct content_ref){0});
+    const bool may_add = has_grant(client, request->job, NULL);
     if (request->action == CONTROL_CONTENT_FETCH)
         return may_read || may_add;
     return request->action == CONTROL_CONTENT_READ ? may_read : may_add;

@@ -248,6 +248,8 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
         attempt->status = MAX_OF(attempt->status, result->status);
         attempt->loss = MAX_OF(attempt->loss, (uint8_t)loss_of(result));
         attempt->definition = result->definition;
+        if (result->files.size_bytes)
+            attempt->files = result->files;
         attempt->awaits_nodes |= reason_code(result->reason) == REASON_ROLLOUT_AWAITS_NODES;
         attempt->has_started |= result->started_ms != 0;
         attempt->ended_ms = MAX_OF(attempt->ended_ms, ledger_result_ended_ms(result, i));

@@ -41,7 +41,8 @@ struct attempt {
         definition; // the version named by the result or else the latest claim (core/job/run_version.h)
     int64_t definition_ms; // wall time of that claim
     int64_t claimed_ms;
-    int64_t ended_ms; // wall time of the result, or 0 if there is none
+    int64_t ended_ms;         // wall time of the result, or 0 if there is none
+    struct content_ref files; // what it has collected
     // Nonzero if the job's owner knows that the attempt is running although it has no local process for it.
     // The value is the ownership epoch in which the owner learned this. It is set when the executing node
     // reports the attempt during a takeover, when the owner sends the attempt to another node, or when the

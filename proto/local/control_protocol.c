@@ -209,6 +209,8 @@ static const struct codec_field JOB_FIELDS[] = {
 static const struct codec_field RUN_FIELDS[] = {
     CODEC_ID_OR_ZERO(800, struct control_run, files.hash),
     CODEC_NUMBER(801, struct control_run, files.size_bytes, 0, CONTENT_SIZE_MAX),
+    CODEC_ID_OR_ZERO(802, struct control_run, task_index.hash),
+    CODEC_NUMBER(803, struct control_run, task_index.size_bytes, 0, CONTENT_SIZE_MAX),
     CODEC_JOB_TEXT(1, struct control_run, job),
     CODEC_ID_OR_ZERO(2, struct control_run, run),
     CODEC_ANY(3, struct control_run, due_ms),

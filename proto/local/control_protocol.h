@@ -345,7 +345,8 @@ struct control_job {
 
 // One row of a job's history: a run, a due time without a run, or several consecutive due times.
 struct control_run {
-    struct content_ref files; // what the run has collected
+    struct content_ref files;      // what the run has collected
+    struct content_ref task_index; // lists what its tasks have collected
 
     const char *job;
     struct run_id run;

@@ -251,7 +251,8 @@ struct frame {
 
 int frame_decode(struct bytes input, struct frame *ret_frame) WARN_UNUSED;
 void frame_encode(const struct frame *frame, struct buffer *out);
-// Names the right to read `content` of a job, or if that is NULL, to add content to it.
+// Names the right to read `content` of a job, or if that is NULL, to add content to it. An empty `content`
+// stands for any whose hash the client knows.
 struct hash frame_grant(const char *job, const struct content_ref *content);
 // Returns the run ids in an ENDED_ACK.
 const struct run_id *frame_acknowledged(const struct frame *frame, size_t *ret_count);

@@ -108,7 +108,9 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     const struct node_id *done;
     size_t done_count;
     struct bytes done_nodes; // the nodes among those, if `done` cannot hold them (proto/record/node_filter.h)
-    struct bytes upstream_files; // hash | size u64 for each job in the context's KATYDID_UPSTREAM_JOB
+    struct bytes upstream_files;   // hash | size u64 for each job in the context's KATYDID_UPSTREAM_JOB
+    bool keeps_files;              // tasks that are not run again have collected files
+    struct content_ref kept_files; // the task index of the repeated run, or empty if it has none
     struct task_change tasks;
 };
 

@@ -43,7 +43,7 @@ static struct upstream_result find_latest(struct client *client, const struct de
     return latest;
 }
 
-static void consider(const struct upstream_trigger *of, const struct control_run *row,
+static void consider(const struct upstream_trigger *of, const struct control_run *row, const char *node,
                      const struct upstream_key *key, struct upstream_run *best)
 {
     const bool fits = upstream_fits(of->trigger, run_status_of_reply(row));
@@ -52,6 +52,9 @@ static void consider(const struct upstream_trigger *of, const struct control_run
                             : best->fits != fits          ? best->fits
                                                           : best->listed_ms >= row->due_ms)))
         return;
+    // Only the node of a task takes that task's files directly.
+    const bool is_indexed =
+        row->task_count || (!node_id_is_zero(&row->target) && !(node && strcmp(node, row->node) == 0));
     const bool has_due_time = hash_is_zero(&row->root.cause) && row->root.time_ms == row->due_ms;
     *best = (struct upstream_run){.is_found = true,
                                   .fits = fits,
@@ -59,7 +62,8 @@ static void consider(const struct upstream_trigger *of, const struct control_run
                                   .status = run_status_of_reply(row),
                                   .run = row->has_run && row->count <= 1 ? row->run : (struct run_id){{0}},
                                   .listed_ms = row->due_ms,
-                                  .files = row->files,
+                                  .files = is_indexed ? row->task_index : row->files,
+                                  .has_task_files = row->files.size_bytes > 0,
                                   .due_ms = has_due_time ? MAX_OF(row->due_ms, key->root.time_ms) : 0,
                                   .ended_ms = row->ended_ms ? row->ended_ms : row->last_due_ms};
     snprintf(best->job, sizeof best->job, "%s", row->job);
@@ -97,6 +101,7 @@ void upstream_runs_find(struct client *client, const struct upstream_runs_query 
     ret->cause = upstream_join_cause(&of, &ret->key);
     for (size_t i = 0; i < ret->count; i++) {
         struct control_reply reply;
+        bool is_chosen = false; // the run whose tasks follow
         snprintf(ret->items[i].job, NAME_JOB_SIZE, "%s", trigger->jobs[i]);
         const struct control_request request = run_search_root(
             is_named ? trigger->jobs[i] : "", ret->key.root.time_ms, ret->key.end_ms, query->until_ms);
@@ -105,7 +110,12 @@ void upstream_runs_find(struct client *client, const struct upstream_runs_query 
             const struct control_run *row = &reply.is.run;
             ret->has_node_runs |= row->is_per_node && row->is_task && has_key(row, &ret->key);
             if (!row->is_task || (row->is_per_node && query->node && strcmp(row->node, query->node) == 0))
-                consider(&of, row, &ret->key, &ret->items[i]);
+                consider(&of, row, query->node, &ret->key, &ret->items[i]);
+            if (!row->is_task)
+                is_chosen =
+                    row->due_ms == ret->items[i].listed_ms && strcmp(row->job, ret->items[i].job) == 0;
+            else if (is_chosen && !ret->items[i].is_task)
+                ret->items[i].has_task_files |= row->files.size_bytes > 0;
         }
         ret->is_complete &= ret->items[i].fits;
     }

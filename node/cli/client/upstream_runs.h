@@ -16,6 +16,7 @@ struct upstream_run {
     int64_t due_ms;            // 0 if it has no due time
     int64_t ended_ms;
     struct content_ref files;
+    bool has_task_files; // some of its tasks have collected files
 };
 
 struct upstream_runs {

@@ -15,6 +15,7 @@
 
 #include "node/cli/files/archive.h"
 #include "node/cli/output/print.h"
+#include "node/core/content/task_index.h"
 #include "node/os/file.h"
 #include "proto/base/sorted_array.h"
 
@@ -198,8 +199,67 @@ static bool unpack_within_space(void *context, struct bytes data)
     return true;
 }
 
+static void unpack_archive(const struct content_stream *stream, const char *folder)
+{
+    struct archive_target target = {.directory =
+                                        open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
+    if (target.directory < 0)
+        fail_at(folder);
+    if (files_space_bytes(target.directory) < stream->ref.size_bytes)
+        end(FILES_NO_SPACE, "");
+    require(content_stream_download(stream, unpack_within_space, &target), target.error);
+    if (!archive_finish(&target))
+        end(FILES_FAILED, target.error);
+    close(target.directory);
+}
+
+static bool add_to_index(void *context, struct bytes data)
+{
+    struct buffer *index = context;
+    buffer_add(index, data.data, data.size);
+    return !index->size || index->data[0] == TASK_INDEX_TAG;
+}
+
+// Returns false if the content is no task index.
+static bool read_index(const struct content_stream *stream, struct buffer *index)
+{
+    buffer_clear(index);
+    if (stream->ref.size_bytes > TASK_INDEX_SIZE_MAX)
+        return false;
+    const int outcome = content_stream_download(stream, add_to_index, index);
+    if (outcome != CONTENT_STREAM_STOPPED)
+        require(outcome, "");
+    return outcome != CONTENT_STREAM_STOPPED;
+}
+
+// Gives each task a subfolder. The tasks of a retry come first, and hide those that they have repeated.
+static void unpack_tasks(struct content_stream stream, struct buffer *index, const char *folder)
+{
+    struct task_index_entry entry;
+    for (struct reader entries = reader_of(bytes_of(index->data + 1, index->size - 1)); entries.rest.size;) {
+        if (!task_index_next(&entries, &entry))
+            end(FILES_FAILED, "the list of the upstream run's tasks is invalid");
+        AUTO_FREE char *path = print_new("%s/%s", folder, entry.folder);
+        stream.ref = entry.files;
+        stream.node = entry.node[0] ? entry.node : NULL;
+        if (!entry.folder[0]) {
+            if (!entry.files.size_bytes || !read_index(&stream, index))
+                end(FILES_FAILED,
+                    "the upstream run is a retry that lacks those of the earlier tasks; run that job again");
+            entries = reader_of(bytes_of(index->data + 1, index->size - 1));
+        } else if (mkdir(path, 0755) != 0) {
+            if (errno != EEXIST)
+                fail_at(path);
+        } else if (entry.files.size_bytes) {
+            require(content_stream_await(&stream, CONTROL_CONTENT_FETCH), "");
+            unpack_archive(&stream, path);
+        }
+    }
+}
+
 static void unpack(struct client *client, const char *const source[SOURCE_WORD_COUNT])
 {
+    CLEANUP(buffer_deinit) struct buffer index = {0};
     struct content_stream stream = {.client = client,
                                     .job = source[0],
                                     .ref.size_bytes = strtoull(source[2], NULL, 10),
@@ -207,16 +267,10 @@ static void unpack(struct client *client, const char *const source[SOURCE_WORD_C
     (void)!hex_decode(source[1], &stream.ref.hash, HASH_SIZE);
     require(content_stream_await(&stream, CONTROL_CONTENT_FETCH), "");
     (void)mkdir(source[4], 0755);
-    struct archive_target target = {.directory =
-                                        open(source[4], O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
-    if (target.directory < 0)
-        fail_at(source[4]);
-    if (files_space_bytes(target.directory) < stream.ref.size_bytes)
-        end(FILES_NO_SPACE, "");
-    require(content_stream_download(&stream, unpack_within_space, &target), target.error);
-    if (!archive_finish(&target))
-        end(FILES_FAILED, target.error);
-    close(target.directory);
+    if (strcmp(source[4], ".") != 0 && read_index(&stream, &index))
+        unpack_tasks(stream, &index, source[4]);
+    else
+        unpack_archive(&stream, source[4]);
 }
 
 static void stage(struct client *client, const char *folder, const char *const *sources, size_t word_count)

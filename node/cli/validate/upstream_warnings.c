@@ -6,7 +6,6 @@
 
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/output/print.h"
-#include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 #include "proto/base/time_units.h"
@@ -15,9 +14,8 @@ enum { SAMPLE_COUNT = 64 }; // due times among which the shortest interval is so
 
 struct pace { // how many runs an upstream job can have in an hour
     char job[NAME_JOB_SIZE];
-    uint32_t usual;              // by its schedule alone
-    bool has_tasks, is_per_node; // its runs are fan-outs; they take place on every node
-    bool collects;
+    uint32_t usual;                 // by its schedule alone
+    bool has_tasks, is_per_node;    // its runs are fan-outs; they take place on every node
     const struct definition *draft; // borrowed; its definition if that is about to be signed too
 };
 
@@ -73,7 +71,6 @@ static void measure(const struct definition *definition, struct pace *pace)
     CLEANUP(preview_close) struct preview preview = {0};
     struct preview_error error;
     pace->usual = 0;
-    pace->collects = definition->files.collect_count > 0;
     pace->has_tasks = definition->fanout.kind != 0;
     pace->is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     if (preview_open_definition(definition, "UTC", &preview, &error) == 0)
@@ -140,23 +137,10 @@ static void warn_if_too_low(const struct paces *paces, const struct definition *
             name_short_job(upstream.job), upstream.usual, definition->name, definition->rate);
 }
 
-// Returns true if the downstream job sees only the result of a whole run, which has no values or files.
+// Returns true if the downstream job sees only the result of a whole run, which has no values.
 static bool hides_tasks(const struct pace *upstream, const struct definition *downstream)
 {
     return upstream->has_tasks || (upstream->is_per_node && downstream->spread != DEFINITION_SPREAD_ALL);
-}
-
-static int check_files(const struct paces *paces, const struct definition *definition)
-{
-    for (size_t i = 0; definition->files.takes_upstream && i < paces->count; i++) {
-        const struct pace *upstream = &paces->items[i];
-        if (upstream->collects && hides_tasks(upstream, definition) &&
-            upstream_gives_files(definition, upstream->job))
-            return print_failure("%s cannot take the files of %s, whose runs have several tasks; download "
-                                 "them with `katydid fetch` instead",
-                                 definition->name, name_short_job(upstream->job));
-    }
-    return COMMAND_DONE;
 }
 
 static void warn_of_inputs(const struct paces *paces, const struct definition *definition)
@@ -189,7 +173,6 @@ int upstream_warnings_print(struct job_schema_job *jobs, size_t count, struct se
     for (size_t i = 0; i < count; i++) {
         warn_if_too_low(&paces, &jobs[i].definition);
         warn_of_inputs(&paces, &jobs[i].definition);
-        RETURN_IF_ERROR(check_files(&paces, &jobs[i].definition));
     }
     return COMMAND_DONE;
 }

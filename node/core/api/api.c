@@ -110,9 +110,11 @@ static bool matches_request(const struct answer *answer, const struct event_row 
 
 static void add_summary(struct answer *answer, const struct event_row *row)
 {
-    if (answer->on_done && answer->summary_count < SUMMARY_COUNT_MAX)
+    const struct content_ref files =
+        row->kind == EVENT_ROW_RESULT ? row->is.result.files : (struct content_ref){0};
+    if ((answer->on_done || files.size_bytes) && answer->summary_count < SUMMARY_COUNT_MAX)
         *APPEND(answer->summaries, answer->summary_count, answer->summary_capacity) =
-            (struct answer_summary){*row_occurrence(row), row_status(row)};
+            (struct answer_summary){*row_occurrence(row), row_status(row), files};
 }
 
 void api_row(struct api *api, uint64_t query, const struct event_row *row, const struct node_id *source)

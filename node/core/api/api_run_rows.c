@@ -256,7 +256,7 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
     row.exit_code = run->exit_code;
     row.signal = run->signal;
     row.output_bytes = run->output_bytes;
-    row.files = run->files;
+    *(due->task_count ? &row.task_index : &row.files) = run->files;
     row.usage = run->usage;
     const struct run_task task = api_task_of(api, due);
     row.is_retrying = task.is_retrying && !due->task_count;
@@ -298,6 +298,22 @@ static void name_task(const struct api *api, const struct history_item *due, cha
         snprintf(text, TASK_TEXT_SIZE, "node %s", fleet_node_name(api->fleet, &due->key.target));
 }
 
+// Returns the task index of a run on every node, if it has a summary with this status.
+static struct content_ref summary_files(const struct answer *answer, const struct history_item *due,
+                                        enum ledger_status status)
+{
+    struct ledger_occurrence run = attempts_occurrence(due->job, due->incarnation, &due->key);
+    run.target = (struct node_id){{0}}; // a run on a single node is listed as its task
+
+    for (size_t i = 0; i < answer->summary_count; i++) {
+        const struct answer_summary *found = &answer->summaries[i];
+        if (attempts_series_overlap(&found->run, found->run.due_ms, &run, run.due_ms) &&
+            found->status == status)
+            return found->files;
+    }
+    return (struct content_ref){0};
+}
+
 void api_reply_due(struct api *api, const struct answer *answer, const struct history_item *due,
                    const struct history_item *run)
 {
@@ -307,6 +323,8 @@ void api_reply_due(struct api *api, const struct answer *answer, const struct hi
     name_task(api, due, task);
     row.task_text = task;
     row.is_per_node = run->is_derived;
+    if (!due->is_task && !row.task_index.size_bytes)
+        row.task_index = summary_files(answer, due, row.status);
     reply_row(api, answer, &row);
 }
 

@@ -261,6 +261,7 @@ struct answer_stream {
 struct answer_summary {
     struct ledger_occurrence run;
     enum ledger_status status;
+    struct content_ref files;
 };
 
 struct answer_live_run { // a run that has started and has no result yet

@@ -7,11 +7,13 @@
 // until they see its summary, in case they become the first or it takes SUMMARIES_STAND_IN_MS.
 #include "crdt/node_directory.h"
 
+#include "node/core/content/task_index.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
@@ -44,6 +46,25 @@ static enum ledger_status written_status(const struct answer *answer, const stru
     return status;
 }
 
+static bool is_selected(const struct api *api, const struct job *job, const struct node_id *id)
+{
+    const struct signer_statement now = {
+        .began_ms = api->self->wall_ms, .written_ms = api->self->wall_ms, .is_summary = true};
+    const struct directory_node *node = directory_find(&api->self->directory, id);
+    return node && signer_counts(signer_judge(&now, node, jobs_definition(api->jobs, job), INT64_MAX));
+}
+
+static struct content_ref store_index(struct api *api, const struct job *job, const struct history_item *run)
+{
+    struct task_index index = {.contents = &api->ledger->contents, .job = job};
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        const struct history_run *attempt = history_deciding_run(task);
+        if (attempt)
+            task_index_add(&index, &task->key.target, &attempt->executor, &attempt->files);
+    }
+    return task_index_store(&index, &run->key, &run->root);
+}
+
 static void write_summary(struct api *api, const struct job *job, const struct inquiry *inquiry,
                           const struct history_item *run, const struct run_outcome *outcome)
 {
@@ -67,15 +88,9 @@ static void write_summary(struct api *api, const struct job *job, const struct i
         result.ended_ms =
             MAX_OF(result.ended_ms, task->is_derived || !ended_ms ? api->self->wall_ms : ended_ms);
     }
+    if (is_selected(api, job, &api->self->id)) // no other node may name files
+        result.files = store_index(api, job, run);
     ledger_writer_write_result(api->ledger, &result);
-}
-
-static bool is_selected(const struct api *api, const struct job *job, const struct node_id *id)
-{
-    const struct signer_statement now = {
-        .began_ms = api->self->wall_ms, .written_ms = api->self->wall_ms, .is_summary = true};
-    const struct directory_node *node = directory_find(&api->self->directory, id);
-    return node && signer_counts(signer_judge(&now, node, jobs_definition(api->jobs, job), INT64_MAX));
 }
 
 // Returns true if this node is the first replica that the job selects. If there is none, the first replica

@@ -5,12 +5,14 @@
 #include "crdt/job_table.h"
 #include "crdt/node_directory.h"
 #include "node/calendar/due_times.h"
+#include "node/core/content/task_index.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_view_cache.h"
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/replication/ledger.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/roll_call.h"
@@ -245,10 +247,25 @@ static struct reason explain_counts(const struct fanout *fanout)
                                                                                                 : "tasks");
 }
 
+static struct content_ref store_index(const struct fanout *fanout)
+{
+    struct task_index index = {.contents = &fanout->schedule->ledger->contents, .job = fanout->job};
+    for (const struct attempts_row *task = NULL;
+         (task = attempts_next_task(&fanout->job->attempts, &fanout->key, task));) {
+        const enum ledger_status ok = LEDGER_OK;
+        const struct attempt *success = FIND_BY(task->attempts, task->attempt_count, status, &ok);
+        const struct attempt *attempt = success ? success : attempts_last_ended(task);
+        if (attempt)
+            task_index_add(&index, &task->key.target, &attempt->executor, &attempt->files);
+    }
+    return task_index_store(&index, &fanout->key, &row_of(fanout)->root);
+}
+
 static void write_result(struct fanout *fanout, enum ledger_status status, const char *reason)
 {
     const struct ledger_result result = {.status = status,
                                          .reason = reason,
+                                         .files = store_index(fanout),
                                          .started_ms = fanout->rollout.started_ms,
                                          .ended_ms = fanout->rollout.claimed_ms};
     schedule_close_attempt(fanout->schedule, fanout->job, attempts_find(&fanout->job->attempts, &fanout->key),

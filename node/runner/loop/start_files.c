@@ -25,11 +25,14 @@ static void add_upstream(struct files_task *task, struct check *check, const str
     const struct directory_node *node = verified_node(check->context->verified, &result->signer);
     if (!result->files.size_bytes)
         return;
-    if (name_split_job(result->job, namespace_name, name) &&
-        upstream_gives_files(&check->definition, result->job))
-        add_source(task, result->job, &result->files, node ? node->name : "", name);
-    else
+    if (!name_split_job(result->job, namespace_name, name) ||
+        !upstream_gives_files(&check->definition, result->job)) {
         check->files_failure = reason_make(REASON_FILES_FOREIGN, result->job);
+        return;
+    }
+    add_source(task, result->job, &result->files, node ? node->name : "", name);
+    if (!result->is_task) // the files may be a task index, which only the helper reads
+        files_task_grant(task, result->job, &(struct content_ref){0});
 }
 
 static const char *find_context(const struct check *check, const char *prefix)
@@ -48,11 +51,7 @@ static void add_upstreams(struct files_task *task, struct check *check)
     size_t count = 0;
     for (; count < check->upstream_count; count++)
         add_upstream(task, check, check->upstream->results[count]);
-    // In a join, a run with tasks may be a mere precondition beside the run that gives files.
-    for (size_t i = 0; !task->grants.size && i < count; i++)
-        if (check->upstream->results[i]->has_ok_tasks)
-            check->files_failure = reason_make(REASON_FILES_NOT_UNPACKED,
-                                               "the upstream run has several tasks; use `katydid fetch`");
+
     for (; jobs && files.rest.size; count++) {
         struct proofs_result result = {.files = content_manifest_next(&files)};
         snprintf(result.job, sizeof result.job, "%.*s", (int)strcspn(jobs, " "), jobs);

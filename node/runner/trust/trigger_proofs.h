@@ -43,7 +43,6 @@ struct proofs_result {
     struct signer_statement statement;
     struct hash definition; // the version that the run claims to have executed, or zero for a skip record
     bool is_task; // the result of this node's task alone, which triggers only a job that runs on every node
-    bool has_ok_tasks; // the success of a whole run, which lacks the files of its tasks
     struct run_id run; // run id, or zero for a skip record
     // Result of the job that was depended on. `upstream.job` is NULL; the job's name is in the `job` field
     // above.

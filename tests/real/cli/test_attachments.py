@@ -60,15 +60,21 @@ class Attachments(fleet_case.FleetCase):
                 f"--shell 'grep two data/f && until test -e {self.here}/go; do sleep 0.1; done'")
         self.sh("rm -r src; katydid key revoke ann --adopt; touch go; katydid wait sim; katydid run j --wait")
 
-    def test_files_of_several_tasks_are_not_passed_on(self):
-        for job, tasks in ("s", "--shards 2"), ("n", "--spread all"):
-            take = f"$U --after {job} --upstream-files -- true"
-            self.sh(f"katydid add {job} $U --collect $PWD/src -- true; katydid add {job}2 {take}; katydid set {job} {tasks}")
-            self.assertIn("several tasks", self.sh(f"katydid add late {take}", 1))
-            self.sh(f"katydid run {job}")
-            [row] = fleet.wait_until(lambda job=job: self.a.ended(f"{job}2"), 60, "the downstream run ends")
-            self.assertEqual(row["reason_code"], "files_not_unpacked")
-        self.sh("katydid add each $U --spread all --after n --upstream-files --shell 'ls $KATYDID_UPSTREAM_FILES/n/src'; katydid run n")
+    def test_files_of_several_tasks_are_passed_on_through_retries(self):
+        others = self.join("b"), self.join("w", "--worker")
+        for job, tasks, word, last, folders in ("s", "--shards 2", "SHARD", "1", "12"), ("n", "--spread all", "NODE", "b", "ab"):
+            self.sh(f"rm -rf fixed got; katydid add {job} $U --attach src --collect out "
+                    f"--shell 'echo bad >out; test $KATYDID_{word} != {last} -o -e {self.here}/fixed && echo $KATYDID_{word} >out'; "
+                    f"katydid add {job}2 $U --node w --workers --after {job} --upstream-files "
+                    f"--shell 'cp -r $KATYDID_UPSTREAM_FILES/{job} {self.here}/got; false'; katydid set {job} {tasks}")
+            for node, name, key in zip(others, (job, f"{job}2"), ("spread", "after")):
+                self.sh(f"until katydid show {name} | grep {key}:; do sleep 0.2; done", node=node)
+            self.sh(f"katydid run {job} --wait", 1)
+            for count, line in enumerate((f"touch fixed; until katydid retry {job}; do sleep 0.2; done", *[f"rm -r got; katydid retry {job}2"] * 2), 1):
+                self.sh(line)
+                rows = fleet.wait_until(lambda job=job, count=count: self.a.ended(f"{job}2")[count - 1:], 60, "the downstream run ends")
+                self.assertEqual(self.tree("got"), {f"{folders[0]}/out": chr(ord(last) - 1), f"{folders[1]}/out": last}, rows)
+        self.sh("katydid add each $U --spread all --after n --upstream-files --shell 'ls $KATYDID_UPSTREAM_FILES/n/out'; katydid run n")
         fleet.wait_until(lambda: self.a.ended("each", "ok"), 60, "a node takes its own task's files")
 
     def test_an_upload_counts_for_the_share_of_its_key(self):

@@ -294,14 +294,19 @@ static int copy_inputs(struct repeat *repeat, const struct upstream_run *upstrea
     return COMMAND_DONE;
 }
 
-static void copy_upstream_files(struct repeat *repeat, const struct upstream_runs *upstream)
+static int copy_upstream_files(struct repeat *repeat, const struct upstream_runs *upstream)
 {
     for (const struct upstream_run *item = upstream->items; item < upstream->items + upstream->count;
          item++) {
+        if (item->has_task_files && !item->files.size_bytes)
+            return print_failure("no reachable node has the list of the files of that run of %s; `katydid "
+                                 "run %s` starts a new chain",
+                                 name_short_job(item->job), name_short_job(item->job));
         buffer_add(&repeat->upstream_files, &item->files.hash, HASH_SIZE);
         buffer_add_u64(&repeat->upstream_files, item->files.size_bytes);
     }
     repeat->request.upstream_files = buffer_view(&repeat->upstream_files);
+    return COMMAND_DONE;
 }
 
 static int copy_upstream(struct repeat *repeat)
@@ -344,7 +349,7 @@ static int copy_upstream(struct repeat *repeat)
     }
     add_due(repeat, ended_ms);
     if (query.definition->files.takes_upstream)
-        copy_upstream_files(repeat, &upstream);
+        RETURN_IF_ERROR(copy_upstream_files(repeat, &upstream));
     for (size_t i = 0; i < COUNT_OF(NAMES); i++)
         add_context(repeat, NAMES[i], words[i]);
     return COMMAND_DONE;
@@ -522,6 +527,31 @@ static int choose_tasks(struct repeat *repeat)
     return COMMAND_DONE;
 }
 
+// Lets downstream jobs have the files of the tasks that are not run again.
+static int keep_files(struct repeat *repeat)
+{
+    struct run_request *request = &repeat->request;
+    request->keeps_files = repeat->old.keeps_files;
+    for (size_t i = 0; i < repeat->tasks.count; i++)
+        request->keeps_files |= repeat->tasks.rows[i].files.size_bytes &&
+                                run_status_of_reply(&repeat->tasks.rows[i]) == LEDGER_OK;
+    if (request->keeps_files)
+        request->kept_files = repeat->run->task_count ? repeat->run->task_index : repeat->old.kept_files;
+    if (!request->keeps_files || request->kept_files.size_bytes)
+        return COMMAND_DONE;
+    CLEANUP(graph_deinit) struct graph graph = {0};
+    RETURN_IF_ERROR(graph_load(&graph, &repeat->session));
+    for (size_t i = 0; i < graph.count; i++) {
+        const struct definition *taker = graph.jobs[i].definition;
+        if (taker && upstream_gives_files(taker, repeat->run->job) &&
+            !(repeat->run->is_per_node && taker->spread == DEFINITION_SPREAD_ALL))
+            return print_failure("%s needs the files of that run, which are listed once no node of %s is "
+                                 "awaited; try again then, or use `katydid run %s`",
+                                 name_short_job(graph.jobs[i].name), repeat->job, repeat->job);
+    }
+    return COMMAND_DONE;
+}
+
 // Returns true if the row was declared lost without a result from the node that may have started it.
 static bool is_presumed_lost_on(const struct control_run *row, const char *node)
 {
@@ -604,6 +634,7 @@ int commands_retry(const struct command_line *line)
     if (is_per_node)
         RETURN_IF_ERROR(choose_nodes(&repeat, command_line_find(line, "on")));
     RETURN_IF_ERROR(copy_cause(&repeat));
+    RETURN_IF_ERROR(keep_files(&repeat));
     if (request->payload_bytes)
         RETURN_IF_ERROR(load_payload(&repeat));
     if (!is_per_node)
