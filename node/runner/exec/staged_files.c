@@ -201,7 +201,8 @@ bool staged_verify(struct staged_files *staged, const struct run_id *id, const s
     copy->wanted_ms = clock_now_ms();
     const bool is_intact = hash_equal(fingerprint, &copy->fingerprint);
     copy->state = is_intact && copy->state != COPY_CHANGED ? COPY_USED : COPY_CHANGED;
-    return !is_intact && !hash_is_zero(fingerprint) && !copy->wish.is_single_use && !copy->wish.is_exclusive;
+    return !is_intact && !hash_is_zero(fingerprint) && !copy->wish.is_single_use &&
+           !copy->wish.expects_changes;
 }
 
 // --- unpacking ---

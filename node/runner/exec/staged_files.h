@@ -26,8 +26,9 @@ struct staged_wish {
     struct hash key; // runs with the same key share a copy
     struct node_id signer;
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    bool is_exclusive;  // they do so only one after the other
-    bool is_single_use; // no later run is expected
+    bool is_exclusive;    // they do so only one after the other
+    bool expects_changes; // the run collects from it
+    bool is_single_use;   // no later run is expected
 };
 
 struct staged_answer {

@@ -64,14 +64,15 @@ static void add_upstreams(struct files_task *task, struct check *check)
 }
 
 // A copy is shared only among the jobs of one key and user, so that knowing a hash gives no access to it. A
-// run that collects from its copy has it to itself.
+// run that works in its copy has it to itself.
 static struct staged_wish wish_of(const struct check *check, enum files_folder folder,
                                   const struct files_task *sources)
 {
     const struct definition *definition = &check->definition;
+    const bool works_there = folder == FILES_ATTACHED && environment_works_in_files(definition);
     struct staged_wish wish = {.signer = check->entry->signer,
-                               .is_exclusive = folder == FILES_ATTACHED && definition->files.collect_count &&
-                                               environment_works_in_files(definition),
+                               .is_exclusive = works_there,
+                               .expects_changes = works_there && definition->files.collect_count,
                                .is_single_use =
                                    folder == FILES_UPSTREAM ||
                                    (transient_is_job(check->occurrence.job) && !definition->batch.count)};

@@ -109,7 +109,7 @@ class Staging(FilesCase):
         one.start()
         self.check_sharing(one)
 
-    def test_tasks_share_a_copy_unless_they_collect_from_it(self):
+    def test_tasks_share_a_copy_unless_they_work_in_it(self):
         one = self.fleet.first_node()
         log = self.write("log", b"")
         tool = self.write("tool", f'#!/bin/sh\necho "$KATYDID_FILES" >> {log}; mkdir "$1" && touch "$1/$KATYDID_TASK"\n'.encode())
@@ -117,6 +117,16 @@ class Staging(FilesCase):
         one.run(*submit, "--directory", self.fleet.folder, "--", "$KATYDID_FILES/tool", stdin="a\nb\nc\nd\n")
         self.assertEqual(len(set(pathlib.Path(log).read_text(encoding="utf-8").split())), 1)
         one.run(*submit, "--collect", "out/*", "--", "./tool", stdin="out\n" * 4)
+
+    def test_a_run_does_not_see_what_an_overlapping_one_writes(self):
+        one = self.fleet.first_node()
+        data, written = self.write("data", b"whole"), self.fleet.path("written")
+        one.add("writer", "--attach", data, "--shell", f"echo part > data; touch {written}; sleep 999")
+        one.add("reader", "--attach", data, "--", "cat", "data")
+        one.run("run", "writer")
+        fleet.wait_until(lambda: os.path.exists(written), 60, "the file is changed")
+        self.assertEqual(self.output(one, "reader"), ["whole"])
+        one.run("cancel", "writer")
 
     def test_what_a_run_adds_is_removed_without_unpacking_again(self):
         one = self.fleet.first_node()
