@@ -36,6 +36,8 @@
 
 #include <string.h>
 
+enum { REBOOT_MS = 10 * 60 * 1000 };
+
 void recovery_request_job(const struct run_request *request, char name[NAME_JOB_SIZE])
 {
     name_join_job(request->namespace_name, request->name, name);
@@ -507,6 +509,21 @@ static bool is_retry_suspended(const struct schedule *schedule, const struct job
            !jobs_pause_holds(job, cause_order_ms(schedule->sources, job, due));
 }
 
+// Returns true while a rollout waits for a node that may have gone offline during the transfer of its files.
+// Only that node knows whether the command has started, and no other can run its task. An upgrade does not
+// wait, because it may be the cause.
+static bool awaits_reboot(const struct schedule *schedule, const struct job *job,
+                          const struct attempts_row *due, const struct plan *plan)
+{
+    if (!plan->is_lost || job->spec.fanout_kind != SPREAD_ROLLING ||
+        jobs_definition(schedule->jobs, job)->is_upgrade)
+        return false;
+    const uint64_t limit_ms = (uint64_t)MIN_OF(transfer_window_ms(schedule, job, plan), (int64_t)REBOOT_MS);
+    return fleet_is_offline(schedule->fleet, &plan->open->executor) &&
+           fleet_silent_ms(schedule->fleet, &plan->open->executor) < limit_ms &&
+           !recovery_is_cancelled(schedule, job, due, plan->since_ms);
+}
+
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
 {
     reopen_if_blocked_early(schedule, job, due);
@@ -565,6 +582,10 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         plan.queued_ms = due->queued_ms;
     if (jobs_is_task(job, &due->key.target) && !plan_task(schedule, job, ended != NULL, &plan))
         return;
+    if (awaits_reboot(schedule, job, due, &plan)) {
+        owner_recheck_later(schedule->jobs, job);
+        return;
+    }
     plan.may_have_run = plan.is_lost && plan.first_ms <= schedule->self->wall_ms;
     plan.is_voted = plan.may_have_run && is_at_most_once(schedule, &plan.open->definition);
     plan.crashed = poison_guard_evidence(schedule);

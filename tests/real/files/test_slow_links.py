@@ -22,9 +22,7 @@ class SlowLinks(fleet_case.FleetCase):
         for name in ("a", "b", "c"):
             self.fleet.join(name, origin, "--worker")
         fleet.wait_until(lambda: origin.status()["members"]["alive"] == 4, 60, "all nodes are online")
-        tc = ["tc", "-n", self.fleet.network.name_of(origin.index)]
-        if subprocess.run([*tc, *f"qdisc add dev eth0 root tbf rate {BYTES_PER_S}bps burst 3000 limit 2mb".split()], check=False).returncode:
-            self.skipTest("the kernel has no tbf")
+        tc = self.slow_down(origin)
         source = pathlib.Path(self.fleet.path("data"))
         source.write_bytes(os.urandom(1_100_000))
         queued, suspect_count, began = [], 0, time.monotonic()
@@ -40,6 +38,30 @@ class SlowLinks(fleet_case.FleetCase):
         fleet.report(self, "longest queue", round(1000 * max(queued) / BYTES_PER_S), "ms")
         fleet.report(self, "suspicions", suspect_count)
         self.assertLess(sorted(queued)[len(queued) // 2], BYTES_PER_S // 2)
+
+    def test_a_rolling_copy_resumes_on_a_node_that_rebooted(self):
+        origin = self.fleet.first_node("origin")
+        device = self.fleet.join("device", origin, "--worker")
+        fleet.wait_until(lambda: origin.status()["members"]["alive"] == 2, 60, "all nodes are online")
+        tc = self.slow_down(origin)
+        source, copy = pathlib.Path(self.fleet.path("data")), pathlib.Path(self.fleet.path("copy"))
+        source.write_bytes(os.urandom(60 * BYTES_PER_S))
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            sent = pool.submit(origin.run, "cp", *fleet.USER, str(source), f":{copy}", "--workers", "--rolling", "1")
+            fleet.wait_until(lambda: list(pathlib.Path(device.directory).glob("files/*")), 60, "the transfer begins")
+            device.kill()
+            subprocess.run([*tc, *"qdisc del dev eth0 root".split()], check=True)
+            fleet.wait_until(lambda: origin.status()["members"]["dead"], 90, "the device is offline")
+            time.sleep(2)  # for the owner to act on that
+            device.start()
+        self.assertIn("2 ok", sent.result().stdout + sent.result().stderr)
+        self.assertEqual(copy.read_bytes(), source.read_bytes())
+
+    def slow_down(self, origin):
+        tc = ["tc", "-n", self.fleet.network.name_of(origin.index)]
+        if subprocess.run([*tc, *f"qdisc add dev eth0 root tbf rate {BYTES_PER_S}bps burst 3000 limit 2mb".split()], check=False).returncode:
+            self.skipTest("the kernel has no tbf")
+        return tc
 
 
 if __name__ == "__main__":
