@@ -75,7 +75,7 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_ROOT_DUE_UNIX", .help = "the same in seconds since 1970"},
     {"KATYDID_CAUSE", .help = "why the run started: schedule, catch-up, backfill, manual, "
                               "retry (by `katydid retry`), "
-                              "event, after, boot, member, file, stream or alert"},
+                              "event, after, boot, ensure, member, file, stream or alert"},
     {"KATYDID_TRIGGER",
      .help = "the trigger that fired, like cron */5 * * * * or event deploy; manual for a manual run"},
     {"KATYDID_OUTPUT",

@@ -136,6 +136,8 @@ static void load_row(struct core *core, const struct event_row *row)
         withdrawals_load(&core->ingest, row->is.meta.value);
     else if (strcmp(row->is.meta.key, AUDIT_META) == 0)
         core->ledger.audit.is_kept = true;
+    else if (strncmp(row->is.meta.key, ENSURED_META_PREFIX, strlen(ENSURED_META_PREFIX)) == 0)
+        ensured_load(&core->sources, row->is.meta.key, row->is.meta.value);
     else if (strcmp(row->is.meta.key, "boot") == 0)
         sources_load(&core->sources, row->is.meta.value);
     else if (strncmp(row->is.meta.key, "clock/", 6) == 0)

@@ -131,6 +131,7 @@ void core_free(struct core *core)
     member_events_deinit(&core->sources.member_events);
     webhooks_deinit(&core->sources.webhooks);
     buffer_deinit(&core->sources.line_payload);
+    free(core->sources.ensured.items);
     event_set_deinit(&core->self.events);
     table_deinit(&core->self.table);
     directory_deinit(&core->self.directory);

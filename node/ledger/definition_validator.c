@@ -51,6 +51,18 @@ static bool has_local_trigger(const struct definition *definition)
     return due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE);
 }
 
+static const char *check_ensure(const struct definition *definition)
+{
+    for (size_t i = 0; definition->trigger_count > 1 && i < definition->trigger_count; i++)
+        if (definition->triggers[i].ensures)
+            return "a job with `ensure` cannot have another trigger";
+    if (definition_is_ensured(definition) &&
+        (definition->fanout.kind || definition->spread != DEFINITION_SPREAD_ALL))
+        return "with `ensure` each node runs the job by itself, so `rolling`, `shards` and `spread` do not "
+               "apply; to go in stages, widen `where`";
+    return NULL;
+}
+
 static const char *check_fanout(const struct definition *definition)
 {
     const enum spread_kind kind = definition->fanout.kind;
@@ -92,8 +104,8 @@ struct reason validator_find_conflict(const struct definition *definition)
     // Nodes see events in different orders, so they would disagree on which runs are within the count.
     if (definition->due_count && !due_count_calendars(definition))
         return reason_make(REASON_COUNT_WITHOUT_SCHEDULE);
-    const char *const problems[] = {check_command(definition), check_fanout(definition),
-                                    check_placement(definition)};
+    const char *const problems[] = {check_command(definition), check_ensure(definition),
+                                    check_fanout(definition), check_placement(definition)};
     for (size_t i = 0; i < COUNT_OF(problems); i++)
         if (problems[i])
             return reason_make(REASON_DEFINITION_INVALID, problems[i]);

@@ -9,6 +9,8 @@ const char *guarantee_undated_kind(const struct definition_trigger *trigger)
                                         [DEFINITION_FILE] = "file",
                                         [DEFINITION_STREAM] = "stream",
                                         [DEFINITION_ALERT] = "alert"};
+    if (trigger->ensures)
+        return "ensure";
     if (trigger->restarts)
         return "restart";
     return (size_t)trigger->kind < COUNT_OF(NAMES) ? NAMES[trigger->kind] : NULL;

@@ -17,6 +17,7 @@ const TRIGGERS = [
     { key: "file", short: "path", label: "File change", hint: "a file or directory" },
     { key: "stream", short: "command", label: "Stream", hint: "a command; each line starts a run" },
     { key: "restart", label: "Restart", initial: "always", hint: "always" },
+    { key: "ensure", label: "Once per version", initial: "true", hint: "true" },
 ];
 const COMMANDS = [
     { key: "shell", type: "code", label: "Shell", hint: "commands for /bin/sh" },

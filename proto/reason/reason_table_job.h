@@ -280,6 +280,8 @@
     ROW(BACKFILL, OTHER, "backfill") \
     ROW(RAN_LATER_VERSION, OTHER, "ran version {version:number} of the job, saved after the run was due") \
     ROW(BY_BOOT, OTHER, "boot") \
+    ROW(BY_ENSURE, OTHER, "a version that is new to the node") \
+    ROW(VERSION_OUTDATED, OTHER, "the job has a newer version, which runs instead") \
     ROW(BY_FILL_IN, OTHER, "fill-in run, because the clock went back") \
     ROW(BY_STREAM, OTHER, "a line of the stream") \
     ROW(BY_FILE, OTHER, "a file change") \

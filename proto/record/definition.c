@@ -121,6 +121,7 @@ static const struct codec_field TRIGGER_FIELDS[] = {
     CODEC_TEXT_OR_NULL(7, struct definition_trigger, name, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(8, struct definition_trigger, from_end),
     CODEC_ANY(640, struct definition_trigger, restarts),
+    CODEC_ANY(860, struct definition_trigger, ensures),
     CODEC_TEXT_OR_NULL(641, struct definition_trigger, command, LIMIT_TEXT_SIZE_MAX),
     CODEC_NUMBER(9, struct definition_trigger, from, 0, DEFINITION_FROM_ANY),
     CODEC_LABELS(10, struct definition_trigger, where),
@@ -265,7 +266,8 @@ static const struct {
     char name[NAME_SIZE];
     bool (*applies)(const struct definition *definition);
 } DERIVED_NEEDS[] = {{FEATURES_DELIVERIES, definition_needs_deliveries},
-                     {FEATURES_FILES, definition_has_files}};
+                     {FEATURES_FILES, definition_has_files},
+                     {FEATURES_ENSURE, definition_is_ensured}};
 
 // Returns the bit of the feature's index in DERIVED_NEEDS, or 0.
 static unsigned derived_bit(const char *feature)
@@ -331,6 +333,9 @@ static void definition_check(struct codec *codec, void *out)
         const struct definition_trigger *trigger = &definition->triggers[i];
         codec_check(codec,
                     !trigger->restarts || (definition->trigger_count == 1 && !definition->fanout.kind));
+        codec_check(codec, !trigger->ensures ||
+                               (trigger->kind == DEFINITION_BOOT && definition->trigger_count == 1 &&
+                                definition->spread == DEFINITION_SPREAD_ALL));
         codec_check(codec,
                     trigger->kind != DEFINITION_STREAM || trigger == definition_find_stream(definition));
     }
@@ -434,6 +439,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_TEXTS(150, struct definition, not_nodes, not_node_count, LIMIT_NOT_NODE_COUNT_MAX,
                 LIMIT_NAME_SIZE_MAX),
     CODEC_STAMP(152, struct definition, retry_since),
+    CODEC_STAMP(860, struct definition, ensured_since),
     CODEC_NUMBER(55, struct definition, guarantee, 0, DEFINITION_AT_MOST_ONCE),
     CODEC_NUMBER(56, struct definition, retry_times, 0, LIMIT_RETRY_COUNT_MAX),
     CODEC_SPAN(57, struct definition, retry_delay_ms),
@@ -522,6 +528,7 @@ void definition_set_version(struct definition *definition, const struct definiti
     definition->schedule_version = of->schedule_version;
     definition->since = of->since;
     definition->retry_since = of->retry_since;
+    definition->ensured_since = of->ensured_since;
     definition->authority_number = of->authority_number;
 }
 

@@ -92,6 +92,7 @@ struct definition_trigger {
     // For `every` triggers: measure the interval from the end of the previous run instead of from anchor_ms
     bool from_end;
     bool restarts;              // with `from_end`: the job is a service, and this is its only trigger
+    bool ensures;               // for boot triggers: once per version instead; this is the job's only trigger
     const char *command;        // for stream triggers: the shell command whose lines start runs
     const int64_t *instants_ms; // for `at` triggers: the times at which to run, strictly ascending
     size_t instant_count;
@@ -220,6 +221,7 @@ struct definition {
     uint64_t schedule_version; // version of the schedule: 1 for a new job, increased by each schedule change
     uint64_t since;            // timestamp from which this version of the schedule applies
     uint64_t retry_since;      // attempts that ended before this timestamp are not retried
+    uint64_t ensured_since;    // with `ensure`: timestamp of the last edit that has to run; otherwise 0
     uint64_t authority_number;
     const char *const *needs;
     size_t need_count;
@@ -310,6 +312,8 @@ bool definition_needs_deliveries(const struct definition *definition);
 bool definition_has_files(const struct definition *definition); // the same for FEATURES_FILES
 // Returns true if the job has `restart: always` (node/core/job/services.h).
 bool definition_is_service(const struct definition *definition);
+// Returns true if the job has `ensure` (node/core/triggers/sources/ensured_versions.h).
+bool definition_is_ensured(const struct definition *definition);
 // Returns the job's stream trigger, of which it has at most one, or NULL.
 const struct definition_trigger *definition_find_stream(const struct definition *definition);
 // Returns the time limit of one attempt, with the default applied.

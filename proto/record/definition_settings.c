@@ -19,6 +19,11 @@ bool definition_is_service(const struct definition *definition)
     return definition->trigger_count && definition->triggers[0].restarts;
 }
 
+bool definition_is_ensured(const struct definition *definition)
+{
+    return definition->trigger_count && definition->triggers[0].ensures;
+}
+
 const struct definition_trigger *definition_find_stream(const struct definition *definition)
 {
     for (size_t i = 0; i < definition->trigger_count; i++)

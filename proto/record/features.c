@@ -21,6 +21,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_AUDIT,
                                         FEATURES_FILES,
                                         FEATURES_LARGE_ROLLOUTS,
+                                        FEATURES_ENSURE,
 #ifdef KATYDID_TESTING
                                         "test-feature",
 #endif
@@ -106,7 +107,9 @@ const char *features_find_missing(const struct features *features, const struct 
     for (size_t i = 0; i < definition->need_count; i++)
         if (!features_has(features, definition->needs[i]))
             return definition->needs[i];
-    // A definition that has not been encoded yet does not list this one.
+    // A definition that has not been encoded yet does not list these.
+    if (definition_is_ensured(definition) && !features_has(features, FEATURES_ENSURE))
+        return FEATURES_ENSURE;
     return definition_has_files(definition) && !features_has(features, FEATURES_FILES) ? FEATURES_FILES
                                                                                        : NULL;
 }

@@ -144,8 +144,9 @@ void trigger_view_explain(const struct definition *definition, size_t index, con
         return;
     case DEFINITION_BOOT:
         add_duration(&phrase, "", trigger->delay_ms);
-        phrase_add(&phrase, trigger->delay_ms ? " after a machine it may run on has booted"
-                                              : "when a machine it may run on has booted");
+        phrase_add(&phrase, trigger->ensures ? "once per version on each node, also on those that come later"
+                            : trigger->delay_ms ? " after a machine it may run on has booted"
+                                                : "when a machine it may run on has booted");
         return;
     case DEFINITION_MEMBER:
         explain_member(trigger, &phrase);

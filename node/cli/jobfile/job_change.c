@@ -1,6 +1,7 @@
 #include "node/cli/jobfile/job_change.h"
 
 #include "crdt/hlc_stamp.h"
+#include "node/ledger/service_digest.h"
 
 #include <string.h>
 
@@ -46,6 +47,27 @@ void job_change_set_first(struct definition *definition, uint64_t incarnation, u
     definition->schedule_version = 1;
     definition->since = stamp;
     definition->retry_since = 0;
+    definition->ensured_since = definition_is_ensured(definition) ? stamp : 0;
+}
+
+// Returns a digest of what makes a version of a job with `ensure`: what would restart a service, except for
+// the retry policy, the zone of blackouts and the paths that the files came from.
+static struct hash hash_ensured(struct definition job)
+{
+    job.retry_times = job.retry_growth_milli = 0;
+    job.retry_delay_ms = job.retry_jitter_ms = 0;
+    job.retry_is_linear = false;
+    job.zone = "UTC";
+    job.files.source_count = 0;
+    return service_digest(&job);
+}
+
+static uint64_t ensured_since(const struct definition *definition, const struct definition *before)
+{
+    if (!definition_is_ensured(definition))
+        return 0;
+    const struct hash wanted = hash_ensured(*definition), present = hash_ensured(*before);
+    return hash_equal(&wanted, &present) ? before->ensured_since : definition->stamp;
 }
 
 static bool tries_more(const struct definition *definition, const struct definition *before)
@@ -86,4 +108,5 @@ void job_change_set_next(struct definition *definition, struct job_change_base *
     definition->schedule_version = MIN_OF(before->schedule_version + !is_same, (uint64_t)INT64_MAX);
     definition->since = is_same ? before->since : stamp;
     definition->retry_since = tries_more(definition, before) ? stamp : before->retry_since;
+    definition->ensured_since = ensured_since(definition, before);
 }

@@ -39,6 +39,14 @@ static void print_shell(struct buffer *out, const void *record)
     yaml_writer_lines(out, ((const struct definition *)record)->shell);
 }
 
+static bool read_ensure(struct job_reading *reading, const struct job_file_node *node)
+{
+    reading->trigger->ensures = true;
+    reading->definition->spread = DEFINITION_SPREAD_ALL;
+    return (node->text && strcmp(node->text, "true") == 0) ||
+           job_reading_fail(reading, node, "expected `true`");
+}
+
 static bool read_restart(struct job_reading *reading, const struct job_file_node *node)
 {
     reading->trigger->restarts = reading->trigger->from_end = true;
@@ -226,6 +234,10 @@ const struct job_key job_keys[] = {
      OPTION("boot", NULL, "run when the machine has booted", .heading = "Node triggers"),
      .trigger = DEFINITION_BOOT, .read = job_trigger_read_boot, .print = job_trigger_print_boot},
     {"boot", "delay", TRIGGER(SPAN, delay_ms, ANY_SPAN), NO_OPTION("wait this long after booting")},
+    {"ensure", NULL, TYPE(TEXT, 0),
+     OPTION("ensure", NULL, "run once per version of the job on every matching node, also on nodes that join or "
+            "return later"),
+     .trigger = DEFINITION_BOOT, .read = read_ensure, .print = job_trigger_print_boot},
     {"member", "on", TRIGGER(WORDS, changes, DEFINITION_MEMBER_ALL),
      OPTION("member", "join|leave|dead", "run when a node joins, leaves or is declared dead", REPEATABLE),
      JOB_KEY_REPLACES, DEFINITION_MEMBER},

@@ -27,8 +27,8 @@ bool job_spread_read(struct job_reading *reading, const struct job_file_node *no
     if (!job_value_is(&reading->value, node, JOB_FILE_SCALAR, "one, all, a number of nodes, or shards N"))
         return false;
     reading->has_spread = true;
-    if (strcmp(node->text, "all") == 0)
-        reading->definition->spread = DEFINITION_SPREAD_ALL;
+    reading->definition->spread =
+        strcmp(node->text, "all") == 0 ? DEFINITION_SPREAD_ALL : DEFINITION_SPREAD_ONE;
     if (strcmp(node->text, "all") == 0 || strcmp(node->text, "one") == 0)
         return true;
     bool is_sharded = strncmp(node->text, SHARDS, strlen(SHARDS)) == 0;

@@ -82,7 +82,7 @@ static int64_t allowance_ms(const struct search *search, const struct attempts_k
     if (search->job->spec.expect_within_ms)
         return 0;
     const struct definition *definition = jobs_definition(search->schedule->jobs, search->job);
-    const bool is_of_boot = key->trigger < definition->trigger_count &&
+    const bool is_of_boot = !search->job->spec.is_ensured && key->trigger < definition->trigger_count &&
                             definition->triggers[key->trigger].kind == DEFINITION_BOOT;
     if (!definition->time_limit_ms ||
         (definition->time_limit_ms == DEFINITION_TIME_LIMIT_MS_NONE && !is_of_boot))

@@ -151,7 +151,7 @@ static struct definition_due find_due(const struct subject *of, const struct def
         const struct table_record *request = table_find_record(&self->table, &(struct record_id){key->cause});
         return request ? (struct definition_due){stamp_wall_ms(request->stamp), true} : never;
     }
-    if (key->trigger >= definition->trigger_count)
+    if (key->trigger >= definition->trigger_count || definition_is_ensured(definition))
         return never;
     const struct definition_trigger *trigger = &definition->triggers[key->trigger];
     const struct event_set_item *event = event_set_find(&self->events, &key->cause);

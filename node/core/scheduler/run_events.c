@@ -24,6 +24,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/ensured_versions.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "node/core/voting/vote_round.h"
@@ -200,6 +201,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
         result.root = cause_root(schedule->sources, job, &key);
         if (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE))
             result.receipt = ended->receipt;
+        ensured_on_result(schedule->sources, job, &result);
         ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     }
     runs_end(schedule->runs, run);

@@ -54,6 +54,8 @@ void triggers_scan(struct schedule *schedule, struct job *job)
     JOBS_WORK_ON(schedule->jobs, job);
     if (job->events.awaits_boot)
         triggers_scan_boot(schedule, job);
+    if (job->spec.is_ensured && job->ownership.role == OWNER_STATE_OWNER)
+        triggers_scan_ensure(schedule, job);
     dependency_trigger_scan(schedule, job);
     for (uint16_t i = 0; job->spec.has_alert_trigger && i < job->trigger_count; i++)
         if (cause_trigger_kind(schedule->sources, job, i) == DEFINITION_ALERT)

@@ -19,6 +19,7 @@
 // Alerts and fill-in runs bypass the backlog, because no sender has had them accepted. An alert is the
 // difference between the present health and the channel's ledger, and is derived again until it is delivered;
 // a waiting row would be out of date. A fill-in run stands for a due time that already has its outcome.
+// The run of `ensure` is such a difference too, between the job's version and the node's.
 #ifndef NODE_CORE_TRIGGERS_TRIGGERS_H
 #define NODE_CORE_TRIGGERS_TRIGGERS_H
 
@@ -73,9 +74,10 @@ bool triggers_matches_member(const struct self *self, const struct definition *d
                              const struct definition_trigger *trigger,
                              const struct member_events_change *change);
 
-// The scans of member_trigger.c and boot_trigger.c. Called only by triggers.c.
+// The scans of member_trigger.c, boot_trigger.c and ensure_trigger.c. Called only by triggers.c.
 extern const struct backlog_source TRIGGERS_MEMBER_SOURCE;
 void triggers_list_members(struct schedule *schedule, struct job *job);
 void triggers_scan_boot(struct schedule *schedule, struct job *job);
+void triggers_scan_ensure(struct schedule *schedule, struct job *job);
 
 #endif

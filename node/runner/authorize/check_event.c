@@ -13,6 +13,7 @@
 #include "node/core/alerts/alert_policy.h"
 #include "node/core/triggers/sources/member_change_hash.h"
 #include "node/ledger/boot_cause.h"
+#include "node/ledger/ensure_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/watch/line_seal.h"
@@ -32,6 +33,18 @@ static int verify_boot(struct check *check, const struct definition_trigger *tri
     if (check->definition.spread != DEFINITION_SPREAD_ALL && !check->definition.node[0])
         return check_deny(check, REASON_BOOT_NEEDS_NODE);
     check->event_ms = boot_due_ms(check_wall_ms(check), context->boottime_ns, trigger->delay_ms);
+    return 0;
+}
+
+// Verifies a start caused by `ensure`. Only the current version may run, and only a few times.
+static int verify_version(struct check *check)
+{
+    if (check->current_entry || !ensure_cause_matches(&check->start->cause_record, &check->definition,
+                                                      &check->context->verified->self))
+        return check_deny(check, REASON_VERSION_OUTDATED);
+    check->event_ms = check->context->wall_ms;
+    check->starts_per_hour = ENSURE_STARTS_PER_HOUR;
+    check->key.source = check->definition.ensured_since;
     return 0;
 }
 
@@ -476,7 +489,7 @@ static int verify_cause(struct check *check, const struct definition_trigger *tr
     case DEFINITION_AFTER:
         return verify_upstream(check, trigger);
     case DEFINITION_BOOT:
-        return verify_boot(check, trigger);
+        return trigger->ensures ? verify_version(check) : verify_boot(check, trigger);
     case DEFINITION_FILE:
         return verify_file(check, trigger);
     case DEFINITION_STREAM:

@@ -49,6 +49,8 @@ static const char *cause_text(const struct check *check)
         return ledger_root_is_zero(&check->request->request.root) ? "manual" : "retry";
     if (check_is_backfill(check))
         return "backfill";
+    if (definition_is_ensured(&check->definition))
+        return "ensure";
     enum definition_trigger_kind kind = check->definition.triggers[check->start->trigger].kind;
     return TEXT_AT(texts, kind, check->start->cause == FRAME_CATCH_UP ? "catch-up" : "schedule");
 }

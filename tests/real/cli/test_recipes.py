@@ -100,6 +100,9 @@ class Recipes(fleet_case.FleetCase):
         self.wait_output("v4", "deploy", "--node", "pi2")
         self.pi1.start()
         self.wait_output("v4", "deploy", "--node", "pi1")
+        self.follow("A new device gets the current state")
+        self.fleet.join("pi3", self.nas, "--worker", "--label", "role=device")
+        self.wait_output("installed v5", "app", "--node", "pi3")
 
     def find_bridge(self):
         return next((pid for pid in processes.descendants_of(os.getpid()) if "plant/#" in str(processes.command_of(pid))), None)

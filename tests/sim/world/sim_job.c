@@ -329,6 +329,7 @@ struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
     }
     definition.schedule_version = name->schedule_version;
     definition.since = name->since;
+    definition.ensured_since = job->ensured_since;
     struct envelope_draft draft = {.kind = ENVELOPE_DEFINITION, .record = &record.envelope};
     definition_encode(&definition, &record.envelope);
     (has_workers(sim) && !job->lacks_outline ? outline_sign_all : envelope_sign_all)(&sim->fleet->operator_,

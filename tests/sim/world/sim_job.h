@@ -54,7 +54,8 @@ struct sim_job {
     enum definition_workers workers;
     bool lacks_outline;     // signed as by version 1.0
     int64_t nodes_since_ms; // when an edit last changed which nodes are selected, or 0
-    const char *needs;      // required feature, or NULL
+    uint64_t ensured_since;
+    const char *needs; // required feature, or NULL
     uint32_t retry_times;
     uint64_t retry_delay_ms;
     uint32_t retry_growth_milli;

@@ -413,7 +413,8 @@ static int copy_cause(struct repeat *repeat)
     if (trigger && trigger->kind == DEFINITION_FILE)
         return ask_for_files(repeat);
     if (trigger && trigger->kind == DEFINITION_BOOT) {
-        repeat->context[repeat->request.context_count++] = RUN_REQUEST_BOOT;
+        if (!trigger->ensures)
+            repeat->context[repeat->request.context_count++] = RUN_REQUEST_BOOT;
         return COMMAND_DONE;
     }
     if (run->trigger != OCCURRENCE_RUN_REQUEST && hash_is_zero(&run->root.cause) &&

@@ -18,6 +18,7 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "node/ledger/boot_cause.h"
+#include "node/ledger/ensure_cause.h"
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/features.h"
@@ -35,7 +36,7 @@ int64_t cause_due_ms(const struct trigger_sources *sources, const struct job *jo
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct definition_trigger *trigger = run_version_init_trigger(&version, sources->jobs, job, key);
-    if (!trigger || trigger->kind != DEFINITION_BOOT)
+    if (!trigger || trigger->kind != DEFINITION_BOOT || trigger->ensures)
         return sources->self->wall_ms;
     return boot_due_ms(sources->self->wall_ms, sources->self->boottime_ns, trigger->delay_ms);
 }
@@ -230,6 +231,8 @@ bool cause_describe(const struct trigger_sources *sources, const struct job *job
             start->member = change->member;
         return change != NULL;
     case DEFINITION_BOOT: // the run of an earlier boot is not repeated; this boot has its own
+        if (job->spec.is_ensured)
+            return ensure_cause_matches(&key->cause, jobs_definition(sources->jobs, job), &sources->self->id);
         boot = boot_cause(sources->check.boot, &sources->self->id);
         return hash_equal(&boot, &key->cause);
     default:
@@ -253,7 +256,7 @@ struct reason cause_explain(const struct trigger_sources *sources, const struct 
 {
     switch (run_version_trigger_kind(sources->jobs, job, key)) {
     case DEFINITION_BOOT:
-        return reason_make(REASON_BY_BOOT);
+        return reason_make(job->spec.is_ensured ? REASON_BY_ENSURE : REASON_BY_BOOT);
     case DEFINITION_EVENT:
         return custom_events_explain(sources, &key->cause);
     case DEFINITION_MEMBER:

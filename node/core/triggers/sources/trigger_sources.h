@@ -14,6 +14,7 @@
 #include "node/core/alerts/job_health.h"
 #include "node/core/deliveries/inbox.h"
 #include "node/core/triggers/sources/custom_events.h"
+#include "node/core/triggers/sources/ensured_versions.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/open_joins.h"
@@ -44,6 +45,7 @@ struct trigger_sources {
     struct completions completions;
     struct join *joins; // owned list
     struct health health;
+    struct ensured_versions ensured;
 };
 
 // Restores the id of the last boot whose boot jobs were all handled, as read from disk

@@ -16,6 +16,7 @@
 
 #include <cmocka.h>
 
+#include "node/ledger/ensure_cause.h"
 #include "proto/reason/reason.h"
 #include "tests/unit/support/support_dir.h"
 #include "tests/unit/support/support_nodes.h"
@@ -289,11 +290,42 @@ static void small_disk_allows_requests_in_reverse_order(void **state)
     }
 }
 
+static void ensure_allows_a_few_starts_of_the_current_version(void **state)
+{
+    struct world *world = *state;
+    const struct envelope_signer alice = support_signer(&world->trust.fleet, SUPPORT_ALICE);
+    struct definition definition = support_definition("app");
+    definition.triggers = &(struct definition_trigger){.kind = DEFINITION_BOOT, .ensures = true};
+    definition.spread = DEFINITION_SPREAD_ALL;
+    snprintf(definition.user, sizeof definition.user, "%s", getpwuid(geteuid())->pw_name);
+    world->start = (struct frame_start){.cause = FRAME_BOOT,
+                                        .cause_record = boot_cause(BOOT, &world->verified.self),
+                                        .targeted = true,
+                                        .attempt = 1,
+                                        .sent_boottime_ns = 1};
+    for (; definition.version <= 2; definition.version++) {
+        CLEANUP(buffer_deinit) struct buffer envelope = {0};
+        struct verified_answer answer;
+        definition.ensured_since = ++definition.stamp;
+        world->start.definition = support_sign_definition(&alice, &definition, &envelope).hash;
+        assert_int_equal(verified_feed(&world->verified, buffer_view(&envelope), &answer), 0);
+        assert_denied(world, 4, "newer version");
+        for (uint64_t i = 0; i <= ENSURE_STARTS_PER_HOUR; i++) {
+            CLEANUP(check_deinit) struct check check = {0};
+            world->start.cause_record = ensure_cause(&definition, &world->verified.self, i);
+            assert_int_equal(check_start(&check, &world->check, &world->start),
+                             i < ENSURE_STARTS_PER_HOUR ? 0 : CHECK_DENIED);
+            replay_guard_add(&world->seen, &check.key, 1, NOW_MS);
+        }
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(starts_are_rate_limited),
+        TEST(ensure_allows_a_few_starts_of_the_current_version),
         TEST(active_run_limit_denies_starts),
         TEST(unacknowledged_results_deny_starts),
         TEST(non_root_agent_cannot_switch_user),

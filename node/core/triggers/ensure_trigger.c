@@ -1,0 +1,98 @@
+// ensure_trigger.c - starts a job with `ensure` whenever this node owes its current version.
+#include "crdt/secret_reach.h"
+#include "node/core/job/blackout_state.h"
+#include "node/core/job/job_outcomes.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/services.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/table_sync.h"
+#include "node/core/triggers/sources/ensured_versions.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/triggers.h"
+#include "node/ledger/ensure_cause.h"
+#include "node/ledger/run_kind.h"
+#include "node/ledger/run_outcome.h"
+#include "proto/reason/reason.h"
+
+enum { REPEAT_MS = 10 * 60 * 1000 }; // between the runs of a version that are denied or missed
+
+// Skips the waiting attempts of earlier versions, whose retries or files would hold up the current one.
+static void skip_outdated(struct schedule *schedule, struct job *job)
+{
+    for (size_t i = job->pending.count; i-- > 0;) {
+        if (run_kind_of_key(&job->pending.items[i].key) != RUN_EVENT)
+            continue;
+        schedule_skip(schedule, job, &job->pending.items[i], REASON_CONST(VERSION_OUTDATED));
+        (void)jobs_remove_pending(schedule->jobs, job, i);
+    }
+}
+
+// Returns true if the version's run has ended without a verdict on its command. Stores a verdict that no
+// result has brought: a cancellation, the poison-job guard, or the total time limit.
+static bool needs_another_run(struct schedule *schedule, const struct job *job,
+                              struct ensured_version *version)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const struct attempts_key key = cause_key(schedule->sources, job, 0, &version->cause);
+    const struct attempts_row *run = attempts_find(&job->attempts, &key);
+    if (!run)
+        return true;
+    const enum ledger_status status = run_task_of_attempts(definition, run).status;
+    if (run->skip == LEDGER_CANCELLED || run->skip == LEDGER_LOST ||
+        (definition->total_limit_ms && ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE)))
+        ensured_store(schedule->sources, version, status);
+    return status != LEDGER_OPEN && version->status == LEDGER_OPEN;
+}
+
+static bool is_held(const struct schedule *schedule, const struct job *job)
+{
+    const struct self *self = schedule->self;
+    return job->suspension || blackout_reason(job, 0, self->wall_ms) ||
+           secret_find_missing(&self->table, jobs_definition(schedule->jobs, job), &self->id);
+}
+
+static void claim(struct schedule *schedule, struct job *job, struct ensured_version *version,
+                  uint64_t secrets_stamp)
+{
+    struct self *self = schedule->self;
+    uint64_t number;
+    if (!version->owed_ms)
+        version->owed_ms = self->now_ms;
+    if (!schedule_can_claim(schedule, job) ||
+        sync_may_concern(schedule->net, stamp_wall_ms(job->row->active->stamp), version->owed_ms)) {
+        jobs_wake(schedule->jobs, job); // a newer version may be on its way
+        return;
+    }
+    random_fill(&self->random, &number, sizeof number);
+    version->cause = ensure_cause(jobs_definition(schedule->jobs, job), &self->id, number);
+    version->secrets_stamp = secrets_stamp;
+    version->repeat_ms = self->now_ms + REPEAT_MS;
+    version->owed_ms = 0;
+    ensured_store(schedule->sources, version, LEDGER_OPEN);
+    const struct attempts_key key = cause_key(schedule->sources, job, 0, &version->cause);
+    schedule_fire(schedule, job, &key);
+}
+
+void triggers_scan_ensure(struct schedule *schedule, struct job *job)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    struct ensured_version *version = ensured_get(schedule->sources, job->name);
+    const uint64_t secrets_stamp = services_secrets_stamp(schedule->jobs, definition, INT64_MAX);
+    const bool is_current = ensure_cause_matches(&version->cause, definition, &schedule->self->id) &&
+                            version->secrets_stamp == secrets_stamp;
+    if (is_current && version->status != LEDGER_OPEN) {
+        if (!outcomes_of(job)->last.due_ms) // a failure stays in `status` after its record is gone
+            outcomes_add(job, version->status, version->ended_ms, "");
+        return;
+    }
+    if (!is_current)
+        skip_outdated(schedule, job);
+    const bool must_wait = is_held(schedule, job);
+    if (must_wait || !is_current)
+        version->repeat_ms = 0;
+    if (is_current && !needs_another_run(schedule, job, version))
+        return;
+    if (!must_wait && !job->pending.count && !job->run_count && schedule->self->now_ms >= version->repeat_ms)
+        claim(schedule, job, version, secrets_stamp);
+}

@@ -1,0 +1,83 @@
+# test_ensure.py - `--ensure` runs each version once on every matching node. sim.ensure covers power cuts and long times.
+import pathlib
+
+import fleet
+import fleet_case
+import released
+
+
+class Ensure(fleet_case.FleetCase):
+    def setUp(self):
+        self.nas = self.fleet.first_node("nas")
+        self.witness = pathlib.Path(self.fleet.path("witness"))
+        self.witness.touch()
+        self.expected = []
+
+    def add(self, words, *options):
+        self.nas.add("app", "--ensure", "--workers", "--where", "role=device", *options, "--shell", f"echo {words} >> {self.witness}")
+
+    def expect(self, line):
+        self.expected.append(line)
+        fleet.wait_until(lambda: len(self.nas.ended("app", "ok")) >= len(self.expected), 60, f"{line} has run")
+        self.assertEqual(self.witness.read_text().splitlines(), self.expected)
+
+    def test_versions(self):
+        config = pathlib.Path(self.fleet.path("config"))
+        config.write_text("one")
+        self.add("$KATYDID_CAUSE $V $(cat $KATYDID_FILES/config)", "--env", "V=a", "--attach", str(config))
+        device = self.fleet.join("device", self.nas, "--worker")
+        self.nas.run("label", "device", "role=device")
+        self.expect("ensure a one")
+        self.assertIn("new to the node", self.nas.run("why", "app").stdout)
+        self.nas.run("set", "app", "--note", "no new version", "--retry", "1")
+        for label, count in ("role-", 0), ("role=device", 1):
+            self.nas.run("label", "device", label)
+            fleet.wait_until(lambda: len(device.ask("jobs")) == count, 30, "the device follows its label")
+        self.nas.run("run", "app")
+        self.expect("manual a one")
+        for value in "ba":
+            self.nas.run("set", "app", "--env", f"V={value}")
+            self.expect(f"ensure {value} one")
+        config.write_text("two")
+        self.nas.run("set", "app", "--attach", str(config))
+        self.expect("ensure a two")
+        device.stop()
+        for value in "cde":
+            self.nas.run("set", "app", "--env", f"V={value}")
+        device.start()
+        self.expect("ensure e two")
+        device.run("drain")
+        for value in "fg":
+            self.nas.run("set", "app", "--env", f"V={value}")
+            fleet.wait_until(lambda: f"V: {value}" in device.run("export").stdout, 30, "the device has the version")
+        device.run("drain", "--undo")
+        self.expect("ensure g two")
+
+    def test_a_new_node_waits_for_its_secret(self):
+        other = self.fleet.join("other", self.nas, "--label", "role=device")
+        self.nas.run("secret", "set", "TOKEN", "--where", "role=device", "--workers", stdin="first-value")
+        self.add("$TOKEN", "--secret", "TOKEN")
+        self.expect("first-value")
+        self.fleet.join("kiosk", self.nas, "--worker", "--label", "role=device")
+        for peer in self.nas, other:
+            fleet.wait_until(lambda: "not sealed to kiosk; run `katydid secret sync`" in str(peer.status()), 30, "status names the node")
+        self.nas.run("secret", "sync", "--yes")
+        self.expect("first-value")
+        self.nas.run("secret", "set", "TOKEN", "--yes", stdin="second-value")
+        self.expected.append("second-value")
+        self.expect("second-value")
+
+    def test_an_old_node_is_named(self):
+        self.add("ran")
+        self.fleet.join("antique", self.nas, "--label", "role=device", binary=released.binary("1.0.0"))
+        fleet.wait_until(lambda: any("antique" in str(each) and "ensure" in str(each) for each in self.nas.status()["problems"]), 30,
+                         "status names the node")
+        self.assertEqual(self.witness.read_text(), "")
+
+    def test_conflicts_are_refused(self):
+        for options in ("--rolling", "1"), ("--spread", "one"), ("--shards", "2"), ("--boot",), ("--every", "1h"), ("--at-most-once",):
+            self.assertIn("ensure", self.nas.run("add", "app", "--ensure", "--user", "root", *options, "--", "true", status=2).stderr)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
