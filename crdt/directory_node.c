@@ -225,6 +225,10 @@ static void apply_node_record(struct directory_node *node, const struct director
     // `label` copies the zero key of a conflict, which then remains
     node->has_runner_conflict &=
         memcmp(&body->runner_key, &(struct public_key){0}, sizeof body->runner_key) == 0;
+    if (body->drain_ms > node->drain_ms) {
+        node->drain_ms = body->drain_ms;
+        node->drains = body->drains;
+    }
     node->serial = body->serial;
     node->record = record->id;
 }
@@ -234,7 +238,8 @@ static void apply_node_record(struct directory_node *node, const struct director
 // it.
 static void apply_node_records(struct directory_node *node)
 {
-    node->is_expelled = node->is_purged = false;
+    node->is_expelled = node->is_purged = node->drains = false;
+    node->drain_ms = 0;
     for (const struct directory_record *record = node->records; record; record = record->next) {
         if (record->kind != ENVELOPE_NODE)
             continue;

@@ -231,9 +231,12 @@ static const struct command COMMANDS[] = {
             COMMAND_OPTIONS(MEMBERS)),
     COMMAND("rejoin", commands_rejoin, "ADDRESS", 1, 1,
             "reconnect to the fleet through the address of any node", .example = "rejoin 192.0.2.7"),
-    COMMAND("drain", commands_drain, "", 0, 0, "move this node's jobs to other nodes and accept no new work",
-            .example = "drain", COMMAND_OPTIONS(DRAIN),
-            .details = "Waits until the node owns no jobs and its runs have finished."),
+    COMMAND("drain", commands_drain, "[NODE]", 0, 1,
+            "move a node's jobs to other nodes and accept no new work", .example = "drain",
+            COMMAND_OPTIONS(DRAIN),
+            .details = "Drains this node, and waits until it owns no jobs and its runs have finished. With "
+                       "NODE it signs a request with your key, and waits for the runs of that node; an "
+                       "offline node follows the request when it returns."),
     COMMAND(
         "clock", commands_clock, "[trust]", 0, 1, "show this node's clock accuracy, or mark it as trusted",
         .example = "clock trust", COMMAND_OPTIONS(CLOCK),

@@ -128,6 +128,8 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ANY(55, struct control_status, voters.needed),
     CODEC_ANY(56, struct control_status, voters.available),
     CODEC_ANY(57, struct control_status, voters.is_pending),
+    CODEC_TEXTS(86, struct control_status, drained_nodes, drained_count, CONTROL_NAME_COUNT_MAX,
+                LIMIT_NAME_SIZE_MAX),
     CODEC_ANY(60, struct control_status, storage_repaired_ms),
     CODEC_ANY(61, struct control_status, storage_lost_ms),
     CODEC_ANY(62, struct control_status, is_storage_unprotected),

@@ -251,6 +251,8 @@ struct control_status {
     uint64_t up_ms;
     const char *const *listen; // addresses
     size_t listen_count;
+    const char *const *drained_nodes; // the first CONTROL_NAME_COUNT_MAX names
+    size_t drained_count;
     // Everything that needs attention, as encoded reasons (proto/reason/reason.h)
     const char *const *problems;
     size_t problem_count;

@@ -28,7 +28,10 @@ struct definition;
 #define FEATURES_ENSURE "ensure" // since 1.1: definition_trigger.ensures
 #define FEATURES_FILES  "files"  // since 1.1: struct definition_files, MESSAGE_CHUNK_MAP
 
-enum { FEATURES_COUNT_MAX = 32 };
+enum {
+    FEATURES_COUNT_MAX = 32,
+    FEATURES_DRAINED_TAG = 12, // announces that the node is drained
+};
 
 struct features {
     // A 32-bit hash of each name, followed by zeroes. Names would not fit into a datagram.

@@ -195,7 +195,7 @@ int nodes_check_unrestricted(const struct session *session)
     const struct authority_log_operator *operator_ = session->signer.operator_;
     if (!scope_is_unrestricted(&operator_->grants[operator_->grant_count - 1].scope))
         return print_failure("the key of %s is restricted, and only a key without restrictions may label, "
-                             "replace, restore or expel a node, or change its role; "
+                             "drain, replace, restore or expel a node, or change its role; "
                              "choose one from `katydid key list` with --operator FILE",
                              operator_->name);
     return sign_check(&session->signer, SCOPE_INVITE, NULL, NULL);
@@ -210,6 +210,8 @@ struct node_record nodes_record(const struct session *session, const struct dire
                                  .runner_key = node->runner_key,
                                  .serial = MIN_OF(node->serial + 1, (uint64_t)INT64_MAX),
                                  .at_ms = clock_wall_ms(),
+                                 .drain_ms = node->drain_ms,
+                                 .drains = node->drains,
                                  .authority_number = session->signer.authority_number};
     memcpy(record.name, node->name, strlen(node->name) + 1);
     memcpy(record.salt, node->salt, sizeof record.salt);

@@ -315,4 +315,8 @@ void api_leave_more(struct api *api, struct answer *answer);
 void api_rejoin(struct api *api, uint64_t client, const struct control_request *request);
 void api_rejoin_more(struct api *api, struct answer *answer);
 
+#define API_DRAIN_META "drain-request"
+// Applies a new `drain NODE` for this node like a local command, which can therefore undo it.
+void api_drain_follow_directory(struct api *api);
+
 #endif

@@ -40,6 +40,18 @@ static void set_drained(struct api *api, bool drained)
     fleet_dirty(api->fleet);
 }
 
+void api_drain_follow_directory(struct api *api)
+{
+    const struct directory_node *node = directory_find(&api->self->directory, &api->self->id);
+    uint8_t applied[sizeof(uint64_t)];
+    if (!node || !node->drain_ms || node->drain_ms == api->self->drain_ms)
+        return;
+    set_drained(api, node->drains);
+    api->self->drain_ms = node->drain_ms;
+    bytes_store((uint64_t)node->drain_ms, applied, sizeof applied);
+    outbox_write_meta(&api->self->outbox, API_DRAIN_META, bytes_of(applied, sizeof applied));
+}
+
 // Returns true if this node, which is being drained, still owns a job that another node will take over.
 static bool may_move(struct api *api)
 {

@@ -49,11 +49,14 @@ void api_metrics(struct api *api, uint64_t client, const struct control_request 
     struct answer *answer = answer_new(api->answers, client, request);
     struct answer_metrics *metrics = &answer->metrics;
     metrics->has_jobs = !request->without_jobs;
-    metrics->spares_workers = !request->local && worker_are_many(api->jobs, NULL);
+    const bool is_named = request->node && request->node[0];
+    metrics->spares_workers = !request->local && !is_named && worker_are_many(api->jobs, NULL);
     metrics->end_ms = api->self->now_ms + TIMEOUT_MS;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         bool is_own = is_self(api, &node->id);
         if (request->local || fleet_is_worker(api->fleet, &api->self->id) ? !is_own : !is_listed(api, node))
+            continue;
+        if (is_named && strcmp(request->node, node->name) != 0)
             continue;
         bool can_reply = is_own || is_reachable(fleet_state_of(api->fleet, &node->id));
         const bool is_unasked = can_reply && !is_own && node->is_attached && metrics->spares_workers;

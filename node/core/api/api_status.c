@@ -95,12 +95,23 @@ static void mark_silent(struct api *api, struct answer *answer, uint64_t since_m
     free(asked.unreachable);
 }
 
+static size_t list_drained(const struct api *api, const char *names[CONTROL_NAME_COUNT_MAX])
+{
+    size_t count = 0;
+    for (const struct directory_node *node = NULL;
+         count < CONTROL_NAME_COUNT_MAX && (node = directory_next(&api->self->directory, node));)
+        if (!node->is_revoked && fleet_is_drained(api->fleet, node) &&
+            fleet_state_of(api->fleet, &node->id) != FLEET_LEFT)
+            names[count++] = node->name;
+    return count;
+}
+
 void api_status_done(struct api *api, struct answer *answer)
 {
     struct problems problems;
     struct voter_view view;
     char listen_text[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_SIZE];
-    const char *listen[LIMIT_ADDRESS_COUNT_MAX];
+    const char *listen[LIMIT_ADDRESS_COUNT_MAX], *drained[CONTROL_NAME_COUNT_MAX];
     for (size_t i = 0; i < api->self->address_count; i++) {
         address_print(&api->self->addresses[i], listen_text[i]);
         listen[i] = listen_text[i];
@@ -122,6 +133,8 @@ void api_status_done(struct api *api, struct answer *answer)
         .authority_head = head.id.hash,
         .accepts_work = fleet_takes_work(api->fleet),
         .drained = api->self->drained,
+        .drained_nodes = drained,
+        .drained_count = list_drained(api, drained),
         .isolated = fleet_is_isolated(api->fleet),
         .is_clone = api->fleet->clone.is_passive,
         .clock_trusted = clock_is_trusted(api->self),

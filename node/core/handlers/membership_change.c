@@ -144,6 +144,7 @@ static void apply_directory(struct core *core)
     gossip_update_roles(core->fleet.gossip);
     audit_log_follow_role(&core->ledger.audit);
     withdrawals_follow_directory(&core->ingest);
+    api_drain_follow_directory(&core->api);
     expulsion_update(core);
 }
 

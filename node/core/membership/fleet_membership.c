@@ -56,6 +56,7 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
     snprintf(alive.version, sizeof alive.version, "%s", fleet->self->version);
     memcpy(alive.zone_data, fleet->self->zones.version, sizeof alive.zone_data);
     alive.zones = fleet->self->zones.announced;
+    features_set_tag(&alive.features, FEATURES_DRAINED_TAG, fleet->self->drained);
     member_alive_fit(&alive);
     return alive;
 }

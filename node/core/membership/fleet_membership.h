@@ -71,6 +71,8 @@ enum fleet_state {
 
 // True if this node is expelled or is the inactive copy of a cloned node
 bool fleet_is_out(const struct fleet *fleet);
+// Returns true if the node says that it is drained, or is offline and will be drained when it returns.
+bool fleet_is_drained(const struct fleet *fleet, const struct directory_node *node);
 // Returns true if this node accepts jobs. It does not if it is drained, has no slots, or its disk is full or
 // failed.
 bool fleet_takes_work(const struct fleet *fleet);

@@ -452,3 +452,15 @@ struct member_voter fleet_voter(const struct fleet *fleet, const struct node_id 
         member && member->authority_number >= voter_list_current(&fleet->self->authority).number;
     return knows_list ? member->voter : (struct member_voter){0};
 }
+
+bool fleet_is_drained(const struct fleet *fleet, const struct directory_node *node)
+{
+    if (node_id_equal(&node->id, &fleet->self->id))
+        return fleet->self->drained;
+    const struct features *features = fleet_features(fleet, &node->id);
+    const bool is_announced = features && features_has_tag(features, FEATURES_DRAINED_TAG);
+    if (!fleet_is_offline(fleet, &node->id) && features)
+        return is_announced;
+    return node->drains || (is_announced && node->drain_ms < fleet->self->wall_ms -
+                                                                 (int64_t)fleet_silent_ms(fleet, &node->id));
+}

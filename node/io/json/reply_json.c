@@ -68,6 +68,7 @@ static void describe_status(struct object out, const void *item)
     object_count(out, "queued", status->queued);
     object_bool(out, "accepts_work", status->accepts_work);
     object_bool(out, "drained", status->drained);
+    object_texts(out, "drained_nodes", status->drained_nodes, status->drained_count);
     object_bool(out, "isolated", status->isolated);
     object_bool(out, "is_clone", status->is_clone);
     object_bool(out, "clock_trusted", status->clock_trusted);

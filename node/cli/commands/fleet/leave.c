@@ -11,6 +11,8 @@
 
 #include "node/cli/client/client.h"
 #include "node/cli/client/directory_location.h"
+#include "node/cli/client/session.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/service.h"
 #include "node/cli/output/json_output.h"
@@ -20,6 +22,8 @@
 #include "node/runner/disk/agent_dir.h"
 
 enum {
+    CONFIRM_MS = 30000, // how long an online node may take to follow `drain NODE`
+    DRAIN_POLL_MS = 250,
     ERASE_WAIT_MS = 30000, // how long to wait for the agent to exit
 
 };
@@ -76,6 +80,53 @@ static void print_moved(const struct command_line *line, const char *text, json_
     print_line("%s", text);
 }
 
+// Waits until another node has followed the request and, for a drain, has finished its runs.
+static int await_node(const struct command_line *line, struct client *client, const char *name)
+{
+    const bool is_undo = command_line_has(line, "undo");
+    const struct control_request request = {.kind = CONTROL_METRICS, .node = name, .without_jobs = true};
+    const char *text =
+        command_line_has(line, "now") ? "is asked to drain; runs in progress will continue" : NULL;
+    for (uint64_t confirmed_ms = clock_now_ms(); !text; poll(NULL, 0, DRAIN_POLL_MS)) {
+        struct control_reply reply;
+        const struct control_metrics *node = &reply.is.metrics;
+        if (!client_find(client, &request, CONTROL_REPLY_METRICS, &reply) ||
+            clock_now_ms() > confirmed_ms + CONFIRM_MS)
+            return print_failure(
+                "the request is stored, but %s has not confirmed it; see `katydid status` on a peer", name);
+        if (node->state != CONTROL_ALIVE && node->state != CONTROL_SUSPECT)
+            text = "is offline, and follows the request when it returns";
+        else if (!node->answered || node->accepts_work != is_undo)
+            continue;
+        else if (is_undo || !node->running)
+            text = is_undo ? "accepts work again" : "is drained and has no runs in progress";
+        confirmed_ms = clock_now_ms();
+    }
+    AUTO_FREE char *sentence = print_new("%s %s", name, text);
+    json_auto_t *moved = json_array();
+    print_moved(line, sentence, moved);
+    return COMMAND_DONE;
+}
+
+static int drain_other(const struct command_line *line, const char *name)
+{
+    CLEANUP(session_close) struct session session = {0};
+    const struct directory_node *node;
+    RETURN_IF_ERROR(nodes_open(line, &session));
+    RETURN_IF_ERROR(nodes_find(&session, name, &node));
+    if (node->is_revoked)
+        return print_failure("%s was expelled", node->name);
+    if (node->has_keys && !node->has_views)
+        return print_failure("%s has version 1.0; upgrade it, or run `katydid drain` there", node->name);
+    RETURN_IF_ERROR(nodes_check_unrestricted(&session));
+    struct node_record record = nodes_record(&session, node);
+    record.drain_ms = MAX_OF(record.at_ms, node->drain_ms + 1);
+    record.drains = !command_line_has(line, "undo");
+    nodes_sign(&session, &record, session_add(&session));
+    RETURN_IF_ERROR(session_put(&session));
+    return await_node(line, &session.client, node->name);
+}
+
 int commands_drain(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
@@ -84,6 +135,9 @@ int commands_drain(const struct command_line *line)
     RETURN_IF_ERROR(client_open(line, &client));
     char own_name[NAME_SIZE];
     RETURN_IF_ERROR(find_own_name(&client, own_name));
+    const char *name = command_line_argument(line, 0);
+    if (name && strcmp(name, own_name) != 0)
+        return drain_other(line, name);
     struct control_request request = {.kind = CONTROL_DRAIN,
                                       .run = getenv("KATYDID_RUN"),
                                       .undo = command_line_has(line, "undo"),

@@ -86,6 +86,16 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
                status->confinement_missing[0] ? "; missing: " : "", status->confinement_missing);
 }
 
+static void print_drained(const struct control_status *status)
+{
+    CLEANUP(buffer_deinit) struct buffer names = {0};
+    for (size_t i = 0; i < status->drained_count; i++)
+        buffer_add_format(&names, "%s%s", i ? ", " : "", status->drained_nodes[i]);
+    if (names.size)
+        wrap_field("drained: ", "%.*s; to undo: katydid drain %s --undo", (int)names.size,
+                   (const char *)names.data, status->drained_count == 1 ? status->drained_nodes[0] : "NODE");
+}
+
 // Mentions history that was deleted for lack of space in the last week. That is not a problem that needs
 // attention, because it is the normal state of a node on a small disk.
 static void print_dropped(const struct control_status *status)
@@ -335,6 +345,7 @@ int commands_status(const struct command_line *line)
         document_print(object);
     } else {
         print_overview(&reply.is.status, &client, until_ms);
+        print_drained(&reply.is.status);
         print_dropped(&reply.is.status);
         print_damage(&reply.is.status);
         if (command_line_has(line, "node"))

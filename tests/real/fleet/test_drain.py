@@ -1,0 +1,49 @@
+# test_drain.py - `drain NODE` from a peer, and its interplay with a local drain.
+import pathlib
+
+import fleet
+import fleet_case
+
+
+class Drain(fleet_case.FleetCase):
+    def expect(self, is_drained):
+        fleet.wait_until(lambda: self.device.status()["drained"] == is_drained and
+                         all(peer.status()["drained_nodes"] == ["device"] * is_drained for peer in self.peers), 60,
+                         f"all agree that drained is {is_drained}")
+
+    def test_remote_and_local_drains_are_one_state(self):
+        nas = self.fleet.first_node("nas")
+        self.peers = nas, self.fleet.join("other", nas)
+        self.device = device = self.fleet.join("device", nas, "--worker")
+        busy = pathlib.Path(self.fleet.path("busy"))
+        nas.add("work", "--node", "device", "--ensure", "--shell", f"touch {busy}; sleep 2; echo done > {busy}")
+        fleet.wait_until(busy.exists, 60, "the run has started")
+        nas.run("drain", "device")
+        self.assertEqual(busy.read_text(), "done\n")
+        self.expect(True)
+        self.assertIn("katydid drain device --undo", nas.run("status", status=None).stdout)
+        device.run("drain", "--undo")
+        nas.run("label", "device", "site=home")  # neither this nor a restart repeats the request
+        device.stop()
+        device.start()
+        self.expect(False)
+        device.run("drain")
+        self.expect(True)
+        self.peers[1].run("drain", "device", "--undo")
+        self.expect(False)
+        device.stop()
+        nas.run("drain", "device", "--now")
+        fleet.wait_until(lambda: nas.status()["drained_nodes"] == ["device"], 90, "the offline node is listed")
+        self.assertIn("offline", nas.run("drain", "device").stdout)
+        device.start()
+        self.expect(True)
+
+    def test_a_restricted_key_cannot_drain(self):
+        nas = self.fleet.first_node("nas")
+        self.fleet.join("device", nas, "--worker")
+        key = nas.operator("ci", "--namespace", "ci")
+        self.assertIn("restricted", nas.run("drain", "device", "--operator", key, status=None).stderr)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
