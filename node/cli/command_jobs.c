@@ -24,7 +24,11 @@ static const struct command_option APPLY[] = {
     {"exit-code", NULL, .help = "with --dry-run: exit with 6 if anything would change"},
 
     {"prune", NULL,
-     .help = "also delete jobs that are in the same namespaces but are not defined in the files"},
+     .help = "also delete the jobs of this folder or --source that no file defines any more; with only "
+             "files, the jobs in their namespaces that have no source"},
+    {"source", "NAME",
+     .help = "mark the jobs for a later --prune; use one name for all checkouts of a folder",
+     .default_text = "a folder's host and path"},
     {"yes", NULL, .help = "with --prune: delete without asking"},
     {"user", "NAME", .help = "the user to run jobs as if they do not specify one"},
     {"replaces", "RECORDS",
@@ -217,11 +221,11 @@ static const struct command COMMANDS[] = {
             "A job needs at least one trigger and a command. DUR is a duration like 90s, 5m or 2h30m. See "
             "also `katydid help triggers` and `katydid help dependencies`."),
     COMMAND(
-        "apply", commands_apply, "FILE...|-", 1, 256, "create or update jobs from YAML job files",
+        "apply", commands_apply, "FILE...|FOLDER|-", 1, 256, "create or update jobs from YAML job files",
         .reach = COMMAND_SSH_OR_HTTP, .example = "apply jobs.yaml --dry-run", COMMAND_OPTIONS(APPLY),
         .details =
             "All files are validated before anything changes. See `katydid help job-file` for the format."),
-    COMMAND("check", commands_check, "FILE...|-", 1, 256,
+    COMMAND("check", commands_check, "FILE...|FOLDER|-", 1, 256,
             "validate job files and explain when their jobs would run", .reach = COMMAND_SSH_OR_HTTP,
             .example = "check jobs.yaml", COMMAND_OPTIONS(CHECK),
             .details =

@@ -440,6 +440,7 @@ static const struct codec_field FIELDS[] = {
                 LIMIT_NAME_SIZE_MAX),
     CODEC_STAMP(152, struct definition, retry_since),
     CODEC_STAMP(860, struct definition, ensured_since),
+    CODEC_TEXT_OR_NULL(873, struct definition, source, LIMIT_TEXT_SIZE_MAX),
     CODEC_NUMBER(55, struct definition, guarantee, 0, DEFINITION_AT_MOST_ONCE),
     CODEC_NUMBER(56, struct definition, retry_times, 0, LIMIT_RETRY_COUNT_MAX),
     CODEC_SPAN(57, struct definition, retry_delay_ms),
@@ -529,6 +530,7 @@ void definition_set_version(struct definition *definition, const struct definiti
     definition->since = of->since;
     definition->retry_since = of->retry_since;
     definition->ensured_since = of->ensured_since;
+    definition->source = of->source;
     definition->authority_number = of->authority_number;
 }
 

@@ -222,6 +222,7 @@ struct definition {
     uint64_t since;            // timestamp from which this version of the schedule applies
     uint64_t retry_since;      // attempts that ended before this timestamp are not retried
     uint64_t ensured_since;    // with `ensure`: timestamp of the last edit that has to run; otherwise 0
+    const char *source;        // the folder or --source of the `apply` that may prune the job, or NULL
     uint64_t authority_number;
     const char *const *needs;
     size_t need_count;

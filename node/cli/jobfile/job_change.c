@@ -89,6 +89,8 @@ static bool selects_same_nodes(const struct definition *a, const struct definiti
 void job_change_set_next(struct definition *definition, struct job_change_base *base, uint64_t stamp)
 {
     const struct definition *before = base->definition;
+    if (!definition->source)
+        definition->source = before->source;
     if (before->version >= INT64_MAX - 1) { // no valid version follows, so replace the job as a whole
         job_change_set_first(definition, before->incarnation + 2, stamp);
         return;

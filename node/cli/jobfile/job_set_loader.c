@@ -1,11 +1,15 @@
 #include "node/cli/jobfile/job_set_loader.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/cli/jobfile/job_keys.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
 
@@ -205,12 +209,47 @@ int job_set_add_file(struct job_set *set, const char *path, const struct job_sch
     return COMMAND_DONE;
 }
 
+bool job_set_is_folder(const char *path)
+{
+    struct stat status;
+    return strcmp(path, "-") != 0 && stat(path, &status) == 0 && S_ISDIR(status.st_mode);
+}
+
+static int is_job_file(const struct dirent *entry)
+{
+    return entry->d_name[0] != '.' &&
+           (name_glob("*.yaml", entry->d_name) || name_glob("*.yml", entry->d_name));
+}
+
+// Subfolders are not read, because the files that jobs attach may be YAML too.
+static int add_folder(struct job_set *set, const char *folder, const struct job_schema_context *context)
+{
+    struct dirent **entries;
+    const int count = scandir(folder, &entries, is_job_file, alphasort);
+    int status = COMMAND_DONE;
+    if (count < 0)
+        return print_failure("%s: %s", folder, strerror(errno));
+    if (!count)
+        print_notice("%s has no *.yaml or *.yml files; subfolders are not read", folder);
+    set->arena.ceiling = SIZE_MAX;
+    for (int i = 0; i < count; i++) {
+        const char *path = arena_text_format(&set->arena, "%s%s%s", folder,
+                                             name_glob("*/", folder) ? "" : "/", entries[i]->d_name);
+        if (job_set_add_file(set, path, context) != COMMAND_DONE)
+            status = COMMAND_FAILED;
+        free(entries[i]);
+    }
+    free(entries);
+    return status;
+}
+
 int job_set_add_files(struct job_set *set, const char *const *paths, size_t count,
                       const struct job_schema_context *context)
 {
     int status = COMMAND_DONE;
     for (size_t i = 0; i < count; i++)
-        if (job_set_add_file(set, paths[i], context) != COMMAND_DONE)
+        if ((job_set_is_folder(paths[i]) ? add_folder : job_set_add_file)(set, paths[i], context) !=
+            COMMAND_DONE)
             status = COMMAND_FAILED;
     return status;
 }

@@ -22,7 +22,8 @@ bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema
 int job_set_add_file(struct job_set *set, const char *path,
                      const struct job_schema_context *context) WARN_UNUSED;
 
-// Adds the valid jobs of all files, and prints the errors of all files.
+bool job_set_is_folder(const char *path);
+// Adds the valid jobs of all files and folders, and prints the errors of all files.
 int job_set_add_files(struct job_set *set, const char *const *paths, size_t count,
                       const struct job_schema_context *context) WARN_UNUSED;
 

@@ -57,6 +57,7 @@ class Services(fleet_case.FleetCase):
         node.run("set", "uploader", "--note", "sends the readings", "--prefer", "one", "--keep-for", "3d")
         for number in range(12):  # the first definition is dropped
             node.run("set", "uploader", "--note", str(number))
+        node.run("apply", "-", "--source", "repository", stdin=node.run("export").stdout)
         node.run("secret", "sync", "TOKEN", "--node", "one")
         node.run("restart")
         node.run("secret", "set", "TOKEN", stdin="new-value")

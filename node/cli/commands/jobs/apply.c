@@ -1,5 +1,6 @@
 // the `apply` command: makes the job table match a set of job files. All files are read and checked before
 // anything is signed.
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,8 @@
 #include "node/cli/jobfile/job_change.h"
 #include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/jobfile/job_yaml_export.h"
+#include "node/cli/options/option.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/validate/dependency_cycle.h"
@@ -30,6 +33,7 @@
 #include "proto/base/sorted_array.h"
 
 enum { ACTIVE_CHECK_MAX = 100 }; // jobs whose unfinished runs are looked up; each takes a query to the fleet
+enum { SOURCE_SIZE_MAX = 200 };
 
 enum step_kind {
     STEP_ADDED,
@@ -61,6 +65,8 @@ struct work { // hash of an added job's command and schedule, used to detect ren
 struct plan {
     struct job_set set;
     const char *replaces; // value of --replaces, or NULL to replace any version
+    const char *source;   // marks the jobs for a later --prune, or NULL
+    bool has_taken_over;  // a job had another source
     struct session session;
     struct attachments attachments;
     struct step *steps; // owned; one step per job in `set`, in order, then one per job to be deleted
@@ -97,10 +103,17 @@ static struct step *add_step(struct plan *plan, enum step_kind kind, const char 
 
 // ---- planning ----
 
+static bool has_source(const struct definition *definition, const char *source)
+{
+    return definition->source && source ? strcmp(definition->source, source) == 0
+                                        : definition->source == source;
+}
+
 static void draft_step(struct session *session, struct step *step, const struct job_view *view)
 {
     struct definition *definition = &step->wanted->definition;
     const char *name = name_short_job(step->job);
+    const char *source = definition->source;
     uint64_t stamp = sign_stamp(&session->signer);
     struct job_change_base base;
     if (view->row) {
@@ -108,12 +121,15 @@ static void draft_step(struct session *session, struct step *step, const struct 
         job_view_base(&session->trust, view, &base);
         job_change_set_next(definition, &base, stamp);
         job_yaml_print(definition, name, &step->after);
+        if (source && !has_source(base.definition, source))
+            buffer_add_format(&step->after, "    # source: %s\n", source);
     } else {
         job_change_set_first(definition, view->dead_incarnation + 1, stamp);
     }
     definition->authority_number = session->signer.authority_number;
     definition_encode(definition, &step->record);
-    // Drop the lists that point into `base`, which goes out of scope.
+    // Drop what points into `base`, which goes out of scope.
+    definition->source = source;
     definition->settle_count = definition->replaced_count = 0;
 }
 
@@ -191,9 +207,17 @@ static int plan_job(void *context, const struct job_view *view)
     RETURN_IF_ERROR(check_replaced(plan, view));
     RETURN_IF_ERROR(check_short_names(job, base));
     RETURN_IF_ERROR(attachments_check_kept(job, base));
+    job->definition.source = plan->source;
+    const bool changes_source = base && plan->source && !has_source(base, plan->source);
+    if (changes_source && base->source && !plan->has_taken_over) {
+        print_notice("%s came from %s, whose other jobs --prune will keep; if that is a copy of this folder, "
+                     "apply both with the same --source NAME",
+                     name_short_job(view->job), base->source);
+        plan->has_taken_over = true;
+    }
     // An identical job is still signed again if its signer is no longer authorized, or if --replaces was
     // given to resolve its conflicts.
-    const bool may_stay = base && !(plan->replaces && view->row->conflict_count) &&
+    const bool may_stay = base && !changes_source && !(plan->replaces && view->row->conflict_count) &&
                           view->signed_.permission == PERMISSION_GRANTED;
     bool is_same = may_stay && job_change_is_signed(definition, base, view->signed_.body);
     if (!is_same) { // the job may differ only by the limits that this key writes into it
@@ -246,14 +270,22 @@ static void draft_removal(struct session *session, struct step *step, const stru
     removal_encode(&removal, &step->record);
 }
 
-// Plans to delete an existing job if the job files define other jobs in its namespace but not this one.
+// Plans to delete a job that the files lack and that has their source. Files without a source stand for the
+// jobs without one in their namespaces.
 static int plan_removal(void *context, const struct job_view *view)
 {
     struct plan *plan = context;
     const struct definition *definition = &view->signed_.definition;
-    if (!job_set_has_namespace(&plan->set, definition->namespace_name) ||
-        job_set_has_job(&plan->set, definition->namespace_name, definition->name))
+    const bool is_in_namespace = job_set_has_namespace(&plan->set, definition->namespace_name);
+    if (job_set_has_job(&plan->set, definition->namespace_name, definition->name) ||
+        (!plan->source && !is_in_namespace))
         return COMMAND_DONE;
+    if (!has_source(definition, plan->source)) {
+        if (is_in_namespace)
+            print_notice("%s is not pruned: it came from %s", name_short_job(view->job),
+                         definition->source ? definition->source : "elsewhere");
+        return COMMAND_DONE;
+    }
     RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
     struct step *step = add_step(plan, STEP_PRUNED, view->job);
     step->join = active_runs_find_join(&plan->session.client, definition, NULL);
@@ -566,6 +598,28 @@ static int read_files(const struct command_line *line, struct job_set *set)
     return COMMAND_DONE;
 }
 
+// A folder is known by its host and full path, because many repositories have one called `jobs`.
+static int read_source(const struct command_line *line, struct plan *plan)
+{
+    plan->source = command_line_find(line, "source");
+    for (size_t i = 0; !plan->source && i < line->argument_count; i++) {
+        char host[NAME_SIZE];
+        if (!job_set_is_folder(line->arguments[i]))
+            continue;
+        if (line->argument_count > 1)
+            return print_usage("give only one folder, or name the whole set with --source NAME");
+        AUTO_FREE char *path = realpath(line->arguments[i], NULL);
+        if (!path)
+            return print_failure("%s: %s", line->arguments[i], strerror(errno));
+        option_host_name(host);
+        plan->source = arena_text_format(&plan->set.arena, "%s:%s", host, path);
+    }
+    if (plan->source && (!plan->source[0] || !name_is_text(bytes_of_text(plan->source), SOURCE_SIZE_MAX)))
+        return print_usage("the source must be text of 1 to %d bytes; choose one with --source NAME",
+                           SOURCE_SIZE_MAX);
+    return COMMAND_DONE;
+}
+
 int commands_apply(const struct command_line *line)
 {
     CLEANUP(plan_deinit) struct plan plan = {.replaces = command_line_find(line, "replaces")};
@@ -576,6 +630,7 @@ int commands_apply(const struct command_line *line)
     if (command_line_has(line, "exit-code") && !command_line_has(line, "dry-run"))
         return print_usage("--exit-code requires --dry-run");
     RETURN_IF_ERROR(read_files(line, &plan.set));
+    RETURN_IF_ERROR(read_source(line, &plan));
     if (plan.replaces && plan.set.job_count != 1)
         return print_failure("--replaces needs exactly one job, but the input has %zu", plan.set.job_count);
     RETURN_IF_ERROR(session_open_signing(line, &plan.session));
