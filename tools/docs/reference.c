@@ -26,8 +26,10 @@ static const char VALUE_TYPES[] =
     "- **pattern**: `NAME` in the file's namespace, or `NAMESPACE/NAME`, with the wildcards `*` and `?`.\n"
     "  A lone `*` matches every namespace.\n"
     "- **repeatable**: the key accepts one value or a list of values.\n\n"
-    "Keys marked *per job* are not allowed under `defaults`. YAML anchors, aliases and tags are not "
-    "supported.\n"
+    "Keys marked *per job* are not allowed under `defaults`. YAML anchors, aliases and `<<` work; tags do "
+    "not.\n"
+    "Top-level keys that begin with `x-` are ignored, and can hold anchors. What aliases add counts towards "
+    "the limits of a file.\n"
     "Quote values that start with `*` or `@`.\n";
 
 // Redirects standard output to a new page.

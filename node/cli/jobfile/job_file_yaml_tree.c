@@ -4,11 +4,18 @@
 #include <string.h>
 #include <yaml.h>
 
+enum { ANCHOR_COUNT_MAX = 1000 };
+
 // A list or map that is still being parsed. These form a stack, innermost last.
 struct level {
     struct job_file_node *node;
     const char *key; // map key that is waiting for its value, or NULL
     struct job_file_position key_place;
+};
+
+struct anchor {
+    const char *name;
+    const struct job_file_node *node;
 };
 
 struct parse {
@@ -19,6 +26,9 @@ struct parse {
     struct level levels[LIMIT_JOB_FILE_DEPTH_MAX];
     size_t depth;
     size_t node_count;
+    struct anchor *anchors; // in the arena, in file order
+    size_t anchor_count;
+    size_t copied_size; // bytes of text that aliases have added
     struct job_file_node *root;
 };
 
@@ -166,6 +176,20 @@ static bool refuse_syntax(struct parse *parse)
     return job_file_fail(parse->error, place, "%s%s%s", context, context[0] ? ": " : "", problem);
 }
 
+static bool add_anchor(struct parse *parse, const yaml_char_t *name, const struct job_file_node *node)
+{
+    if (!name)
+        return true;
+    if (parse->anchor_count == ANCHOR_COUNT_MAX)
+        return job_file_fail(parse->error, node->place, "more than %d anchors; split the file",
+                             ANCHOR_COUNT_MAX);
+    const size_t size = strlen((const char *)name) + 1;
+    parse->anchors = grow(parse->arena, parse->anchors, parse->anchor_count, sizeof *parse->anchors);
+    parse->anchors[parse->anchor_count++] =
+        (struct anchor){memcpy(allocate(parse->arena, size, 1), name, size), node};
+    return true;
+}
+
 static bool add_value(struct parse *parse, struct job_file_node *node)
 {
     if (++parse->node_count > JOB_FILE_NODE_COUNT_MAX)
@@ -204,14 +228,15 @@ static bool add_scalar(struct parse *parse, const yaml_event_t *event)
     node->place = place;
     node->place.column += event->data.scalar.style == YAML_SINGLE_QUOTED_SCALAR_STYLE ||
                           event->data.scalar.style == YAML_DOUBLE_QUOTED_SCALAR_STYLE;
-    return add_value(parse, node);
+    return add_anchor(parse, event->data.scalar.anchor, node) && add_value(parse, node);
 }
 
-static bool open_level(struct parse *parse, enum job_file_kind kind, yaml_mark_t mark)
+static bool open_level(struct parse *parse, enum job_file_kind kind, struct job_file_position place,
+                       const yaml_char_t *anchor)
 {
     struct job_file_node *node = new_node(parse->arena, kind);
-    node->place = place_of(mark);
-    if (!add_value(parse, node))
+    node->place = place;
+    if (!add_anchor(parse, anchor, node) || !add_value(parse, node))
         return false;
     if (parse->depth == LIMIT_JOB_FILE_DEPTH_MAX)
         return job_file_fail(parse->error, node->place, "nested more than %d levels deep",
@@ -227,31 +252,102 @@ static int compare_entries(const void *a, const void *b)
     return order ? order : (*left > *right) - (*left < *right); // equal keys stay in file order
 }
 
-static bool close_map(struct parse *parse, const struct job_file_node *map)
+static struct job_file_entry **sort_entries(struct arena *arena, const struct job_file_node *map)
 {
-    const struct job_file_entry **sorted =
-        allocate(parse->arena, MAX_OF(map->count, (size_t)1), sizeof *sorted);
+    struct job_file_entry **sorted = allocate(arena, MAX_OF(map->count, (size_t)1), sizeof *sorted);
     for (size_t i = 0; i < map->count; i++)
         sorted[i] = &map->entries[i];
     qsort(sorted, map->count, sizeof *sorted, compare_entries);
+    return sorted;
+}
+
+// Replaces the key `<<` by the entries of its maps. The map's own keys win, then those of earlier maps.
+static bool merge(struct parse *parse, struct job_file_node *map, const struct job_file_node *sources)
+{
+    const struct job_file_node *source;
+    for (size_t i = 0; (source = job_file_item(sources, i)); i++) {
+        if (source->kind != JOB_FILE_MAP)
+            return job_file_fail(parse->error, source->place, "`<<` takes a map or a list of maps");
+        for (size_t k = 0; k < source->count; k++)
+            add_entry(parse->arena, map, source->entries[k]);
+    }
+    struct job_file_entry **sorted = sort_entries(parse->arena, map);
+    size_t count = 0;
+    for (size_t i = 1; i < map->count; i++)
+        if (strcmp(sorted[i - 1]->key, sorted[i]->key) == 0)
+            sorted[i]->value = NULL;
+    for (size_t i = 0; i < map->count; i++)
+        if (map->entries[i].value && map->entries[i].value != sources)
+            map->entries[count++] = map->entries[i];
+    map->count = count;
+    return true;
+}
+
+static bool close_map(struct parse *parse, struct job_file_node *map)
+{
+    struct job_file_entry **sorted = sort_entries(parse->arena, map);
     for (size_t i = 1; i < map->count; i++) {
         if (strcmp(sorted[i - 1]->key, sorted[i]->key) == 0)
             return job_file_fail(parse->error, sorted[i]->place,
                                  "duplicate key `%.80s`; it is also on line %zu", sorted[i]->key,
                                  sorted[i - 1]->place.line);
     }
+    const struct job_file_node *sources = job_file_find(map, "<<");
+    return !sources || merge(parse, map, sources);
+}
+
+static bool copy_text(struct parse *parse, const char *text, struct job_file_position place)
+{
+    struct job_file_node *copy = job_file_scalar(parse->arena, text);
+    copy->place = place;
+    parse->copied_size += strlen(text);
+    if (parse->copied_size > LIMIT_JOB_FILE_SIZE_MAX)
+        return job_file_fail(parse->error, place, "aliases add more than %d bytes; split the file",
+                             LIMIT_JOB_FILE_SIZE_MAX);
+    return add_value(parse, copy);
+}
+
+// Adds `node` as if it were written out again, so that the limits of a file bound aliases and this recursion.
+static bool copy_value(struct parse *parse, const struct job_file_node *node)
+{
+    if (node->kind == JOB_FILE_SCALAR)
+        return copy_text(parse, node->text, node->place);
+    if (!open_level(parse, node->kind, node->place, NULL))
+        return false;
+    const bool is_map = node->kind == JOB_FILE_MAP;
+    for (size_t i = 0; i < node->count; i++)
+        if ((is_map && !copy_text(parse, node->entries[i].key, node->entries[i].place)) ||
+            !copy_value(parse, is_map ? node->entries[i].value : node->items[i]))
+            return false;
+    parse->depth--;
     return true;
 }
 
-static bool has_anchor_or_tag(const yaml_event_t *event)
+static bool add_alias(struct parse *parse, const char *name, struct job_file_position place)
+{
+    const struct job_file_node *node = NULL;
+    for (size_t i = parse->anchor_count; !node && i-- > 0;)
+        if (strcmp(parse->anchors[i].name, name) == 0)
+            node = parse->anchors[i].node;
+    if (!node)
+        return job_file_fail(
+            parse->error, place,
+            "there is no anchor &%.80s above; other text that begins with * needs quotes in YAML", name);
+    for (size_t i = 0; i < parse->depth; i++)
+        if (parse->levels[i].node == node)
+            return job_file_fail(parse->error, place, "*%.80s is inside its own anchor", name);
+    return copy_value(parse, node);
+}
+
+static bool has_tag(const yaml_event_t *event)
 {
     switch (event->type) {
     case YAML_SCALAR_EVENT:
-        return event->data.scalar.anchor || event->data.scalar.tag;
+        return event->data.scalar.tag;
     case YAML_SEQUENCE_START_EVENT:
-        return event->data.sequence_start.anchor || event->data.sequence_start.tag;
+        return event->data.sequence_start.tag;
     case YAML_MAPPING_START_EVENT:
-        return event->data.mapping_start.anchor || event->data.mapping_start.tag;
+        return event->data.mapping_start.tag;
     default:
         return false;
     }
@@ -261,22 +357,21 @@ static bool has_anchor_or_tag(const yaml_event_t *event)
 static bool handle_event(struct parse *parse, const yaml_event_t *event)
 {
     struct job_file_position place = place_of(event->start_mark);
-    if (has_anchor_or_tag(event))
-        return job_file_fail(
-            parse->error, place,
-            "YAML anchors and tags are not supported; quote a value that begins with & or !");
+    if (has_tag(event))
+        return job_file_fail(parse->error, place,
+                             "YAML tags are not supported; quote a value that begins with !");
     switch (event->type) {
     case YAML_DOCUMENT_START_EVENT:
         return !parse->root ||
                job_file_fail(parse->error, place, "found a second document; a file must contain only one");
     case YAML_ALIAS_EVENT:
-        return refuse_star(parse, place);
+        return add_alias(parse, (const char *)event->data.alias.anchor, place);
     case YAML_SCALAR_EVENT:
         return add_scalar(parse, event);
     case YAML_SEQUENCE_START_EVENT:
-        return open_level(parse, JOB_FILE_LIST, event->start_mark);
+        return open_level(parse, JOB_FILE_LIST, place, event->data.sequence_start.anchor);
     case YAML_MAPPING_START_EVENT:
-        return open_level(parse, JOB_FILE_MAP, event->start_mark);
+        return open_level(parse, JOB_FILE_MAP, place, event->data.mapping_start.anchor);
     case YAML_MAPPING_END_EVENT:
         return close_map(parse, parse->levels[--parse->depth].node);
     case YAML_SEQUENCE_END_EVENT:

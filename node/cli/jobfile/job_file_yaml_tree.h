@@ -1,9 +1,10 @@
 // job_file_yaml_tree.h - parses YAML into a tree of strings with source positions.
 //
 // Supports the subset that job files need: maps, lists and scalars. Every scalar is a string that the schema
-// interprets, so `no` does not become a boolean nor `010` octal. Anchors, aliases, tags, multiple documents
-// and duplicate keys are rejected. Limits: LIMIT_JOB_FILE_SIZE_MAX bytes, LIMIT_JOB_FILE_DEPTH_MAX levels and
-// JOB_FILE_NODE_COUNT_MAX values. The command line builds the same tree from its options, with line number 0.
+// interprets, so `no` does not become a boolean nor `010` octal. Aliases and `<<` are expanded. Tags,
+// multiple documents and duplicate keys are rejected. Limits: LIMIT_JOB_FILE_SIZE_MAX bytes,
+// LIMIT_JOB_FILE_DEPTH_MAX levels and JOB_FILE_NODE_COUNT_MAX values. The command line builds the same tree
+// from its options, with line number 0.
 #ifndef NODE_CLI_JOBFILE_JOB_FILE_YAML_TREE_H
 #define NODE_CLI_JOBFILE_JOB_FILE_YAML_TREE_H
 

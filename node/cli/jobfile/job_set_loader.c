@@ -12,6 +12,7 @@
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/os/file.h"
+#include "proto/base/text.h"
 
 void job_set_deinit(struct job_set *set)
 {
@@ -95,9 +96,15 @@ static bool check_head(const struct job_value *value, const struct job_file_node
     const char *keys[JOB_KEYS_TOP_LEVEL_COUNT];
     for (size_t i = 0; i < COUNT_OF(keys); i++)
         keys[i] = job_keys_top_level[i].name;
-    if (!job_value_is(value, root, JOB_FILE_MAP, "a map that begins with `katydid: 1`") ||
-        !job_schema_check_names(context, root, keys, COUNT_OF(keys), value->error))
+    if (!job_value_is(value, root, JOB_FILE_MAP, "a map that begins with `katydid: 1`"))
         return false;
+    for (size_t i = 0; i < root->count; i++) {
+        const struct job_file_node one = {.kind = JOB_FILE_MAP, .entries = &root->entries[i], .count = 1};
+        // As in Compose files, keys that begin with x- only hold anchors.
+        if (!text_starts_with(one.entries->key, "x-") &&
+            !job_schema_check_names(context, &one, keys, COUNT_OF(keys), value->error))
+            return false;
+    }
     const struct job_file_node *version = job_file_find(root, "katydid"),
                                *name = job_file_find(root, "namespace"),
                                *defaults = job_file_find(root, "defaults");

@@ -178,6 +178,7 @@ void json_schema_print(void)
         json_pack("{s:s, s:s, s:[ss]}", "$schema", "http://json-schema.org/draft-07/schema#", "title",
                   "katydid job file", "required", "katydid", "jobs");
     json_object_update_new(schema, map_with(top));
+    json_object_set_new(schema, "patternProperties", json_pack("{s:{}}", "^x-"));
     json_object_set_new(schema, "definitions",
                         json_pack("{s:o, s:o, s:o, s:o, s:o}", "text", scalar(NULL), "name",
                                   scalar("^" NAME "$"), "duration", string("^[0-9].*[A-Za-z]$"), "map",

@@ -36,6 +36,16 @@ class Setup(fleet_case.FleetCase):
         kept.unlink()
         self.assertEqual(node.ask("apply", ours, "--source", "repository", "--prune", "--yes")["pruned"], ["kept"])
 
+    def test_aliases_are_expanded_within_bounds(self):
+        node = self.fleet.first_node()
+        node.run("apply", "-", stdin="x-a: &a {user: nobody, note: a, run: &run [date]}\nx-b: &b {note: b, nice: 3}\n" + HEAD +
+                 "  one: &one {<<: [*a, *b], nice: 5}\n  two: {<<: *one, note: two, run: *run}\n")
+        node.run("apply", "-", "--dry-run", "--exit-code", stdin=HEAD + "  one: {user: nobody, note: a, run: [date], nice: 5}\n"
+                 "  two: {user: nobody, note: two, run: [date], nice: 5}\n")
+        for first, width, words in (("x", 100, "values"), ("x" * 10000, 100, "bytes"), ("x", 1, "levels deep")):
+            text = f"x-0: &a0 {first}\n" + "".join(f"x-{i + 1}: &a{i + 1} [{f'*a{i}, ' * width}]\n" for i in range(50))
+            self.assertIn(words, node.run("check", "-", stdin=text + HEAD, status=fleet.FAILED).stderr)
+
 
 if __name__ == "__main__":
     fleet_case.main()

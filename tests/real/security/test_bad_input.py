@@ -51,7 +51,7 @@ BAD_FILES = [
     (YAML_HEAD + "  x: {every: 5m}\n", ("run",)),
     (YAML_HEAD + "  x: {every: 5m, run: ['true'], shell: 'true'}\n", ("shell",)),
     (YAML_HEAD + "  x: {every: 5m, every: 6m, run: ['true']}\n", ("every",)),
-    (YAML_HEAD + "  x: &a {every: 5m, run: ['true']}\n  y: *a\n", ("anchors",)),
+    (YAML_HEAD + "  x: &a {every: 5m, run: ['true']}\n  y: *b\n", ("no anchor",)),
     (YAML_HEAD + "  'two\\nlines': {every: 5m, run: ['true']}\n", ("name",)),
     ("katydid: 9\njobs: {}\n", ("version 1",)),
     ("jobs: {}\n", ("katydid: 1",)),

@@ -315,8 +315,10 @@ static void top_level_keys_are_validated(void **state)
     rejected("^- katydid\n", "a map");
     rejected("katydid: 1\njobs: ^[a]\n", "a map from names");
     rejected("katydid: 1\njobs: {}\n^---\nkatydid: 1\n", "second document");
-    rejected("katydid: 1\njobs: {a: ^&x {every: 5m, run: [x]}, b: *x}\n", "anchors and tags");
-    rejected("katydid: 1\njobs: {a: ^!!str x}\n", "anchors and tags");
+    rejected("katydid: 1\njobs: {a: &x {run: [^*x]}}\n", "its own anchor");
+    rejected("katydid: 1\njobs: {a: ^*x}\n", "no anchor &x");
+    rejected("katydid: 1\njobs: {a: {<<: ^x}}\n", "takes a map");
+    rejected("katydid: 1\njobs: {a: ^!!str x}\n", "tags");
     rejected("katydid: 1\nnamespace: \"^a b\"\njobs: {}\n", "not a valid name");
     rejected("katydid: 1\njobs: {\n^", "");
     rejected("katydid: 1\njobs: {^[a]: b}\n", "a plain word");
