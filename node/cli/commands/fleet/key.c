@@ -219,6 +219,18 @@ void key_root_sign(struct key_root *root, struct authority_entry *entry, struct 
     sodium_memzero(&signer, sizeof signer);
 }
 
+int key_put_setting(const struct command_line *line, const char *key, const char *value)
+{
+    struct authority_entry entry = {.change = AUTHORITY_SETTING, .setting.value = value};
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(key_root_close) struct key_root root = {0};
+    snprintf(entry.setting.key, NAME_SIZE, "%s", key);
+    RETURN_IF_ERROR(session_open(line, &session));
+    RETURN_IF_ERROR(key_root_open(line, &session.trust, &root));
+    key_root_sign(&root, &entry, session_add(&session));
+    return session_put(&session);
+}
+
 int commands_key(const struct command_line *line)
 {
     static const struct {

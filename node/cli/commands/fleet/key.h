@@ -36,6 +36,9 @@ void key_root_close(struct key_root *root); // wipes the key; safe on a zeroed s
 // Links `entry` to the previous entry of the authority log, signs it with the root key and appends the signed
 // record to `out`.
 void key_root_sign(struct key_root *root, struct authority_entry *entry, struct buffer *out);
+// Signs a setting of the fleet with the root key and submits it. Returns a command_status.
+int key_put_setting(const struct command_line *line, const char *key, const char *value) WARN_UNUSED;
+
 // Adds to the session the entries that list the records of `key` that are in effect. They must directly
 // precede a grant that changes the key's scope; unlisted records outside the new scope become invalid.
 int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key) WARN_UNUSED;

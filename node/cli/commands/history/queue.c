@@ -90,17 +90,6 @@ static int show(const struct command_line *line)
     return client_end(&client);
 }
 
-static int sign_setting(const struct command_line *line, const char *discipline)
-{
-    struct authority_entry entry = {.change = AUTHORITY_SETTING, .setting = {DISCIPLINE_SETTING, discipline}};
-    CLEANUP(session_close) struct session session = {0};
-    CLEANUP(key_root_close) struct key_root root = {0};
-    RETURN_IF_ERROR(session_open(line, &session));
-    RETURN_IF_ERROR(key_root_open(line, &session.trust, &root));
-    key_root_sign(&root, &entry, session_add(&session));
-    return session_put(&session);
-}
-
 static int set(const struct command_line *line, const char *discipline)
 {
     struct discipline_choice choice;
@@ -110,7 +99,7 @@ static int set(const struct command_line *line, const char *discipline)
                            "for one node use `katydid agent --queue`");
     if (error)
         return print_usage("--set %.80s: %s", discipline, error);
-    RETURN_IF_ERROR(sign_setting(line, discipline));
+    RETURN_IF_ERROR(key_put_setting(line, DISCIPLINE_SETTING, discipline));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:o}", "discipline", document_text(discipline)));
     else
