@@ -8,6 +8,8 @@ static const struct command_option INIT[] = {
     {"label", "K=V", .help = "give this node a label, which jobs can select with --where",
      .is_repeatable = true},
     {"fleet", "NAME", .help = "the name of the fleet", .default_text = "the node name"},
+    {"default-user", "NAME", .help = "the user of jobs and commands that name none",
+     .default_text = "whoever adds them, but never root"},
     {"passphrase", NULL, .help = "encrypt your keys with a passphrase"},
     {"from", "FILE",
      .help = "restore a fleet from this backup; this node replaces the one that made the backup, or the "
@@ -149,6 +151,11 @@ static const struct command_option VOTERS[] = {
     {"root", "FILE", .help = "set: the root key", .default_text = "root.key in your key directory"},
 };
 
+static const struct command_option DEFAULT_USER[] = {
+    {"unset", NULL, .help = "go back to the login of whoever adds a job"},
+    {"root", "FILE", .help = "the root key, for a change", .default_text = "root.key in your key directory"},
+};
+
 static const struct command_option KEY[] = {
     {"out", "FILE", .help = "request: where to write the new key", .default_text = "your key directory"},
     {"passphrase", NULL, .help = "request: encrypt the new key with a passphrase"},
@@ -253,6 +260,9 @@ static const struct command COMMANDS[] = {
             .example = "role gw-1 worker",
             .details =
                 "A worker runs only jobs with --workers or pinned to it, and has no say on other jobs."),
+    COMMAND("default-user", commands_default_user, "[NAME]", 0, 1,
+            "show or choose the user of jobs and commands that name none", .example = "default-user deploy",
+            COMMAND_OPTIONS(DEFAULT_USER)),
     COMMAND("voters", commands_voters, "[set NODE...]", 0, SIZE_MAX,
             "show or choose the nodes that vote on at-most-once jobs", .example = "voters set nas pi1 pi2",
             COMMAND_OPTIONS(VOTERS),

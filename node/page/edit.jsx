@@ -12,7 +12,7 @@ import { shortJob } from "./format.js";
 
 const TYPING_MS = 300;
 const ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
-const NEW = { version: "", conflicts: [], text: `katydid: 1\njobs:\n  hello:\n    shell: date\n    user: nobody\n    every: 1h\n    zone: ${ZONE}\n` };
+const newJob = (user) => ({ version: "", conflicts: [], text: `katydid: 1\njobs:\n  hello:\n    shell: date\n    user: ${user}\n    every: 1h\n    zone: ${ZONE}\n` });
 
 // Unsaved drafts by job name. They survive navigation to other views.
 const drafts = new Map();
@@ -104,7 +104,7 @@ function Editor({ job, stored, session }) {
 
 export function Edit({ route }) {
     const job = shortJob(route.subject), session = useOperator();
-    const load = async (signal) => (job ? ask("/person/job", { job }, { signal }) : NEW);
+    const load = async (signal) => (job ? ask("/person/job", { job }, { signal }) : newJob(session.default_user || "nobody"));
     const asked = useLoad(session?.isServed && `edit ${job}`, load, { on: (kind, data) => kind === "job" && data.name === job, everyMs: 60000 });
     return (
         <>

@@ -28,7 +28,7 @@ const ARGUMENTS = { key: "args", type: "lines", label: "Script arguments", hint:
 const NOTE = { key: "note", label: "Description" };
 const ZONE = { key: "zone", label: "Time zone", hint: "UTC" };
 const ENVIRONMENT = [
-    { key: "user", label: "User", hint: "your own" },
+    { key: "user", label: "User", hint: "the default user" },
     { key: "directory", label: "Directory", hint: "the user's home" },
     { key: "env", type: "variables", label: "Variables", hint: "K=V on each line" },
     { key: "secrets", type: "words", label: "Secrets", hint: "none" },

@@ -5,7 +5,7 @@ import { useQuery } from "./live.js";
 import { Sentence } from "./components.jsx";
 import { go } from "./route.js";
 
-// Returns the operator's status, { isServed, canSign, operator, is_sealed, problem }, or undefined while it is loading.
+// Returns the operator's status, { isServed, canSign, operator, default_user, is_sealed, problem }, or undefined while it is loading.
 export function useOperator() {
     const { answer } = useQuery("/person/me", {}, { everyMs: 600000 });
     return answer && { ...answer, isServed: !answer.is_agent, canSign: !answer.problem };

@@ -7,6 +7,7 @@
 
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/client/remote_agent.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/json_output.h"
@@ -95,6 +96,19 @@ int sign_open_with(const struct keystore_key *key, const struct trust *trust, st
     return status == COMMAND_DONE ? check_operator(ret_signer) : status;
 }
 
+// Chooses the fleet's default user, or else the login. A key that may not use that one, and has exactly one
+// user, gets its own. Root is chosen only as the fleet's default.
+static void choose_default_user(const struct command_line *line, struct signer *signer)
+{
+    const struct scope *scope = &signer->operator_->grants[signer->operator_->grant_count - 1].scope;
+    const char *user = trust_default_user(signer->trust);
+    if (!user && !command_line_has(line, "url")) // another machine's logins mean nothing on the nodes
+        user = location_user();
+    if (scope->user_count == 1 && !scope_has_user(scope, "root"))
+        user = scope->users[0];
+    snprintf(signer->default_user, NAME_SIZE, "%s", user ? user : "");
+}
+
 int sign_open(const struct command_line *line, struct client *client, const struct trust *trust,
               struct signer *ret_signer)
 {
@@ -108,6 +122,8 @@ int sign_open(const struct command_line *line, struct client *client, const stru
         status = sync_clock(client, ret_signer);
     if (status != COMMAND_DONE)
         sign_close(ret_signer);
+    else
+        choose_default_user(line, ret_signer);
     return status;
 }
 
@@ -174,6 +190,17 @@ static int require_labels(const char *job, const struct labels *required, struct
     qsort(items, count, sizeof *items, compare_labels);
     *where = (struct labels){items, count};
     return COMMAND_DONE;
+}
+
+int sign_fill_user(const struct signer *signer, struct definition *definition)
+{
+    if (!definition->user[0])
+        memcpy(definition->user, signer->default_user, NAME_SIZE);
+    if (definition->user[0])
+        return COMMAND_DONE;
+    return print_usage("%s needs a user: pass --user NAME or --user root, or set one for the fleet with "
+                       "`katydid default-user NAME`",
+                       definition->name);
 }
 
 int sign_fit_definition(const struct signer *signer, struct definition *definition, struct arena *arena)

@@ -19,6 +19,7 @@ struct signer {
     uint64_t authority_number;
     const struct authority_log_operator *operator_;
     bool is_sealed;
+    char default_user[NAME_SIZE]; // for jobs that name no user; may be empty
 };
 
 // Loads the operator key and checks it against the authority log. Returns a command_status and prints errors
@@ -36,6 +37,8 @@ void sign_close(struct signer *signer);
 int sign_check(const struct signer *signer, const char *action, const char *namespace_name,
                const char *user) WARN_UNUSED;
 
+// Gives a job without a user the default one. Prints an error and returns COMMAND_USAGE if there is none.
+int sign_fill_user(const struct signer *signer, struct definition *definition) WARN_UNUSED;
 // Checks that the operator may define this job, and writes the key's limits into it: the key's labels join
 // the job's selector, and a default priority is lowered to the key's highest. The selector may then point
 // into `arena`.

@@ -128,6 +128,16 @@ void trust_close(struct trust *trust)
     *trust = (struct trust){0};
 }
 
+const char *trust_default_user(const struct trust *trust)
+{
+    for (size_t i = trust->log.chain_count; i-- > 0;) {
+        const struct authority_entry *entry = &trust->log.chain[i]->entry;
+        if (entry->change == AUTHORITY_SETTING && strcmp(entry->setting.key, TRUST_DEFAULT_USER) == 0)
+            return name_is_user(bytes_of_text(entry->setting.value)) ? entry->setting.value : NULL;
+    }
+    return NULL;
+}
+
 struct verified { // a record with a valid signature
     struct envelope envelope;
     struct record_id id;

@@ -26,6 +26,10 @@ struct trust {
 int trust_open(const struct command_line *line, struct client *client, struct trust *ret_trust) WARN_UNUSED;
 void trust_close(struct trust *trust); // safe on a zeroed struct
 
+#define TRUST_DEFAULT_USER "default-user" // key of a setting in the authority log
+// Returns the fleet's default user, borrowed from `trust`, or NULL if it has none.
+const char *trust_default_user(const struct trust *trust);
+
 // Reads the pin file, which identifies the fleet and the node in `directory`. Returns 0 or -errno.
 int trust_read_pin(const char *directory, struct pin *ret_pin) WARN_UNUSED;
 // Like trust_read_pin(), but prints the error and returns a command_status.

@@ -327,7 +327,7 @@ const struct job_key job_keys[] = {
      JOB_KEY_PER_JOB, .read = job_script_read_arguments, .print = job_script_print_arguments},
     {"user", NULL, PLAIN(user),
      OPTION("user", "NAME", "the user to run the command as",
-            .default_text = "your own user; root must specify one")},
+            .default_text = "see `default-user`; else your login, unless that is root")},
     {"directory", NULL, PLAIN(directory),
      OPTION("directory", "PATH", "the working directory",
             .default_text = "$KATYDID_FILES if files are attached, otherwise the user's home directory")},

@@ -42,7 +42,7 @@ struct job_schema_context {
     const struct job_file_node *defaults; // the `defaults:` map, or NULL
     const char *namespace_name;           // for names that include none, or NULL for `main`
     const char *zone;                     // default time zone, or NULL for UTC
-    const char *user;                     // default user, or NULL if the job must name one
+    const char *user;                     // default user; "" to leave it open, NULL to require one
     const char *file;                     // path of the job file, or NULL if the job may not name local files
     const char *user_hint;                // error message for a missing user
     int64_t now_ms;                       // current time; by default, `every` intervals are counted from it

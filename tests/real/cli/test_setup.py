@@ -1,8 +1,11 @@
 # test_setup.py - what a new user tries first: folders of job files, defaults, and the short forms of commands.
+import os
 import pathlib
+import pwd
 
 import fleet
 import fleet_case
+import http_client
 
 HEAD = "katydid: 1\njobs:\n"
 
@@ -45,6 +48,34 @@ class Setup(fleet_case.FleetCase):
         for first, width, words in (("x", 100, "values"), ("x" * 10000, 100, "bytes"), ("x", 1, "levels deep")):
             text = f"x-0: &a0 {first}\n" + "".join(f"x-{i + 1}: &a{i + 1} [{f'*a{i}, ' * width}]\n" for i in range(50))
             self.assertIn(words, node.run("check", "-", stdin=text + HEAD, status=fleet.FAILED).stderr)
+
+    def test_default_user(self):
+        node = self.fleet.node("one")
+        node.init("--default-user", "daemon")
+        url = http_client.by_agent(node).url
+        self.fleet.environment["no_proxy"] = "*"
+
+        def apply(job, *options, **more):
+            node.run("apply", "-", *options, stdin=f"{HEAD}  {job}: {{run: [date]}}\n", **more)
+
+        remote = ("--url", url, "--operator", node.operator("ci", "--namespace", "main"))
+        node.run("add", "added", "--", "true")
+        node.run("add", "named", "--user", "bin", "--", "true")
+        apply("remote", *remote)
+        apply("remote", "--dry-run", "--exit-code")
+        apply("scoped", "--operator", node.operator("lab", "--namespace", "main", "--user", "nobody"))
+        apply("refused", "--operator", node.operator("two", "--namespace", "main", "--user", "bin", "--user", "sys"), status=fleet.FAILED)
+        web = http_client.by_web(node)
+        self.addCleanup(web.close)
+        self.assertEqual(web.ask("/person/me")["default_user"], "daemon")
+        me = pwd.getpwuid(os.geteuid()).pw_name
+        node.run("default-user", me)
+        self.assertEqual(node.run("exec", "--", "whoami").stdout.strip(), me)
+        for job, user in {"added": "daemon", "named": "bin", "remote": "daemon", "scoped": "nobody"}.items():
+            self.assertIn(f"user: {user}\n", node.run("show", job).stdout)
+        node.run("default-user", "--unset")
+        self.assertEqual(node.ask("default-user"), {"user": None})
+        apply("refused", *remote, status=fleet.FAILED)
 
 
 if __name__ == "__main__":

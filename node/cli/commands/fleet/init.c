@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/cli/client/directory_location.h"
+#include "node/cli/client/trust_verification.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/restore.h"
 #include "node/cli/commands/fleet/service.h"
@@ -20,6 +21,7 @@
 struct setup {
     char node_name[NAME_SIZE];
     char fleet_name[NAME_SIZE];
+    const char *default_user; // or NULL
     struct labels labels;
     struct arena arena; // holds the memory of `labels`
     char *passphrase;   // NULL if the keys are stored unencrypted
@@ -27,9 +29,9 @@ struct setup {
     struct agent_keys node;
     struct dh_secret runner_key;
     struct fleet_id fleet;
-    struct buffer genesis, authority, node_record, node_keys; // signed envelopes
-    struct node_setup_records records;                        // all signed records, for the network process
-    char *keys;                                               // path of the user's key directory
+    struct buffer genesis, authority, setting, node_record, node_keys; // signed envelopes
+    struct node_setup_records records; // all signed records, for the network process
+    char *keys;                        // path of the user's key directory
 };
 
 static void setup_deinit(struct setup *setup)
@@ -43,6 +45,7 @@ static void setup_deinit(struct setup *setup)
     arena_deinit(&setup->arena);
     buffer_deinit(&setup->genesis);
     buffer_deinit(&setup->authority);
+    buffer_deinit(&setup->setting);
     buffer_deinit(&setup->node_record);
     buffer_deinit(&setup->node_keys);
     node_setup_records_deinit(&setup->records);
@@ -53,6 +56,9 @@ static void setup_deinit(struct setup *setup)
 
 static int read_options(const struct command_line *line, struct setup *setup)
 {
+    setup->default_user = command_line_find(line, "default-user");
+    if (setup->default_user && !name_is_user(bytes_of_text(setup->default_user)))
+        return print_usage("--default-user `%.80s` is not a valid user name", setup->default_user);
     option_host_name(setup->node_name);
     RETURN_IF_ERROR(option_name(line, "name", setup->node_name));
     memcpy(setup->fleet_name, setup->node_name, NAME_SIZE);
@@ -88,7 +94,8 @@ static void make_genesis(struct setup *setup)
     setup->root.fleet = setup->spare.fleet = setup->operator_.fleet = setup->node.fleet = setup->fleet;
 }
 
-// Signs entry 1 of the authority log, which grants the first operator all permissions.
+// Signs entry 1 of the authority log, which grants the first operator all permissions, and the default user
+// as entry 2.
 static void make_authority(struct setup *setup)
 {
     static const char *const ALL[] = {"*"};
@@ -107,7 +114,15 @@ static void make_authority(struct setup *setup)
     struct buffer body = {0};
     memcpy(entry.operator_.name, setup->operator_.name, NAME_SIZE);
     authority_entry_encode(&entry, &body);
-    sign(setup, &setup->root, ENVELOPE_AUTHORITY, &body, &setup->authority);
+    const struct record_id first = sign(setup, &setup->root, ENVELOPE_AUTHORITY, &body, &setup->authority);
+    if (!setup->default_user)
+        return;
+    entry = (struct authority_entry){.number = 2,
+                                     .previous = first.hash,
+                                     .change = AUTHORITY_SETTING,
+                                     .setting = {TRUST_DEFAULT_USER, setup->default_user}};
+    authority_entry_encode(&entry, &body);
+    sign(setup, &setup->root, ENVELOPE_AUTHORITY, &body, &setup->setting);
 }
 
 static struct record_id make_node_record(struct setup *setup)
@@ -158,14 +173,15 @@ static int save_user_keys(const struct setup *setup)
 
 static int save_node(const struct agent_dir *dir, struct setup *setup)
 {
-    struct bytes authority = buffer_view(&setup->authority), node = buffer_view(&setup->node_record);
+    struct bytes authority[] = {buffer_view(&setup->authority), buffer_view(&setup->setting)},
+                 node = buffer_view(&setup->node_record);
     struct node_setup node_setup = {
         .keys = &setup->node,
         .records = &setup->records,
         .runner = {.pin = {.fleet = setup->fleet, .node_key = agent_keys_node_key(&setup->node)},
                    .genesis = buffer_view(&setup->genesis),
-                   .authority = &authority,
-                   .authority_count = 1,
+                   .authority = authority,
+                   .authority_count = setup->default_user ? 2 : 1,
                    .node = &node,
                    .node_count = 1},
     };
@@ -228,11 +244,14 @@ int commands_init(const struct command_line *line)
     if (!restores && command_line_has(line, "passphrase-file"))
         return print_usage(
             "--passphrase-file is for opening a backup: add --from FILE, or use --passphrase for new keys");
+    if (restores && command_line_has(line, "default-user"))
+        return print_usage(
+            "a backup has its own default user; change it afterwards with `katydid default-user`");
     RETURN_IF_ERROR(restores ? restore_fleet(line) : make_fleet(line));
     RETURN_IF_ERROR(service_finish(line));
     if (!restores && !command_line_has(line, "json"))
         print_line("%s       katydid add hello --every 1m%s --shell \"echo hello\"",
                    command_line_has(line, "service") ? "next" : "    ",
-                   location_user() ? "" : " --user root");
+                   location_user() || command_line_has(line, "default-user") ? "" : " --user root");
     return COMMAND_DONE;
 }

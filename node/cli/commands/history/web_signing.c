@@ -153,7 +153,8 @@ static void reply_me(struct web_signing_call *call)
     json_auto_t *plan = child_json(call);
     const json_t *signer = json_object_get(plan, "signer");
     respond(call, 200,
-            json_pack("{s:s, s:b, s:o}", "operator", text_in(signer, "name"), "is_sealed",
+            json_pack("{s:s, s:s, s:b, s:o}", "operator", text_in(signer, "name"), "default_user",
+                      text_in(signer, "default_user"), "is_sealed",
                       json_is_true(json_object_get(signer, "is_sealed")), "problem",
                       signer ? json_string("") : child_stderr(call)));
 }

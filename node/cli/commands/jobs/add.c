@@ -5,7 +5,6 @@
 #include "crdt/scope_match.h"
 #include "node/calendar/text/explain.h"
 #include "node/cli/client/active_runs.h"
-#include "node/cli/client/directory_location.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/trigger_view.h"
@@ -37,8 +36,7 @@ static int read_job(const struct command_line *line, const char *zone, struct ar
 {
     struct job_schema_context context = {
         .zone = zone,
-        .user = location_user(),
-        .user_hint = "when running as root, specify the job's user: --user NAME, or --user root",
+        .user = "",
         .now_ms = clock_wall_ms(),
     };
     struct job_file_error error;
@@ -179,6 +177,7 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     const struct definition *definition = &job->definition;
     name_join_job(definition->namespace_name, definition->name, name);
     RETURN_IF_ERROR(session_open_signing(line, &session));
+    RETURN_IF_ERROR(sign_fill_user(&session.signer, &job->definition));
     RETURN_IF_ERROR(sign_fit_definition(&session.signer, &job->definition, arena));
     RETURN_IF_ERROR(nodes_fit_pin(&session, &job->definition));
     RETURN_IF_ERROR(session_find_job(&session, name));

@@ -7,7 +7,6 @@
 
 #include "crdt/scope_match.h"
 #include "node/cli/client/active_runs.h"
-#include "node/cli/client/directory_location.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_nodes.h"
@@ -456,9 +455,10 @@ static void print_plan(const struct command_line *line, const struct plan *plan,
     }
     json_object_set_new(document, "dry_run", json_boolean(why_not[0]));
     if (is_json && command_line_has(line, "dry-run"))
-        json_object_update_new(document, json_pack("{s:o, s:{s:s, s:b}}", "diff", diff_document(plan),
+        json_object_update_new(document, json_pack("{s:o, s:{s:s, s:b, s:s}}", "diff", diff_document(plan),
                                                    "signer", "name", plan->session.signer.operator_->name,
-                                                   "is_sealed", plan->session.signer.is_sealed));
+                                                   "is_sealed", plan->session.signer.is_sealed,
+                                                   "default_user", plan->session.signer.default_user));
     if (is_json)
         document_print(json_incref(document));
     else
@@ -579,18 +579,11 @@ static int read_files(const struct command_line *line, struct job_set *set)
 {
     const char *user = command_line_find(line, "user");
     struct job_schema_context context = {
-        .user = user ? user : location_user(),
-        .user_hint =
-            "when running as root, specify the job's user: put `user: NAME` in the file, or pass --user NAME",
+        .user = user ? user : "",
         .now_ms = clock_wall_ms(),
     };
     if (user && !name_is_user(bytes_of_text(user)))
         return print_usage("--user `%.80s` is not a valid user name", user);
-    if (location_url(line)) { // this machine's users mean nothing on the nodes
-        context.user = user;
-        context.user_hint =
-            "with --url, specify the job's user: put `user: NAME` in the file, or pass --user NAME";
-    }
     RETURN_IF_ERROR(job_set_add_files(set, line->arguments, line->argument_count, &context));
     for (size_t i = 0; i < set->job_count; i++)
         RETURN_IF_ERROR(attachments_hash(&set->jobs[i]));
@@ -634,6 +627,9 @@ int commands_apply(const struct command_line *line)
     if (plan.replaces && plan.set.job_count != 1)
         return print_failure("--replaces needs exactly one job, but the input has %zu", plan.set.job_count);
     RETURN_IF_ERROR(session_open_signing(line, &plan.session));
+    for (size_t i = 0; i < plan.set.job_count; i++)
+        if (sign_fill_user(&plan.session.signer, &plan.set.jobs[i].definition) != COMMAND_DONE)
+            return COMMAND_FAILED; // like any other error in a file
     RETURN_IF_ERROR(join_key_choose(plan.set.jobs, plan.set.job_count, &plan.session, &plan.set.arena));
     RETURN_IF_ERROR(upstream_warnings_print(plan.set.jobs, plan.set.job_count, &plan.session));
     RETURN_IF_ERROR(make_plan(line, &plan));

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "crdt/scope_match.h"
-#include "node/cli/client/directory_location.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/files/attachments.h"
 #include "node/cli/jobfile/add_options.h"
@@ -21,8 +20,7 @@ int transient_run_read(const struct command_line *line, const char *namespace_na
                        struct definition *ret_definition)
 {
     const struct job_schema_context context = {
-        .user = location_user(),
-        .user_hint = "when running as root, specify the command's user: --user NAME, or --user root",
+        .user = "",
         .now_ms = line->typed_ms,
     };
     struct job_schema_job job = {0};
@@ -65,6 +63,7 @@ int transient_run_read_input(const struct command_line *line, struct definition 
 int transient_run_fit(struct session *session, struct definition *definition, struct arena *arena)
 {
     CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {.omits_worker_advice = true};
+    RETURN_IF_ERROR(sign_fill_user(&session->signer, definition));
     RETURN_IF_ERROR(sign_fit_definition(&session->signer, definition, arena));
     RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, definition->namespace_name, NULL));
     RETURN_IF_ERROR(nodes_fit_pin(session, definition));
