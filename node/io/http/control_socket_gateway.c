@@ -231,6 +231,8 @@ static void finish(struct gateway_exchange *exchange, struct control_reply *last
         head.type = format->type;
         exchange->body.text.size = exchange->body.reply_count = 0;
     }
+    if (exchange->body.status)
+        head.status = exchange->body.status;
     if (format->more) {
         exchange->has_last_reply = true;
         uv_read_stop((uv_stream_t *)&exchange->pipe);

@@ -87,6 +87,10 @@ static json_t *records_body(void)
 
 static json_t *path_item(const struct route *route)
 {
+    if (route_is_public(route))
+        return json_pack("{s:{s:s, s:[], s:{s:o, s:{s:s}}}}", "get", "summary", route->summary, "security",
+                         "responses", "200", success(route), "503", "description",
+                         "The agent is not healthy; the body says why");
     json_t *parameters = json_array(), *responses = json_pack("{s:o}", "200", success(route));
     bool is_post = route->kind == CONTROL_PUT;
     for (size_t i = 0; i < ROUTE_PARAMETER_COUNT_MAX && route->parameters[i].name; i++) {

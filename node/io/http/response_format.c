@@ -80,6 +80,21 @@ static void add_text(struct format_body *body, const struct control_reply *reply
         buffer_add(&body->text, log->data.data, log->data.size);
 }
 
+static void add_health(struct format_body *body, const struct control_reply *reply)
+{
+    const struct control_metrics *own = &reply->is.metrics;
+    if (reply->kind != CONTROL_REPLY_METRICS)
+        return;
+    const char *problem = !own->answered                      ? "the agent is not responding"
+                          : own->storage != MEMBER_STORAGE_OK ? "the storage is full or has failed"
+                          : !own->clock_trusted               ? "the clock is not trusted"
+                                                              : NULL;
+    body->status = problem ? 503 : 200;
+    buffer_add_format(&body->text, "%s\n", problem ? problem : "ok");
+}
+
+const struct format format_health = {
+    .type = "text/plain; charset=utf-8", .add = add_health, .end = add_health};
 const struct format format_json = {
     .type = "application/json", .add = add_json, .end = end_json, .free_state = free_pending};
 const struct format format_events = {

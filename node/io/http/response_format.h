@@ -4,6 +4,7 @@
 //     format_json    {"replies":[{"run":{...}},...],"end":{"exit_status":0,...}}; objects from node/io/json
 //     format_events  the same objects as server-sent events, not nested, followed by the event `end`
 //     format_text    raw output of a run
+//     format_health  "ok", or status 503 and what is wrong with this node
 //     format_openmetrics, format_prometheus: metrics and job status in the OpenMetrics and the classic
 //                    Prometheus text format (openmetrics.c)
 #ifndef NODE_IO_HTTP_RESPONSE_FORMAT_H
@@ -18,6 +19,7 @@ struct format_body {
     const char *only;   // see struct route_call
     size_t reply_count; // number of replies before the one being added
     void *state;        // private state of the format; initially NULL
+    unsigned status;    // the HTTP status if the format has chosen one, otherwise 0
 };
 
 struct format {
@@ -33,6 +35,7 @@ struct format {
     bool is_tunnel; // the client reads errors from the body, so the status is always 200
 };
 
-extern const struct format format_json, format_events, format_text, format_openmetrics, format_prometheus;
+extern const struct format format_json, format_events, format_text, format_health, format_openmetrics,
+    format_prometheus;
 
 #endif

@@ -130,6 +130,8 @@ static const struct route ROUTES[] = {
     {"/metrics", "The metrics in the Prometheus or OpenMetrics text format",
      CONTROL_METRICS, 0, &format_prometheus, ROUTE_FINITE, {WITHOUT_JOBS, LOCAL}},
 
+    {"/healthz", "Whether this agent answers, can store records and trusts its clock. Jobs do not count",
+     CONTROL_METRICS, 0, &format_health, ROUTE_FINITE, {{0}}},
     {"/v1/authority", "The signed records that define the operators and the nodes",
      JSON(AUTHORITY, KIND(RECORD)),
      {PARAM(from_number, RANGE(0, INT64_MAX), "Start at this entry of the authority log")}},
@@ -159,6 +161,11 @@ const struct route *route_find(const char *path)
 const char *route_method(const struct route *route)
 {
     return route->kind == CONTROL_PUT ? "POST" : "GET";
+}
+
+bool route_is_public(const struct route *route)
+{
+    return route->format == &format_health;
 }
 
 struct parser {
@@ -315,9 +322,11 @@ bool route_read(const struct route *route, struct http_client *client, const str
         .request = {.kind = route->kind,
                     .job = "",
                     .run = "",
+                    .local = route_is_public(route),
+                    .without_jobs = route_is_public(route),
                     .follow = route->mode == ROUTE_FOLLOW,
                     .folds_last = route->kind == CONTROL_JOBS || route->kind == CONTROL_JOB}};
-    bool is_valid = parse_query(&parser, request->query) &&
+    bool is_valid = parse_query(&parser, route_is_public(route) ? "" : request->query) &&
                     (route->kind != CONTROL_PUT || parse_records(&parser, request->body));
     if (is_valid) {
         if (route->format == &format_prometheus && strstr(request->accept, FORMAT_OPENMETRICS))

@@ -51,6 +51,9 @@ struct route_call {
 const struct route *route_at(size_t index); // returns NULL past the last route
 const struct route *route_find(const char *path);
 const char *route_method(const struct route *route);
+// Returns true if the route needs no token. It then takes no parameters, so that all callers share one cheap
+// query and cannot crowd out other requests.
+bool route_is_public(const struct route *route);
 
 // Returns the decoded value of query parameter `name`, or NULL if it is absent or not valid text. `arena`
 // must have no size limit.

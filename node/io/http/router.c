@@ -24,7 +24,8 @@ static bool admit(struct http *http, struct http_client *client, const struct ht
     struct router *router = CONTAINER_OF(http, struct router, http);
     if (is_operator_path(router, request)) // no browser can sign, so Host and Origin do not matter
         return operator_admit(router->operators, client, request);
-    bool needs_token = is_signing_path(request) || route_find(request->path);
+    const struct route *route = route_find(request->path);
+    bool needs_token = is_signing_path(request) || (route && !route_is_public(route));
     if (!auth_admit(&router->auth, client, request, needs_token))
         return false;
     if (needs_token)

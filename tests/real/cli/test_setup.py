@@ -77,6 +77,17 @@ class Setup(fleet_case.FleetCase):
         self.assertEqual(node.ask("default-user"), {"user": None})
         apply("refused", *remote, status=fleet.FAILED)
 
+    def test_healthz_needs_no_token_and_ignores_jobs(self):
+        node = self.fleet.node("one")
+        node.init()
+        stranger = http_client.Served(http_client.by_agent(node).address, "")
+        node.add("broken", "--", "false")
+        node.run("run", "broken", "--wait", status=fleet.FAILED)
+        answer = stranger.fetch("/healthz", local="false")
+        self.assertEqual((answer.status, answer.body), (200, b"ok\n"))
+        self.assertEqual(stranger.fetch("/metrics").status, 401)
+        self.assertEqual(stranger.ask("/openapi.json")["paths"]["/healthz"]["get"]["security"], [])
+
 
 if __name__ == "__main__":
     fleet_case.main()

@@ -6,6 +6,7 @@ import subprocess
 
 import fleet
 import history
+import http_client
 import fleet_case
 import webhook
 
@@ -85,12 +86,15 @@ class Disk(fleet_case.FleetCase):
         self.assertNotIn("disk is full", one.log_text())
 
     def test_full_disk_refuses_new_work_but_allows_stopping_jobs(self):
+        self.node.stop()
+        api = http_client.by_agent(self.node)
         for name in ("one", "two", "three"):
             self.node.add(name, "--every", "30d", "--", "true")
         self.node.add("tick", "--every", "1s", "--", "true")
         fleet.wait_until(lambda: self.node.ended("tick", "ok"), 30, "the periodic job runs")
         self.fill()
         self.noticed()
+        self.assertEqual(api.fetch("/healthz").status, 503)
         self.node.run("pause", "one")
         self.node.run("rm", "two")
         jobs = {job["name"]: job for job in self.node.ask("jobs")}
