@@ -116,7 +116,7 @@ static const struct command_option RUN[] = {
     {"within", "DUR", .help = "give up if the run cannot start within this time", .default_text = "10m"},
     {"from", "TIME",
      .help = "backfill: instead of running now, run once for each past due time since TIME, in order"},
-    {"until", "TIME", .help = "with --from: stop at this time"},
+    {"until", "TIME", .help = "with --from: stop at this time", .default_text = "now"},
     {"missing", NULL, .help = "with --from: run only due times that have not succeeded"},
     PRINT_RECORDS,
 };

@@ -88,6 +88,14 @@ class Setup(fleet_case.FleetCase):
         self.assertEqual(stranger.fetch("/metrics").status, 401)
         self.assertEqual(stranger.ask("/openapi.json")["paths"]["/healthz"]["get"]["security"], [])
 
+    def test_backfill_waits_for_all_its_runs(self):
+        node = self.fleet.first_node()
+        node.add("etl", "--daily", "02:00", "--shell", f"! mkdir {self.fleet.path('failed-once')}")
+        period = ("run", "etl", "--from", "2020-01-01", "--until", "2020-01-04", "--wait")
+        self.assertIn("2 of 3", node.run(*period, status=fleet.FAILED).stderr)
+        self.assertEqual(node.ask(*period, "--missing")["count"], 1)
+        node.run("run", "etl", "--from", "2d", "--wait")
+
 
 if __name__ == "__main__":
     fleet_case.main()

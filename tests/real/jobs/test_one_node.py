@@ -150,7 +150,7 @@ class ManualRuns(fleet_case.FleetCase):
         self.assertIn("nothing is missing", nothing.stderr)
         many = self.node.run("run", "hourly", "--from", "60d ago", "--until", "now", status=fleet.FAILED)
         self.assertIn("144", many.stderr)
-        self.node.run("run", "hourly", "--from", "2h ago", status=fleet.USAGE)
+        self.node.run("run", "hourly", "--until", "2h ago", status=fleet.USAGE)
         self.node.run("run", "hourly", "--from", "1h ago", "--until", "in 5m", status=fleet.USAGE)
 
     def test_next_describes_non_calendar_triggers(self):

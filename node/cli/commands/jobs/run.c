@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "crdt/scope_match.h"
 #include "node/calendar/calendar_trigger.h"
@@ -71,6 +72,7 @@ int run_request_now(struct session *session, uint64_t within_ms, struct record_i
 
 enum {
     RANGE_COUNT_MAX = 100, // one backfill may request at most this many separate ranges of due times
+    LAST_CLAIM_MS = 5000,  // for a claim to become visible after its request has expired
 };
 
 struct backfill {
@@ -83,21 +85,26 @@ struct backfill {
         bool has_ok_tasks;
     } dues[BACKFILL_COUNT_MAX]; // in ascending order
     size_t count;
+    struct record_id requests[RANGE_COUNT_MAX];
+    size_t request_count;
 };
 
 static int read_time(const struct command_line *line, const char *option, const struct zone *zone,
                      int64_t *ret_ms)
 {
     const struct typed_time_context context = {zone, clock_wall_ms(), TYPED_TIME_PAST};
+    *ret_ms = context.now_ms;
     if (!command_line_has(line, option))
-        return print_usage("--%s is missing: a range needs both --from and --until", option);
+        return COMMAND_DONE;
     return option_time(line, option, &context, ret_ms);
 }
 
 static int read_range(const struct command_line *line, struct backfill *backfill)
 {
-    if (command_line_has(line, "wait") || command_line_has(line, "chain"))
-        return print_usage("--wait works only for a single run; use `katydid runs` to monitor a backfill");
+    if (!command_line_has(line, "from"))
+        return print_usage("--until and --missing need --from");
+    if (command_line_has(line, "chain"))
+        return print_usage("--chain works only for a single run; --wait waits for the backfill of this job");
     RETURN_IF_ERROR(read_time(line, "from", backfill->preview.zone.zone, &backfill->from_ms));
     RETURN_IF_ERROR(read_time(line, "until", backfill->preview.zone.zone, &backfill->until_ms));
     if (backfill->until_ms < backfill->from_ms)
@@ -208,8 +215,8 @@ static size_t count_ranges(const struct backfill *backfill)
     return count;
 }
 
-static int request_ranges(struct session *session, const struct backfill *backfill,
-                          struct run_request *request, json_t *ids, size_t *ret_count)
+static int request_ranges(struct session *session, struct backfill *backfill, struct run_request *request,
+                          json_t *ids, size_t *ret_count)
 {
     struct record_id id;
     for (size_t i = 0; i < backfill->count; i++) {
@@ -222,13 +229,59 @@ static int request_ranges(struct session *session, const struct backfill *backfi
         request->from_ms = backfill->dues[first].due_ms;
         request->until_ms = backfill->dues[i].due_ms;
         RETURN_IF_ERROR(put_request(session, request, &id));
+        backfill->requests[backfill->request_count++] = id;
         json_array_append_new(ids, document_hex(&id, sizeof id));
     }
     return COMMAND_DONE;
 }
 
+struct progress {
+    size_t ok_count, unsuccessful_count, open_count;
+};
+
+static int add_progress(struct session *session, const struct record_id *id, struct progress *progress)
+{
+    const struct control_request search = run_search_cause(session->view.job, &id->hash);
+    struct client *client = &session->client;
+    client_send(client, &search);
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
+        const struct control_run *row = &reply.is.run;
+        const enum ledger_status status = run_status_of_reply(row);
+        if (!row->is_task && !row->is_duplicate && hash_equal(&row->cause, &id->hash))
+            ++*(status == LEDGER_OPEN ? &progress->open_count
+                : status == LEDGER_OK ? &progress->ok_count
+                                      : &progress->unsuccessful_count);
+    }
+    progress->open_count += client->is_truncated; // the network process is restarting
+    return client->is_truncated || client->end.exit_status == COMMAND_PARTIAL ? COMMAND_DONE
+                                                                              : client_end(client);
+}
+
+// Waits until `count` runs have ended, or none is open and the requests have expired. Fails unless all
+// succeeded.
+static int wait_for_backfill(struct session *session, const struct backfill *backfill, size_t count,
+                             int64_t expires_ms)
+{
+    const char *job = name_short_job(session->view.job);
+    struct progress progress;
+    fflush(stdout);
+    do {
+        sleep(1);
+        progress = (struct progress){0};
+        for (size_t i = 0; i < backfill->request_count; i++)
+            RETURN_IF_ERROR(add_progress(session, &backfill->requests[i], &progress));
+    } while (progress.open_count || (progress.ok_count + progress.unsuccessful_count < count &&
+                                     clock_wall_ms() < expires_ms + LAST_CLAIM_MS));
+    if (progress.unsuccessful_count || progress.ok_count < count)
+        return print_failure(
+            "%zu of %zu runs succeeded; see `katydid runs %s --failed`, and repeat the others with --missing",
+            progress.ok_count, count, job);
+    print_notice("%s succeeded", print_count(count, "run").text);
+    return COMMAND_DONE;
+}
+
 static int request_backfill(const struct command_line *line, struct session *session,
-                            const struct backfill *backfill, struct run_request *request)
+                            struct backfill *backfill, struct run_request *request)
 {
     const char *job = name_short_job(session->view.job);
     json_auto_t *ids = json_array();
@@ -239,7 +292,8 @@ static int request_backfill(const struct command_line *line, struct session *ses
     else
         print_line("requested %zu run%s of %s, one after another; `katydid runs %s` shows them", count,
                    count == 1 ? "" : "s", job, job);
-    return COMMAND_DONE;
+    return command_line_has(line, "wait") ? wait_for_backfill(session, backfill, count, request->not_after_ms)
+                                          : COMMAND_DONE;
 }
 
 static void backfill_free(struct backfill **backfill)
