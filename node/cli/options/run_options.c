@@ -27,6 +27,11 @@ static int read_variables(const struct command_line *line, struct run_options *s
     return COMMAND_DONE;
 }
 
+static bool takes_data(const struct definition *definition)
+{
+    return due_count_kind(definition, DEFINITION_EVENT) || definition_find_stream(definition);
+}
+
 static int read_data(const struct command_line *line, const struct session *session,
                      struct run_request *request)
 {
@@ -37,8 +42,7 @@ static int read_data(const struct command_line *line, const struct session *sess
     if (request->data.size > LIMIT_EVENT_DATA_SIZE_MAX)
         return print_usage("--data is limited to %d bytes; store larger data where the job can fetch it",
                            LIMIT_EVENT_DATA_SIZE_MAX);
-    if (!due_count_kind(&session->view.signed_.definition, DEFINITION_EVENT) &&
-        !definition_find_stream(&session->view.signed_.definition))
+    if (!takes_data(&session->view.signed_.definition))
         return print_usage("--data stands for the data of an event, but %s has no event trigger; use --env",
                            name_short_job(session->view.job));
     return COMMAND_DONE;
@@ -152,10 +156,49 @@ static int read_target(const char *text, struct session *session, struct run_opt
     return COMMAND_DONE;
 }
 
+bool run_options_uses_arguments(const char *shell)
+{
+    for (const char *at = strchr(shell, '$'); at; at = strchr(at + 1, '$'))
+        if (strspn(at + 1 + (at[1] == '{'), "123456789@*"))
+            return true;
+    return false;
+}
+
+static bool mentions_data(const char *text)
+{
+    return text && (strstr(text, "KATYDID_EVENT_DATA") || strstr(text, "KATYDID_EVENT_FILE"));
+}
+
+// An installed program may read the data unseen. That is assumed where it does most harm: on all nodes.
+static bool may_use_data(const struct definition *definition)
+{
+    bool may_use = definition->event_input || definition->spread == DEFINITION_SPREAD_ALL ||
+                   definition->fanout.kind == SPREAD_ROLLING || mentions_data(definition->shell) ||
+                   mentions_data(definition->script);
+    for (size_t i = 0; i < definition->argument_count; i++)
+        may_use |= mentions_data(definition->argv[i]);
+    return may_use && takes_data(definition);
+}
+
+static void warn_of_input(const struct command_line *line, const struct job_view *view)
+{
+    const struct definition *definition = &view->signed_.definition;
+    if (!command_line_has(line, "data") && !command_line_has(line, "from") && may_use_data(definition))
+        print_notice("%s normally gets the data of an event, but this run has none; pass it with --data",
+                     name_short_job(view->job));
+    if (line->rest_count && definition->shell && !run_options_uses_arguments(definition->shell))
+        print_notice("the shell command of %s runs unchanged and does not mention its arguments; use \"$@\" "
+                     "in it, or `katydid exec` for another command",
+                     name_short_job(view->job));
+}
+
 int run_options_read(const struct command_line *line, struct session *session, struct run_options *storage,
                      struct run_request *request)
 {
     const char *node = command_line_find(line, "on");
     RETURN_IF_ERROR(read_changes(line, session, storage, request));
-    return node ? read_target(node, session, storage, request) : COMMAND_DONE;
+    if (node)
+        RETURN_IF_ERROR(read_target(node, session, storage, request));
+    warn_of_input(line, &session->view);
+    return COMMAND_DONE;
 }

@@ -17,4 +17,7 @@ struct run_options { // storage that the run request points into, in addition to
 int run_options_read(const struct command_line *line, struct session *session, struct run_options *storage,
                      struct run_request *request) WARN_UNUSED;
 
+// Returns true if a shell command mentions its arguments, as in $1 or "$@".
+bool run_options_uses_arguments(const char *shell);
+
 #endif

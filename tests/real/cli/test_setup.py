@@ -96,6 +96,15 @@ class Setup(fleet_case.FleetCase):
         self.assertEqual(node.ask(*period, "--missing")["count"], 1)
         node.run("run", "etl", "--from", "2d", "--wait")
 
+    def test_run_warns_of_missing_data_and_unused_arguments(self):
+        node = self.fleet.first_node()
+        node.add("deploy", "--event", "deploy", "--shell", "echo $KATYDID_EVENT_DATA")
+        node.add("plain", "--event", "deploy", "--shell", "echo $1")
+        self.assertIn("--data", node.run("run", "deploy").stderr)
+        self.assertNotIn("--data", node.run("run", "deploy", "--data", "").stderr)
+        self.assertIn("runs unchanged", node.run("run", "deploy", "--", "uname").stderr)
+        self.assertNotRegex(node.run("run", "plain", "--", "x").stderr, "--data|unchanged")
+
 
 if __name__ == "__main__":
     fleet_case.main()

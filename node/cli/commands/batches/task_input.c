@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "node/calendar/trigger_error.h"
+#include "node/cli/options/run_options.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/typed_time_parser.h"
@@ -158,14 +159,6 @@ static int read_lines(const char *path, bool is_json, struct arena *arena, struc
     return tasks->count ? COMMAND_DONE : print_failure("%s has no tasks; give one task per line", source);
 }
 
-static bool uses_arguments(const char *shell)
-{
-    for (const char *at = strchr(shell, '$'); at; at = strchr(at + 1, '$'))
-        if (strspn(at + 1 + (at[1] == '{'), "123456789@*"))
-            return true;
-    return false;
-}
-
 void task_input_notice_unused(const struct command_line *line, const struct definition *definition,
                               struct input_tasks tasks)
 {
@@ -174,7 +167,7 @@ void task_input_notice_unused(const struct command_line *line, const struct defi
         has_arguments |= tasks.items[i].item.arguments.size > 0;
     for (size_t i = 0; i < line->rest_count; i++)
         has_placeholder |= strstr(line->rest[i], "{}") != NULL;
-    if (has_arguments && definition->shell && !uses_arguments(definition->shell))
+    if (has_arguments && definition->shell && !run_options_uses_arguments(definition->shell))
         print_notice("the --shell command does not mention the tasks' arguments; use \"$1\" or \"$@\"");
     else if (has_arguments && has_placeholder)
         print_notice("%s", PLACEHOLDER_ADVICE);
