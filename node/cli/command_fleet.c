@@ -136,6 +136,7 @@ static const struct command_option DOCTOR[] = {
 
 static const struct command_option MEMBERS[] = {
     {"all", NULL, .help = "include nodes that have left"},
+    {"where", "K=V", .help = "only nodes that have this label; K!=V leaves those out", .is_repeatable = true},
 };
 
 static const struct command_option EXPEL[] = {
@@ -255,7 +256,7 @@ static const struct command COMMANDS[] = {
             .example = "expel gw-1", COMMAND_OPTIONS(EXPEL)),
     COMMAND("label", commands_label, "NODE K=V|K-...", 2, LIMIT_LABEL_COUNT_MAX,
             "add or remove labels on a node", .example = "label gw-1 site=berlin spare-",
-            .details = "K=V sets a label and K- removes it."),
+            .details = "K=V sets a label and K- removes it. In NODE, * and ? are wildcards."),
     COMMAND("role", commands_role, "NODE peer|worker", 2, 2, "make a node a peer or a worker",
             .example = "role gw-1 worker",
             .details =

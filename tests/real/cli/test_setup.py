@@ -105,6 +105,19 @@ class Setup(fleet_case.FleetCase):
         self.assertIn("runs unchanged", node.run("run", "deploy", "--", "uname").stderr)
         self.assertNotRegex(node.run("run", "plain", "--", "x").stderr, "--data|unchanged")
 
+    def test_selecting_nodes_and_jobs(self):
+        node = self.fleet.first_node("nas")
+        for name in ("dev01", "dev02"):
+            self.fleet.join(name, node, start=False)
+        node.add("a", "--where", "role=device", "--", "true")
+        node.add("b", "--", "true")
+        self.assertIn("a may now run on 2", node.run("label", "dev0*", "role=device", "absent-").stderr)
+        node.run("label", "x*", "a=b", status=fleet.NOT_FOUND)
+        for where, names in (("role=device", {"dev01", "dev02"}), ("role!=device", {"nas"})):
+            self.assertEqual({item["name"] for item in node.ask("members", "--where", where)["items"]}, names)
+        self.assertEqual(node.ask("apply", "-", stdin=node.run("export", "b").stdout)["unchanged"], ["b"])
+        node.run("export", "c", status=fleet.NOT_FOUND)
+
 
 if __name__ == "__main__":
     fleet_case.main()

@@ -1,5 +1,6 @@
 // the `label` and `role` commands: change a node's labels or role, and report which jobs can now run on that
 // node and which no longer can.
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/client/verified_nodes.h"
@@ -9,6 +10,9 @@
 #include "node/cli/validate/voter_advice.h"
 
 struct labelling {
+    const struct directory_node *node;
+    bool is_matched; // by a pattern, so the node may lack a label that is to be removed
+
     struct label items[2 * LIMIT_LABEL_COUNT_MAX];
     size_t count;
 };
@@ -25,7 +29,7 @@ static int drop_label(struct labelling *labelling, const struct directory_node *
 {
     struct label *label = find_label(labelling, key);
     if (!label)
-        return print_failure("%s has no label %s", node->name, key);
+        return labelling->is_matched ? COMMAND_DONE : print_failure("%s has no label %s", node->name, key);
     *label = labelling->items[--labelling->count];
     return COMMAND_DONE;
 }
@@ -92,10 +96,70 @@ static int report_job(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
+struct matches {
+    struct labelling *items; // owned
+    size_t count, capacity;
+};
+
+static void matches_deinit(struct matches *matches)
+{
+    free(matches->items);
+}
+
+static int report_job_of_matches(void *context, const struct job_view *view)
+{
+    const struct matches *matches = context;
+    const struct definition *definition = &view->signed_.definition;
+    size_t before = 0, after = 0;
+    for (const struct labelling *one = matches->items; one < matches->items + matches->count; one++) {
+        before += directory_node_is_selected(one->node, definition);
+        after += definition_selects(definition, one->node->name, &(struct labels){one->items, one->count},
+                                    one->node->is_worker);
+    }
+    if (before != after)
+        print_notice("%s may now run on %zu of these nodes, instead of %zu", name_short_job(view->job), after,
+                     before);
+    return COMMAND_DONE;
+}
+
+// Submits nothing unless the change suits every node that matches.
+static int label_matches(const struct command_line *line, struct session *session, const char *pattern)
+{
+    CLEANUP(matches_deinit) struct matches matches = {0};
+    json_auto_t *items = json_array();
+    RETURN_IF_ERROR(nodes_check_unrestricted(session));
+    if (nodes_are_partial(session))
+        return print_failure("a worker does not know all nodes; use a peer from `katydid members`");
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        if (node->is_revoked || node->has_lost_name || !name_glob(pattern, node->name))
+            continue;
+        struct labelling *labelling = APPEND(matches.items, matches.count, matches.capacity);
+        *labelling = (struct labelling){.node = node, .is_matched = true};
+        RETURN_IF_ERROR(change_all(line, node, labelling));
+        struct node_record record = nodes_record(session, node);
+        record.labels = (struct labels){labelling->items, labelling->count};
+        nodes_sign(session, &record, session_add(session));
+        json_array_append_new(
+            items, json_pack("{s:s, s:o}", "node", node->name, "labels", document_labels(&record.labels)));
+    }
+    if (!matches.count)
+        return print_status(COMMAND_NOT_FOUND, "no node matches `%.80s`; `katydid members` lists them",
+                            pattern);
+    RETURN_IF_ERROR(session_put(session));
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:O}", "items", items));
+    else
+        print_line("labelled %s; `katydid members` shows the labels",
+                   print_count(matches.count, "node").text);
+    return job_view_each(&session->client, &session->trust, report_job_of_matches, &matches);
+}
+
 int commands_label(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
     RETURN_IF_ERROR(nodes_open(line, &session));
+    if (strpbrk(command_line_argument(line, 0), "*?"))
+        return label_matches(line, &session, command_line_argument(line, 0));
     const struct directory_node *node;
     struct labelling labelling = {.count = 0};
     RETURN_IF_ERROR(nodes_find(&session, command_line_argument(line, 0), &node));

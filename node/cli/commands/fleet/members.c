@@ -5,10 +5,12 @@
 #include "node/cli/client/client.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/commands.h"
+#include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/table_grid.h"
+#include "node/cli/validate/node_selection.h"
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
 
@@ -72,19 +74,32 @@ static void add_member(struct grid *grid, const struct control_member *member, u
     grid_add(grid, describe_problem(member, up_ms).text);
 }
 
-static int print_documents(struct client *client)
+// `wanted` holds the labels of --where K=V.
+static bool is_selected(const struct command_line *line, const struct labels *wanted,
+                        const struct control_member *member)
+{
+    const char *text;
+    for (size_t i = 0; (text = command_line_find_nth(line, "where", i)); i++)
+        if (label_selector_mentions(text, member->name, &member->labels))
+            return false; // by K!=V
+    return labels_cover(&member->labels, wanted);
+}
+
+static int print_documents(struct client *client, const struct command_line *line,
+                           const struct labels *wanted)
 {
     struct control_reply reply;
     json_auto_t *items = json_array();
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
-        json_array_append_new(items, reply_json(&reply, NULL));
+        if (is_selected(line, wanted, &reply.is.member))
+            json_array_append_new(items, reply_json(&reply, NULL));
     RETURN_IF_ERROR(client_end(client));
     document_print(json_pack("{s:O}", "items", items));
     return COMMAND_DONE;
 }
 
-static int print_table(struct client *client, bool is_all)
+static int print_table(struct client *client, const struct command_line *line, const struct labels *wanted)
 {
     static const char *const HEADINGS[] = {"NAME",    "STATE",  "ROLE",     "ADDRESS",   "PATH", "PROFILE",
                                            "~LABELS", "?CLOCK", "?VERSION", "?CONFINED", ""};
@@ -95,7 +110,8 @@ static int print_table(struct client *client, bool is_all)
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
-        if (is_all || reply.is.member.state != CONTROL_LEFT)
+        if ((command_line_has(line, "all") || reply.is.member.state != CONTROL_LEFT) &&
+            is_selected(line, wanted, &reply.is.member))
             add_member(&grid, &reply.is.member, up_ms);
     grid_sort(&grid);
     RETURN_IF_ERROR(client_end(client));
@@ -106,9 +122,12 @@ static int print_table(struct client *client, bool is_all)
 int commands_members(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    const struct command_line positive = node_selection_strip(line, &arena);
+    struct labels wanted = {0};
+    RETURN_IF_ERROR(option_labels_of(&positive, "where", &arena, &wanted));
     RETURN_IF_ERROR(client_open(line, &client));
-    return command_line_has(line, "json") ? print_documents(&client)
-                                          : print_table(&client, command_line_has(line, "all"));
+    return (command_line_has(line, "json") ? print_documents : print_table)(&client, line, &wanted);
 }
 
 // ---- owner ----

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "crdt/hlc_stamp.h"
+#include "node/cli/client/job_selection.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
@@ -216,6 +217,8 @@ int commands_show(const struct command_line *line)
 
 static int add_job(void *yaml, const struct job_view *view)
 {
+    if (!view->row)
+        return job_selection_refuse(view->job);
     RETURN_IF_ERROR(job_view_check_supported(view));
     job_yaml_print_brief(&view->signed_.definition, name_short_job(view->job), yaml);
     return COMMAND_DONE;
@@ -226,7 +229,10 @@ int commands_export(const struct command_line *line)
     CLEANUP(session_close) struct session session = {0};
     CLEANUP(buffer_deinit) struct buffer yaml = {0};
     RETURN_IF_ERROR(session_open(line, &session));
-    RETURN_IF_ERROR(job_view_each(&session.client, &session.trust, add_job, &yaml));
+    CLEANUP(job_selection_deinit) struct job_view_names names = {0};
+    RETURN_IF_ERROR(job_selection_list(line, &session, &names));
+    RETURN_IF_ERROR(names.count ? job_view_each_of(&session.client, &session.trust, &names, add_job, &yaml)
+                                : job_view_each(&session.client, &session.trust, add_job, &yaml));
     printf("katydid: 1\njobs:%s\n", yaml.size ? "" : " {}");
     if (yaml.size)
         fwrite(yaml.data, 1, yaml.size, stdout);
