@@ -27,6 +27,12 @@ const char *job_script_load(const char *path, struct arena *arena, const char **
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     const int r = file_load(path, JOB_SCRIPT_SIZE_MAX, &text);
+    if (r == 0 && name_glob("*.py", path) && text.size >= 2 && memcmp(text.data, "#!", 2) != 0) {
+        CLEANUP(buffer_deinit) struct buffer whole = {0};
+        buffer_add_text(&whole, "#!/usr/bin/env python3\n");
+        buffer_add(&whole, text.data, text.size);
+        return copy_checked(buffer_view(&whole), arena, ret_script);
+    }
     return r != 0 ? strerror(-r) : copy_checked(buffer_view(&text), arena, ret_script);
 }
 

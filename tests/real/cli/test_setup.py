@@ -118,6 +118,13 @@ class Setup(fleet_case.FleetCase):
         self.assertEqual(node.ask("apply", "-", stdin=node.run("export", "b").stdout)["unchanged"], ["b"])
         node.run("export", "c", status=fleet.NOT_FOUND)
 
+    def test_python_script_shows_its_output_at_once(self):
+        node, script = self.fleet.first_node(), pathlib.Path(self.fleet.path("train.py"))
+        script.write_text("import signal\nprint('epoch 1')\nsignal.pause()\n")
+        node.run("submit", "--batch", "train", "--script", str(script), *fleet.USER)
+        fleet.wait_until(lambda: "epoch 1" in node.run("logs", "train:1", status=None).stdout, 60, "the output arrives")
+        node.run("cancel", "train")
+
 
 if __name__ == "__main__":
     fleet_case.main()

@@ -281,6 +281,13 @@ static int read_definition(struct submission *submission, struct definition *ret
     RETURN_IF_ERROR(add_options_read(&line, NULL, &submission->arena, map));
     RETURN_IF_ERROR(
         transient_run_read(submission->line, namespace_name, map, &submission->arena, ret_definition));
+    // Python holds back what it writes to a pipe, so `logs` of a running task would be empty.
+    static const struct definition_pair UNBUFFERED = {"PYTHONUNBUFFERED", "1"};
+    if (!ret_definition->env_file && !definition_sets_variable(ret_definition, UNBUFFERED.key) &&
+        ret_definition->environment_count < LIMIT_ENVIRONMENT_COUNT_MAX)
+        ret_definition->environment =
+            job_file_extend(&submission->arena, ret_definition->environment,
+                            &ret_definition->environment_count, &UNBUFFERED, sizeof UNBUFFERED);
     memcpy(ret_definition->batch.name, name, sizeof name);
     while (!(uint32_t)ret_definition->batch.submission)
         clock_entropy(&ret_definition->batch.submission, sizeof ret_definition->batch.submission);
