@@ -22,7 +22,7 @@ class Recipes(fleet_case.FleetCase):
     def setUp(self):
         self.nas = self.fleet.node("nas")
         self.nas.init()
-        api = http_client.by_agent(self.nas)
+        api = http_client.by_agent(self.nas, "--resource", "gpu=2")
         self.pi1, self.pi2 = (self.fleet.join(name, self.nas, "--label", "role=device") for name in ("pi1", "pi2"))
         self.wait_state("alive")
         self.web = Web()
@@ -81,6 +81,7 @@ class Recipes(fleet_case.FleetCase):
 
     def devices(self):
         self.assertRegex(self.follow("One command on all devices"), r"(?s)pi1.*Linux.*2 ok")
+        self.copy_files()
         self.start_broker()
         self.follow("A run for each MQTT message")
         self.wait_output("plant/7/alarm hot", "alarm")
@@ -104,6 +105,18 @@ class Recipes(fleet_case.FleetCase):
         self.fleet.join("pi3", self.nas, "--worker", "--label", "role=device")
         self.wait_output("installed v5", "app", "--node", "pi3")
 
+    def copy_files(self):
+        scratch, app = (pathlib.Path(self.fleet.path(name)) for name in ("scratch", "app"))
+        self.fleet.environment["APP_DIR"] = str(app)
+        (scratch / "model.bin").write_bytes(os.urandom(1 << 20))
+        self.assertIn("2 ok", self.follow("A large file to all devices"))
+        (scratch / "app.conf").write_text("debug")
+        (app / "app.log").write_text("started")
+        self.follow("A configuration out, the logs back")
+        for name in ("model.bin", "app.conf"):
+            self.assertEqual((app / name).read_bytes(), (scratch / name).read_bytes())
+        self.assertEqual([path.read_text() for path in scratch.glob("logs/pi?/app.log")], ["started"] * 2)
+
     def find_bridge(self):
         return next((pid for pid in processes.descendants_of(os.getpid()) if "plant/#" in str(processes.command_of(pid))), None)
 
@@ -113,6 +126,12 @@ class Recipes(fleet_case.FleetCase):
         self.assertEqual(self.nas.ask("show", "upload")["definition"]["by"], "ci")
         self.assertIn("200 ok", self.follow("200 tasks, each with its priority and length"))
         self.assertIn("199 ok", self.follow("One command with 200 arguments"))
+        scratch = pathlib.Path(self.fleet.path("scratch"))
+        (scratch / "train.sh").write_text("echo $1 on $CUDA_VISIBLE_DEVICES > result")
+        self.follow("A batch with files and GPUs")
+        self.assertRegex((scratch / "results/3/result").read_text(), "^3 on [01]$")
+        self.assertRegex(self.follow("A job after a batch"), r"(?s)4 ok.*ok, on")
+        self.assertIn("runs succeeded", self.follow("Run a job for past days"))
         self.assertRegex(self.follow("Watch the queue"), r"(?s)pi2.*scan")
         self.follow("Never twice")
         self.nas.run("run", "invoices", "--wait")
