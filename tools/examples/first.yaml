@@ -1,4 +1,4 @@
-# first.yaml - a starter job file. Apply it with: katydid apply tools/examples/first.yaml --user root
+# first.yaml - a starter job file. Apply it with: katydid apply tools/examples/first.yaml
 #
 # Contains two periodic tasks with different intervals and durations, three jobs that depend on the first, a backup that is
 # verified afterwards, a disk check that fails above a threshold, a log rotation on every node, and a cron schedule in a

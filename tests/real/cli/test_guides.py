@@ -24,6 +24,7 @@ def documents():
 class Guides(fleet_case.FleetCase):
     def follow_guide(self, name):
         nas = self.fleet.first_node("nas")
+        nas.run("default-user", fleet.LOGIN)
         if name in ("fleets", "files"):
             for other in ("pi1", "pi2"):
                 self.fleet.join(other, nas)

@@ -21,7 +21,7 @@ BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + f":/usr/sbin:{fleet
 class Recipes(fleet_case.FleetCase):
     def setUp(self):
         self.nas = self.fleet.node("nas")
-        self.nas.init()
+        self.nas.init("--default-user", fleet.LOGIN)
         api = http_client.by_agent(self.nas, "--resource", "gpu=2")
         self.pi1, self.pi2 = (self.fleet.join(name, self.nas, "--label", "role=device") for name in ("pi1", "pi2"))
         self.wait_state("alive")

@@ -13,6 +13,7 @@ class Snakemake(fleet_case.FleetCase):
             node.start("--slots", "1")
         fleet.wait_each(nodes, lambda node: node.status()["members"]["alive"] == 3, 60, "all nodes are alive")
         self.fleet.environment["CI"] = "true"  # Snakemake then polls every second
+        nodes[0].run("default-user", fleet.LOGIN)
         follow("docs/snakemake.md", nodes[0])
         self.assertEqual(pathlib.Path(self.fleet.path("scratch/squares.txt")).read_text(encoding="ascii").split(), ["1", "4", "9"])
         tasks = nodes[0].ask("batches", "flow")["tasks"]

@@ -12,6 +12,7 @@
 import concurrent.futures
 import json
 import os
+import pwd
 import random
 import re
 import shutil
@@ -30,6 +31,7 @@ PAUSE_MAX_S = 0.02 if os.environ.get("KATYDID_FULL") == "1" else 0.4  # full-siz
 # An agent stops within 15 s. This limit is just below its 30 s watchdog, which would hide a hang by exiting.
 EXIT_MAX_S = 28
 USER = ["--user", "root"] if os.geteuid() == 0 else []
+LOGIN = pwd.getpwuid(os.geteuid()).pw_name
 
 DONE, FAILED, USAGE, NO_AGENT, NOT_FOUND, PARTIAL = range(6)
 CLEANUP = "katydid-cleanup"  # cleanup process of an agent that has frozen or limited a run

@@ -16,7 +16,9 @@ class VoterCase(fleet_case.FleetCase):
         self.witness, self.alerts = (pathlib.Path(self.fleet.path(name)) for name in ("starts", "alerts"))
         self.witness.touch()
         self.alerts.touch()
-        self.nas = self.fleet.first_node("nas")
+        self.nas = self.fleet.node("nas")
+        self.nas.init("--default-user", fleet.LOGIN)
+        self.nas.start()
         self.pi1, self.pi2 = self.join("pi1"), self.join("pi2")
 
     def join(self, name, *options):
