@@ -225,10 +225,7 @@ static void apply_node_record(struct directory_node *node, const struct director
     // `label` copies the zero key of a conflict, which then remains
     node->has_runner_conflict &=
         memcmp(&body->runner_key, &(struct public_key){0}, sizeof body->runner_key) == 0;
-    if (body->drain_ms > node->drain_ms) {
-        node->drain_ms = body->drain_ms;
-        node->drains = body->drains;
-    }
+    node->edited_ms = body->at_ms;
     node->serial = body->serial;
     node->record = record->id;
 }
@@ -238,8 +235,7 @@ static void apply_node_record(struct directory_node *node, const struct director
 // it.
 static void apply_node_records(struct directory_node *node)
 {
-    node->is_expelled = node->is_purged = node->drains = false;
-    node->drain_ms = 0;
+    node->is_expelled = node->is_purged = false;
     for (const struct directory_record *record = node->records; record; record = record->next) {
         if (record->kind != ENVELOPE_NODE)
             continue;

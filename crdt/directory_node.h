@@ -33,8 +33,7 @@ struct directory_node {
     const char *version; // software version
     bool is_revoked;     // the node's key was revoked or the node was expelled, so peers refuse it
     bool is_expelled;
-    bool drains; // with `drain_ms`, the latest request among the node records
-    int64_t drain_ms;
+    int64_t edited_ms;   // wall time of its latest node record, or 0
     bool has_admitted;   // the node has signed a valid admission
     bool is_purged;      // the node was expelled, and the run history that it signed is ignored too
     int64_t admitted_ms; // wall time of admission, or 0 if an operator added the node directly

@@ -123,7 +123,7 @@ static void load_row(struct core *core, const struct event_row *row)
     else if (strcmp(row->is.meta.key, "drained") == 0)
         core->self.drained = row->is.meta.value.size > 0;
     else if (strcmp(row->is.meta.key, API_DRAIN_META) == 0 && row->is.meta.value.size == sizeof(uint64_t))
-        core->self.drain_ms = (int64_t)bytes_load(row->is.meta.value.data, sizeof(uint64_t));
+        core->self.drain_request = bytes_load(row->is.meta.value.data, sizeof(uint64_t));
     else if (strncmp(row->is.meta.key, "epoch/", 6) == 0)
         takeover_load(&core->takeovers, row->is.meta.key, row->is.meta.value);
     else if (strcmp(row->is.meta.key, DELIVERY_META) == 0)

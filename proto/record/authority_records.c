@@ -208,8 +208,6 @@ static const struct codec_field NODE_FIELDS[] = {
     CODEC_COUNTER(8, struct node_record, authority_number),
     CODEC_ANY(9, struct node_record, is_expelled),
     CODEC_INSTANT(200, struct node_record, at_ms),
-    CODEC_INSTANT(860, struct node_record, drain_ms),
-    CODEC_ANY(861, struct node_record, drains),
     CODEC_BYTES(10, struct node_record, kept, LIMIT_KEPT_COUNT_MAX *AUTHORITY_KEPT_SIZE),
     CODEC_ANY(11, struct node_record, is_purged),
     CODEC_ID(12, struct node_record, runner_key),

@@ -136,6 +136,10 @@ struct node_keys {                  // envelope kind 0x12, signed by the node
 
 enum { AUTHORITY_KEPT_SIZE = 16 }; // size of a record id prefix
 
+// The bits of a node record's serial from this one on count `drain NODE` and its undo; the count is odd after
+// a drain. 1.0 keeps them in its edits, whereas it would reject a new field.
+enum { NODE_RECORD_DRAIN_SHIFT = 32 };
+
 struct node_record { // envelope kind 0x13, signed by an operator
     struct public_key node_key;
     char name[NAME_SIZE];
@@ -147,9 +151,6 @@ struct node_record { // envelope kind 0x13, signed by an operator
     uint64_t serial;              // >= 1
     int64_t at_ms; // wall time of signing, which dates the labels that the record adds; 0 if unknown
     uint64_t authority_number;
-    // The latest `drain NODE`: its wall time or 0, and false for --undo. The node applies each request once.
-    int64_t drain_ms;
-    bool drains;
     bool is_expelled; // the node is expelled from the fleet; no later record can undo this
     bool is_purged;   // the node is expelled, and the run history that it signed is discarded
     // If this node is expelled: the nodes admitted by it that stay in the fleet, as the first

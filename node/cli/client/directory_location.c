@@ -61,7 +61,9 @@ char *location_local_agent(const struct command_line *line)
 
 const char *location_url(const struct command_line *line)
 {
-    return command_line_has(line, "dir") ? NULL : find_chosen(line, "url", "KATYDID_URL");
+    return command_line_has(line, "dir") && !command_line_has(line, "url")
+               ? NULL
+               : find_chosen(line, "url", "KATYDID_URL");
 }
 
 int location_require_local(const struct command_line *line, const char *what)
@@ -74,10 +76,7 @@ int location_require_local(const struct command_line *line, const char *what)
 
 int location_check(const struct command_line *line)
 {
-    const char *url = location_url(line), *given = command_line_find(line, "url");
-    if (given && given[0] && !url)
-        return print_usage(
-            "--dir and --url exclude each other; for a directory on the host, write ssh://HOST/DIR");
+    const char *url = location_url(line);
     if (line->command->reach == COMMAND_LOCAL)
         return location_require_local(line, line->command->name);
     if (!url || tunnel_url_is_valid(url) ||

@@ -15,8 +15,8 @@ char *location_dir(const struct command_line *line);
 // Like location_dir(), but falls back to the system-wide node if the user chose no directory and has no node
 // of their own.
 char *location_local_agent(const struct command_line *line);
-const char *
-location_url(const struct command_line *line); // --url, else $KATYDID_URL; NULL without those, or with --dir
+const char *location_url(
+    const struct command_line *line); // --url, else $KATYDID_URL; --dir overrides the latter. May be NULL.
 // These check that the URL suits the command, or that there is none. They return a command_status and print
 // errors.
 int location_check(const struct command_line *line) WARN_UNUSED;

@@ -9,6 +9,7 @@
 #include "crdt/scope_match.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/remote_agent.h"
+#include "node/cli/client/ssh_tunnel.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
@@ -98,12 +99,16 @@ int sign_open_with(const struct keystore_key *key, const struct trust *trust, st
 
 // Chooses the fleet's default user, or else the login. A key that may not use that one, and has exactly one
 // user, gets its own. Root is chosen only as the fleet's default.
-static void choose_default_user(const struct command_line *line, struct signer *signer)
+static void choose_default_user(const struct client *client, struct signer *signer)
 {
     const struct scope *scope = &signer->operator_->grants[signer->operator_->grant_count - 1].scope;
     const char *user = trust_default_user(signer->trust);
-    if (!user && !command_line_has(line, "url")) // another machine's logins mean nothing on the nodes
+    struct tunnel_host host;
+    if (!user && !client->is_elsewhere)
         user = location_user();
+    else if (!user && !client->remote && tunnel_find(client->directory, &host) &&
+             strcmp(host.user, "root") != 0 && name_is_user(bytes_of_text(host.user)) && host.user[0] != '-')
+        user = host.user; // as ssh would choose
     if (scope->user_count == 1 && !scope_has_user(scope, "root"))
         user = scope->users[0];
     snprintf(signer->default_user, NAME_SIZE, "%s", user ? user : "");
@@ -123,7 +128,7 @@ int sign_open(const struct command_line *line, struct client *client, const stru
     if (status != COMMAND_DONE)
         sign_close(ret_signer);
     else
-        choose_default_user(line, ret_signer);
+        choose_default_user(client, ret_signer);
     return status;
 }
 

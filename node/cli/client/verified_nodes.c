@@ -210,8 +210,7 @@ struct node_record nodes_record(const struct session *session, const struct dire
                                  .runner_key = node->runner_key,
                                  .serial = MIN_OF(node->serial + 1, (uint64_t)INT64_MAX),
                                  .at_ms = clock_wall_ms(),
-                                 .drain_ms = node->drain_ms,
-                                 .drains = node->drains,
+
                                  .authority_number = session->signer.authority_number};
     memcpy(record.name, node->name, strlen(node->name) + 1);
     memcpy(record.salt, node->salt, sizeof record.salt);

@@ -44,11 +44,12 @@ void api_drain_follow_directory(struct api *api)
 {
     const struct directory_node *node = directory_find(&api->self->directory, &api->self->id);
     uint8_t applied[sizeof(uint64_t)];
-    if (!node || !node->drain_ms || node->drain_ms == api->self->drain_ms)
+    const uint64_t request = node ? node->serial >> NODE_RECORD_DRAIN_SHIFT : 0;
+    if (!node || request == api->self->drain_request)
         return;
-    set_drained(api, node->drains);
-    api->self->drain_ms = node->drain_ms;
-    bytes_store((uint64_t)node->drain_ms, applied, sizeof applied);
+    set_drained(api, request % 2);
+    api->self->drain_request = request;
+    bytes_store(request, applied, sizeof applied);
     outbox_write_meta(&api->self->outbox, API_DRAIN_META, bytes_of(applied, sizeof applied));
 }
 

@@ -81,7 +81,11 @@ void content_state_write(struct contents *contents, enum effect_write_kind kind,
                          const struct content_request *request)
 {
     CLEANUP(buffer_deinit) struct buffer in_use = {0};
-    const bool is_gone = kind == EFFECT_WRITE_CONTENT_PIN && !jobs_find_present(contents->jobs, request->job);
+    // A peer caches the files of a deleted job, for `katydid revert`.
+    const bool may_return =
+        !transient_is_job(request->job) && !fleet_is_worker(contents->jobs->fleet, &contents->self->id);
+    const bool is_gone =
+        kind == EFFECT_WRITE_CONTENT_PIN && !may_return && !jobs_find_present(contents->jobs, request->job);
     if (contents->self->storage != EVENT_STORAGE_OK)
         return;
     swarm_list_content(contents, &in_use);

@@ -461,6 +461,8 @@ bool fleet_is_drained(const struct fleet *fleet, const struct directory_node *no
     const bool is_announced = features && features_has_tag(features, FEATURES_DRAINED_TAG);
     if (!fleet_is_offline(fleet, &node->id) && features)
         return is_announced;
-    return node->drains || (is_announced && node->drain_ms < fleet->self->wall_ms -
-                                                                 (int64_t)fleet_silent_ms(fleet, &node->id));
+    const uint64_t request = node->serial >> NODE_RECORD_DRAIN_SHIFT;
+    const bool is_unseen =
+        node->edited_ms >= fleet->self->wall_ms - (int64_t)fleet_silent_ms(fleet, &node->id);
+    return request % 2 || (is_announced && !(request && is_unseen));
 }

@@ -55,7 +55,7 @@ struct self {
     struct features features;
     enum profile profile;
     bool drained;
-    int64_t drain_ms;          // of the last request in a node record that this node has applied
+    uint64_t drain_request;    // the last one applied (NODE_RECORD_DRAIN_SHIFT)
     bool is_expelled;          // this node has learned that it was expelled
     uint16_t slots;            // number of processes that the runner can run at once; may be 0
     struct resources capacity; // resources available for runs; points into `resources`

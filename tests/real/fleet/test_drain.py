@@ -3,6 +3,7 @@ import pathlib
 
 import fleet
 import fleet_case
+import released
 
 
 class Drain(fleet_case.FleetCase):
@@ -37,6 +38,15 @@ class Drain(fleet_case.FleetCase):
         self.assertIn("offline", nas.run("drain", "device").stdout)
         device.start()
         self.expect(True)
+
+    def test_a_peer_of_1_0_accepts_the_record(self):
+        nas = self.fleet.first_node("nas")
+        old = self.fleet.join("old", nas, binary=released.binary("1.0.0"))
+        self.fleet.join("device", nas)
+        nas.run("drain", "device", "--now")
+        nas.run("label", "device", "site=home")
+        fleet.wait_until(lambda: "site=home" in old.run("members").stdout, 60, "the old peer has the label")
+        self.assertIn("version 1.0", nas.run("drain", "old", status=fleet.FAILED).stderr)
 
     def test_a_restricted_key_cannot_drain(self):
         nas = self.fleet.first_node("nas")

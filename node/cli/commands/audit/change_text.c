@@ -221,6 +221,9 @@ static void describe_node(const struct change *change, struct change_text *out)
     out->action = node.is_expelled ? "expel" : "node";
     SAY(out, "%s %s", node.is_worker ? "worker" : "peer", node.labels.count ? "with" : "without labels");
     say_labels(out, "", &node.labels);
+    const uint64_t request = node.serial >> NODE_RECORD_DRAIN_SHIFT;
+    if (!node.is_expelled && node.serial == request << NODE_RECORD_DRAIN_SHIFT)
+        out->action = request % 2 ? "drain" : "drain undo";
 }
 
 static void describe_invite(const struct change *change, struct change_text *out)

@@ -120,8 +120,12 @@ static int drain_other(const struct command_line *line, const char *name)
         return print_failure("%s has version 1.0; upgrade it, or run `katydid drain` there", node->name);
     RETURN_IF_ERROR(nodes_check_unrestricted(&session));
     struct node_record record = nodes_record(&session, node);
-    record.drain_ms = MAX_OF(record.at_ms, node->drain_ms + 1);
-    record.drains = !command_line_has(line, "undo");
+    uint64_t request = (node->serial >> NODE_RECORD_DRAIN_SHIFT) + 1;
+    request += request % 2 == command_line_has(line, "undo");
+    if (request > INT64_MAX >> NODE_RECORD_DRAIN_SHIFT)
+        return print_failure("the record of %s has the highest serial; run `katydid drain` there",
+                             node->name);
+    record.serial = request << NODE_RECORD_DRAIN_SHIFT;
     nodes_sign(&session, &record, session_add(&session));
     RETURN_IF_ERROR(session_put(&session));
     return await_node(line, &session.client, node->name);
