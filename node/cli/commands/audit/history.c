@@ -1,8 +1,8 @@
 // the `history` command: lists who has changed what, from the audit log and the authority log.
 #include <string.h>
 
-#include "node/cli/commands/audit/change_text.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/audit/change_text.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
