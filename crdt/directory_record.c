@@ -92,6 +92,13 @@ bool directory_record_has_token(const struct directory_record *record, const str
     return memcmp(&record->body.invite.token_key, &invite->token_key, sizeof invite->token_key) == 0;
 }
 
+bool directory_record_is_sibling(const struct directory_record *one, const struct directory_record *other)
+{
+    return node_id_equal(&one->signer, &other->signer) &&
+           directory_record_has_token(one, &other->body.invite) &&
+           one->body.invite.uses == other->body.invite.uses;
+}
+
 bool directory_record_is_listed(struct bytes kept, const struct record_id *id)
 {
     for (size_t at = 0; at < kept.size; at += AUTHORITY_KEPT_SIZE)

@@ -44,6 +44,9 @@ int directory_record_compare(const struct tree_node *node, const void *id);
 bool directory_record_allows_name(const struct invite *invite, const char *name);
 // Returns true if the invite `record` is for the same token as `invite`.
 bool directory_record_has_token(const struct directory_record *record, const struct invite *invite);
+// Returns true if one key signed both invites for the same token and number of uses. A token has such a
+// sibling for each peer that accepts it.
+bool directory_record_is_sibling(const struct directory_record *one, const struct directory_record *other);
 // Returns true if `kept`, a list of id prefixes, contains `id`.
 bool directory_record_is_listed(struct bytes kept, const struct record_id *id);
 // Returns true if a key without restrictions signed `invite`. If the key was narrowed since, that holds only

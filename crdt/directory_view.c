@@ -38,6 +38,25 @@ const struct directory_record *directory_find_record(const struct directory *dir
     return record ? record : tree_find(&directory->inactive, id);
 }
 
+struct directory_token_uses directory_count_token_uses(const struct directory *directory,
+                                                       const struct directory_record *invite,
+                                                       const struct node_id *except)
+{
+    struct directory_token_uses uses = {0};
+    for (const struct directory_node *node = NULL; (node = directory_next(directory, node));) {
+        const struct directory_record *record = node->records;
+        while (record && !(record->invite && directory_record_is_sibling(record->invite, invite)))
+            record = record->next;
+        if (!record || (except && node_id_equal(&node->id, except)))
+            continue;
+        uses.count++;
+        uses.member_count += !node->is_revoked && !node->shares_use;
+        if (!uses.last || record->body.admission.at_ms > uses.last->body.admission.at_ms)
+            uses.last = record;
+    }
+    return uses;
+}
+
 bool directory_pop_dropped(struct directory *directory, struct record_id *ret_id)
 {
     return record_queue_pop(&directory->dropped, ret_id);

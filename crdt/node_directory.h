@@ -132,4 +132,15 @@ struct reconcile_view directory_live(struct directory *directory);
 
 const char *directory_outcome_text(int outcome);
 
+struct directory_token_uses {
+    uint32_t count;                      // nodes that joined with the token, at any of its peers
+    uint32_t member_count;               // those that are not expelled and have a use of their own
+    const struct directory_record *last; // the latest admission, or NULL
+};
+
+// Counts the nodes that joined with `invite` or its siblings, without the node `except`, which may be NULL.
+struct directory_token_uses directory_count_token_uses(const struct directory *directory,
+                                                       const struct directory_record *invite,
+                                                       const struct node_id *except);
+
 #endif

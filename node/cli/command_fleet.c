@@ -90,7 +90,9 @@ static const struct command_option INVITE[] = {
     {"worker", NULL,
      .help = "make the new node a worker: it runs only jobs with --workers and has no say on others"},
     {"view-only", NULL, .help = "like --worker, but exclude version 1.0, whose workers can read all jobs"},
-    {"uses", "N", .help = "how many nodes may join with the token", .default_text = "1"},
+    {"uses", "N",
+     .help = "how many nodes may join with the token; with more than 1, other peers accept it too",
+     .default_text = "1"},
     {"expires", "DUR", .help = "how long the token is valid", .default_text = "24h"},
     {"replace", "NODE",
      .help = "make the new node replace NODE and inherit its name, labels, role and pinned jobs"},
@@ -99,7 +101,8 @@ static const struct command_option INVITE[] = {
 };
 
 static const struct command_option JOIN[] = {
-    {"at", "HOST:PORT", .help = "the address of the inviting node, if the one in the token is out of date",
+    {"at", "HOST:PORT",
+     .help = "the address of a peer that accepts the token, if those in the token are out of date",
      .is_repeatable = true},
     {"name", "NAME", .help = "the name of this node", .default_text = "the host name"},
     {"new-identity", NULL,

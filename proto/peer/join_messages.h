@@ -13,6 +13,10 @@
 // they cannot be replayed on another connection. The consent and the proof go into the admission
 // (proto/record/admission_proof.h). They cover the terms, which only the inviter knows, so the first request
 // has zeros there. The inviter sends new terms if another node has consumed that use meanwhile.
+//
+// A token names one peer. Another must first show its mandate, on a connection with a throwaway identity:
+//   new node -> peer      ASK_MANDATE   the token's invite id 32
+//   peer -> new node      MANDATE       a list of the items of enum join_mandate_item
 #ifndef PROTO_PEER_JOIN_MESSAGES_H
 #define PROTO_PEER_JOIN_MESSAGES_H
 
@@ -30,6 +34,17 @@ enum join_type {
     JOIN_REFUSED,
     JOIN_KEYS,
     JOIN_TERMS,
+    JOIN_ASK_MANDATE,
+    JOIN_MANDATE,
+};
+
+enum join_mandate_item {
+    JOIN_MANDATE_OPERATOR_KEY, // signed both invites; the id in the token covers this key
+    JOIN_MANDATE_TOKEN_INVITE, // the invite that the token names
+    JOIN_MANDATE_PEER_INVITE,  // an invite for the same token that names the peer
+    JOIN_MANDATE_NODE_KEY,     // of the peer
+    JOIN_MANDATE_KEYS_RECORD,  // binds the peer's transport key
+    JOIN_MANDATE_ITEM_COUNT,
 };
 
 struct join_terms { // the fields of an admission that the inviter chooses

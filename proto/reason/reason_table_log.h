@@ -228,6 +228,9 @@
     ROW(FINDING_NAME_CONTESTED, OTHER, \
         "two nodes are named {node}: node {id} was invited by a restricted key and runs no jobs pinned to " \
         "that name; see `katydid members`, and remove the wrong one with `katydid expel ID`") \
+    ROW(FINDING_TOKEN_OVERUSED, OTHER, \
+        "peers that were out of touch admitted more nodes than a token allows, last {node}; check `katydid " \
+        "members`, then `katydid expel` the surplus or keep all with `katydid invite --revoke`") \
     ROW(FINDING_INVITE_REUSED, OTHER, \
         "node {inviter} admitted both {node} and {other} for one use of an invite, so it may be " \
         "compromised, and neither gets new secrets; remove any node that you do not know with " \

@@ -73,11 +73,17 @@ static void request(struct join_client *client, struct join_terms terms)
 // named in the token.
 static int handle_answer(struct join_client *client, const struct public_key *remote)
 {
-    if (memcmp(remote, &client->options.token->inviter_key, sizeof *remote) != 0)
+    const bool asks_mandate = client->options.asks_mandate;
+    if (!asks_mandate && memcmp(remote, &client->options.token->inviter_key, sizeof *remote) != 0)
         return JOIN_CLIENT_IMPOSTOR;
     client->stream_outcome = stream_confirm(&client->stream, (struct bytes){0});
     if (client->stream_outcome)
         return JOIN_CLIENT_BROKEN;
+    if (asks_mandate)
+        return stream_send(&client->stream, JOIN_ASK_MANDATE,
+                           bytes_of(client->options.token->invite.b, HASH_SIZE))
+                   ? JOIN_CLIENT_BROKEN
+                   : 0;
     request(client, (struct join_terms){0});
     return 0;
 }
@@ -110,6 +116,10 @@ static int accept_terms(struct join_client *client, struct bytes body)
 
 static int handle_frame(struct join_client *client, uint8_t type, struct bytes body)
 {
+    if (client->options.asks_mandate) {
+        buffer_add(&client->records, body.data, body.size);
+        return type == JOIN_MANDATE ? JOIN_CLIENT_MANDATE : JOIN_CLIENT_MALFORMED;
+    }
     switch (type) {
     case JOIN_TERMS:
         return accept_terms(client, body);

@@ -20,6 +20,7 @@ enum {
     JOIN_CLIENT_IMPOSTOR,  // the peer's key is not the one in the token
     JOIN_CLIENT_BROKEN,    // the encrypted stream failed; see `stream_outcome`
     JOIN_CLIENT_MALFORMED, // malformed reply, or more than JOIN_CLIENT_BYTES_MAX of records
+    JOIN_CLIENT_MANDATE,   // with `asks_mandate`: `records` holds the reply, which is not verified yet
 };
 
 // Limit on received records; enough for a full authority log and some node records
@@ -31,6 +32,7 @@ struct join_client_options {
     struct public_key runner_key;
     const char *name;          // name of the joining node, already validated; borrowed
     bool is_chosen;            // true if the user chose the name explicitly
+    bool asks_mandate;         // ask any node for its mandate instead of joining; pass throwaway `keys`
     struct dh_secret one_time; // random ephemeral key for this connection
 };
 

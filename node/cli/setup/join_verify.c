@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "node/cli/client/verified_nodes.h"
+#include "proto/peer/join_messages.h"
+#include "proto/peer/message.h"
 #include "proto/record/member_records.h"
 #include "proto/record/record_batch_framing.h"
 
@@ -120,6 +122,52 @@ void join_verify_deinit(struct join_verify *verify)
     directory_deinit(&verify->directory);
     free(verify->members);
     *verify = (struct join_verify){0};
+}
+
+struct mandate_record {
+    struct envelope envelope;
+    struct record_id id;
+    struct node_id signer;
+};
+
+static bool open_record(const struct token *token, struct bytes record, enum envelope_kind kind,
+                        struct bytes signer, struct mandate_record *out)
+{
+    struct public_key key;
+    if (signer.size != sizeof key.b)
+        return false;
+    memcpy(key.b, signer.data, sizeof key.b);
+    out->signer = node_id_of(&key);
+    return envelope_parse(record, &out->envelope) == 0 && out->envelope.kind == kind &&
+           envelope_verify(&out->envelope, &token->fleet, &key, &out->id) == 0;
+}
+
+bool join_verify_mandate(struct bytes mandate, struct token *token)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct message_list list;
+    struct mandate_record named, own, peer;
+    struct invite named_invite, own_invite;
+    struct node_keys keys;
+    if (message_list_decode(mandate, &arena, &list) || list.count < JOIN_MANDATE_ITEM_COUNT)
+        return false;
+    const struct bytes *items = list.items, issuer = items[JOIN_MANDATE_OPERATOR_KEY];
+    if (!open_record(token, items[JOIN_MANDATE_TOKEN_INVITE], ENVELOPE_INVITE, issuer, &named) ||
+        !open_record(token, items[JOIN_MANDATE_PEER_INVITE], ENVELOPE_INVITE, issuer, &own) ||
+        !open_record(token, items[JOIN_MANDATE_KEYS_RECORD], ENVELOPE_KEYS, items[JOIN_MANDATE_NODE_KEY],
+                     &peer))
+        return false;
+    if (!hash_equal(&named.id.hash, &token->invite) ||
+        invite_decode(named.envelope.body, &arena, &named_invite) ||
+        invite_decode(own.envelope.body, &arena, &own_invite) ||
+        node_keys_decode(peer.envelope.body, &arena, &keys))
+        return false;
+    if (memcmp(&own_invite.token_key, &named_invite.token_key, sizeof own_invite.token_key) != 0 ||
+        own_invite.uses != named_invite.uses || !node_id_equal(&own_invite.inviter, &peer.signer))
+        return false;
+    token->invite = own.id.hash;
+    token->inviter_key = keys.datagram_key;
+    return true;
 }
 
 const char *join_verify_outcome_text(int outcome)

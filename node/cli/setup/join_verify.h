@@ -48,6 +48,10 @@ struct join_verify {
 int join_verify_init(struct join_verify *verify, const struct join_verify_claim *claim) WARN_UNUSED;
 void join_verify_deinit(struct join_verify *verify); // safe on a zeroed struct
 
+// Verifies a peer's mandate (proto/peer/join_messages.h). If the key that issued `token` also issued it for
+// that peer, puts the peer's invite and transport key into `token` and returns true.
+bool join_verify_mandate(struct bytes mandate, struct token *token) WARN_UNUSED;
+
 const char *join_verify_outcome_text(int outcome);
 
 #endif

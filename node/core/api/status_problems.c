@@ -15,6 +15,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/signer_check.h"
+#include "node/core/join/join_sessions.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/membership/voter_view.h"
 #include "node/core/replication/ledger.h"
@@ -137,6 +138,24 @@ static void check_admissions(const struct api *api, struct problem_list *found)
                     reason_make(REASON_FINDING_INVITE_REUSED, inviter, nodes[i - 1]->name, nodes[i]->name));
     }
     free(nodes);
+}
+
+// Reports tokens whose peers together admitted too many nodes, which a partition makes possible.
+static void check_tokens(const struct api *api, struct problem_list *found)
+{
+    for (const struct directory_record *invite = NULL;
+         (invite = join_sessions_next_record(api->net, invite, ENVELOPE_INVITE));) {
+        if (invite->body.invite.uses < 2)
+            continue;
+        const struct directory_token_uses uses =
+            directory_count_token_uses(&api->self->directory, invite, NULL);
+        if (uses.member_count <= invite->body.invite.uses || uses.last->invite != invite ||
+            join_sessions_find_revocation(api->net, invite))
+            continue;
+        const char *name = uses.last->body.admission.name;
+        problem_add(found, problem_about(CONTROL_OF_NODE, name),
+                    reason_make(REASON_FINDING_TOKEN_OVERUSED, name));
+    }
 }
 
 static void find_clones(const struct api *api, struct problem_list *found)
@@ -558,6 +577,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     compare_zone_data(api, &found);
     compare_names(api, &found);
     check_admissions(api, &found);
+    check_tokens(api, &found);
     find_clones(api, &found);
     if (api->self->authority.has_fork)
         problem_add(&found, problem_about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));

@@ -160,7 +160,7 @@ static bool is_token_refused(struct ingest *ingest, struct link *link, const str
     const struct invite *invite = &record->body.invite;
     if (join_sessions_find_revocation(ingest->net, record))
         (void)refuse(ingest, link, "this token was revoked; get a new one with `katydid invite`");
-    else if (uses->next >= invite->uses)
+    else if (uses->is_spent)
         (void)refuse_used(ingest, link, uses);
     else if (fleet_is_worker(ingest->fleet, &ingest->self->id))
         (void)refuse(ingest, link,
@@ -246,8 +246,42 @@ static bool accept_keys(struct ingest *ingest, const struct link *link, struct b
     return false;
 }
 
+// Proves that this node may accept a token that names another peer. Returns false if it may not.
+static bool send_mandate(struct ingest *ingest, struct link *link, struct bytes body)
+{
+    struct record_id id;
+    struct reader reader = reader_of(body);
+    reader_copy(&reader, id.hash.b, HASH_SIZE);
+    const struct directory_node *self = directory_find(&ingest->self->directory, &ingest->self->id);
+    const struct directory_record *named =
+        reader_is_done(&reader) ? directory_find_record(&ingest->self->directory, &id) : NULL;
+    if (!named || named->kind != ENVELOPE_INVITE || !self || !self->keys)
+        return false;
+    const struct directory_record *own = NULL;
+    while ((own = join_sessions_next_record(ingest->net, own, ENVELOPE_INVITE)))
+        if (is_own_invite(ingest, own) && directory_record_is_sibling(own, named))
+            break;
+    if (!own)
+        return false;
+    const struct public_key *signer =
+        &authority_log_find_operator(&ingest->self->authority, &own->signer)->key;
+    const struct bytes items[] = {
+        [JOIN_MANDATE_OPERATOR_KEY] = bytes_of(signer->b, PUBLIC_KEY_SIZE),
+        [JOIN_MANDATE_TOKEN_INVITE] = directory_record_bytes(named),
+        [JOIN_MANDATE_PEER_INVITE] = directory_record_bytes(own),
+        [JOIN_MANDATE_NODE_KEY] = bytes_of(self->key.b, PUBLIC_KEY_SIZE),
+        [JOIN_MANDATE_KEYS_RECORD] = directory_record_bytes(self->keys),
+    };
+    CLEANUP(buffer_deinit) struct buffer reply = {0};
+    message_list_encode(items, COUNT_OF(items), &reply);
+    link->is_closing = true;
+    return stream_send(&link->stream, JOIN_MANDATE, buffer_view(&reply)) == 0;
+}
+
 bool join_server_frame(struct ingest *ingest, struct link *link, uint8_t type, struct bytes body)
 {
+    if (type == JOIN_ASK_MANDATE && send_mandate(ingest, link, body))
+        return true;
     if (type == JOIN_KEYS)
         return accept_keys(ingest, link, body);
     if (type == JOIN_REQUEST && !join_sessions_find(ingest->net, link->id))

@@ -58,6 +58,18 @@ struct invite_uses join_sessions_count_uses(const struct net *net, const struct 
             uses.last = record;
         }
     }
+    const struct directory_record *record = directory_find_record(&net->self->directory, invite);
+    if (!record)
+        return uses;
+    uses.is_spent = uses.next >= record->body.invite.uses;
+    if (!uses.is_spent) {
+        const struct node_id node = node_id_of(key);
+        const struct directory_token_uses all =
+            directory_count_token_uses(&net->self->directory, record, &node);
+        uses.is_spent = all.count >= record->body.invite.uses;
+        if (uses.is_spent)
+            uses.last = all.last;
+    }
     return uses;
 }
 
@@ -69,7 +81,7 @@ const struct directory_record *join_sessions_next_open(const struct net *net,
         const struct invite *invite = &last->body.invite;
         if (last->is_live && invite->expires_ms > net->self->wall_ms &&
             !join_sessions_find_revocation(net, last) &&
-            join_sessions_count_uses(net, &last->id, &no_key).next < invite->uses)
+            !join_sessions_count_uses(net, &last->id, &no_key).is_spent)
             break;
     }
     return last;

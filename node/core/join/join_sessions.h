@@ -27,10 +27,11 @@ struct join_server {
     size_t count, capacity;
 };
 
-struct invite_uses {                     // how far an invite has been used
-    uint32_t next;                       // the number to give to the next use of the invite
-    const struct directory_record *own;  // an existing admission of the given key, or NULL
-    const struct directory_record *last; // the admission with the highest use number, or NULL
+struct invite_uses {                    // how far an invite has been used
+    uint32_t next;                      // the number to give to the next use of the invite
+    bool is_spent;                      // other nodes have taken all uses, here or at the token's other peers
+    const struct directory_record *own; // an existing admission of the given key, or NULL
+    const struct directory_record *last; // the admission that took the last use so far, or NULL
 };
 
 void join_sessions_deinit(struct join_server *join_server);

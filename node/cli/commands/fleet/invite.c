@@ -1,8 +1,9 @@
 // the `invite` command: creates a join token. The token's key is generated here and stored only in the token.
 // The agent receives the signed invite, and the token tells the joining node how to reach and authenticate
-// that agent.
+// that agent. A token with several uses also gets an invite for each other peer.
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
@@ -23,10 +24,18 @@
 
 enum {
     EXPIRES_MS_DEFAULT = 24 * 3600 * 1000,
+    OTHER_PEER_COUNT_MAX = 12, // leaves 4 of the token's addresses to the inviting node
     INVITE_REST_SIZE = 64, // bound on the fields that are set last: the token's key and the authority number
 };
 
+struct other_peer {
+    const struct directory_node *node;
+    char address[ADDRESS_TEXT_SIZE];
+};
+
 struct inviting {
+    struct other_peer others[OTHER_PEER_COUNT_MAX]; // accept the token too
+    size_t other_count;
     struct session session;
     struct arena arena; // holds the memory of the invite's labels
     struct invite invite;
@@ -123,6 +132,30 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
     return notice_secrets(&inviting->session, node);
 }
 
+// Adds the other peers that accept the token: those that are online and can be dialled, or else the rest.
+// Version 1.0 cannot count uses across peers, and a restricted key's node is not trusted with admissions.
+static int add_others(struct inviting *inviting, bool are_reachable)
+{
+    struct client *client = &inviting->session.client;
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply)) {
+        const struct control_member *member = &reply.is.member;
+        const struct directory_node *node = directory_find(&inviting->session.directory, &member->node);
+        if (!node || member->self || member->state == CONTROL_LEFT || node->is_worker || node->is_revoked ||
+            !node->has_views || node->has_weak_name)
+            continue;
+        const bool is_reachable =
+            member->state == CONTROL_ALIVE && member->path != CONTROL_PATH_OUTBOUND_ONLY;
+        if (is_reachable != are_reachable || inviting->other_count == OTHER_PEER_COUNT_MAX)
+            continue;
+        struct other_peer *other = &inviting->others[inviting->other_count++];
+        other->node = node;
+        snprintf(other->address, sizeof other->address, "%s", member->address);
+    }
+    return client_end(client);
+}
+
 static void add_address(struct token *token, const char *text, bool *all_local)
 {
     struct address address;
@@ -133,8 +166,8 @@ static void add_address(struct token *token, const char *text, bool *all_local)
     *all_local = *all_local && socket_is_local(&address);
 }
 
-// Puts the agent's addresses into the token. They need no verification, because the joining node
-// authenticates the agent by its key.
+// Puts the peers' addresses into the token. They need no verification, because the joining node
+// authenticates a peer by its key.
 static int load_addresses(struct inviting *inviting)
 {
     struct control_reply reply;
@@ -145,6 +178,10 @@ static int load_addresses(struct inviting *inviting)
     if (!inviting->token.address_count)
         return print_failure(
             "the agent has no address that other nodes can reach; start it with --advertise");
+    inviting->token.address_count =
+        MIN_OF(inviting->token.address_count, LIMIT_ADDRESS_COUNT_MAX - inviting->other_count);
+    for (size_t i = 0; i < inviting->other_count; i++)
+        add_address(&inviting->token, inviting->others[i].address, &all_local);
     if (all_local)
         print_notice("this machine has no network yet, or its agent listens only on loopback: other machines "
                      "must use `katydid join - --at ADDRESS`");
@@ -198,6 +235,11 @@ static int put_invite(struct inviting *inviting)
     clock_entropy(inviting->token.seed, sizeof inviting->token.seed);
     envelope_keypair(inviting->token.seed, &inviting->invite.token_key, &inviting->token_secret);
     inviting->token.invite = sign_invite(&inviting->session, &inviting->invite).hash;
+    for (size_t i = 0; i < inviting->other_count; i++) {
+        struct invite sibling = inviting->invite;
+        sibling.inviter = inviting->others[i].node->id;
+        sign_invite(&inviting->session, &sibling);
+    }
     return session_put(&inviting->session);
 }
 
@@ -216,6 +258,14 @@ static void print_token(const struct command_line *line, const struct inviting *
                      inviting->invite.uses, inviting->invite.is_worker ? "worker" : "machine",
                      inviting->invite.uses == 1 ? "" : "s",
                      print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
+        CLEANUP(buffer_deinit) struct buffer others = {0};
+        for (size_t i = 0; i < inviting->other_count; i++)
+            buffer_add_format(&others, ", %s", inviting->others[i].node->name);
+        buffer_add_u8(&others, 0);
+        if (inviting->invite.uses > 1)
+            print_notice("peers that accept it: %s%s",
+                         directory_find(&inviting->session.directory, &inviting->invite.inviter)->name,
+                         (const char *)others.data);
         if (inviting->expels.size)
             print_notice("once the token is used, the current %s will be expelled",
                          command_line_find(line, "replace"));
@@ -240,6 +290,10 @@ static int invite(const struct command_line *line, struct inviting *inviting)
             permission_find_scope(&inviting->session.trust.log, &inviting->session.signer.operator_->id)
                 ->labels;
     RETURN_IF_ERROR(nodes_check_scope(&inviting->session, &inviting->invite.labels));
+    if (inviting->invite.uses > 1) { // only a single peer can guarantee a single use
+        RETURN_IF_ERROR(add_others(inviting, true));
+        RETURN_IF_ERROR(add_others(inviting, false));
+    }
     RETURN_IF_ERROR(load_addresses(inviting));
     RETURN_IF_ERROR(check_reachable(&inviting->session.client));
     RETURN_IF_ERROR(put_invite(inviting));
@@ -257,6 +311,8 @@ struct listing {
     struct grid grid;
     struct zone_file zone;
     json_t *documents;
+    struct hash *seen; // owned; identifies the tokens of the current reply, which has an invite per peer
+    size_t seen_count, seen_capacity;
 };
 
 static void add_labels(const struct labels *labels, struct buffer *out)
@@ -268,21 +324,23 @@ static void add_labels(const struct labels *labels, struct buffer *out)
     buffer_add_u8(out, 0);
 }
 
-static void show_invite(struct listing *listing, const char *by, const struct invite *invite)
+static void show_invite(struct listing *listing, const char *by, const struct invite *invite, uint32_t used)
 {
+    const uint32_t left = invite->uses - MIN_OF(used, invite->uses);
     CLEANUP(buffer_deinit) struct buffer labels = {0};
     struct print_text expires = local_time_short(listing->zone.zone, invite->expires_ms, clock_wall_ms());
     if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, clock_wall_ms()))
         expires = print_format("void: future-dated");
     add_labels(&invite->labels, &labels);
     grid_add(&listing->grid, by);
-    grid_add_format(&listing->grid, "%u", invite->uses);
+    grid_add_format(&listing->grid, "%u of %u", left, invite->uses);
     grid_add(&listing->grid, (const char *)labels.data);
     grid_add(&listing->grid, expires.text);
-    json_array_append_new(listing->documents, json_pack("{s:o, s:I, s:o, s:o}", "by", document_text(by),
-                                                        "uses", (json_int_t)invite->uses, "labels",
-                                                        document_text((const char *)labels.data), "expires",
-                                                        document_time(invite->expires_ms)));
+    json_array_append_new(listing->documents,
+                          json_pack("{s:o, s:I, s:I, s:o, s:o}", "by", document_text(by), "uses",
+                                    (json_int_t)invite->uses, "uses_left", (json_int_t)left, "labels",
+                                    document_text((const char *)labels.data), "expires",
+                                    document_time(invite->expires_ms)));
 }
 
 // Revokes a join token by signing a new invite for the same token that allows zero uses. The inviting node
@@ -302,6 +360,20 @@ static void revoke_invite(struct listing *listing, struct invite *invite)
     sign_invite(&listing->session, invite);
 }
 
+static bool is_repeated(struct listing *listing, const struct directory_record *invite)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-listed-token-1");
+    hasher_add(&hasher, invite->signer.b, NODE_ID_SIZE);
+    hasher_add(&hasher, invite->body.invite.token_key.b, PUBLIC_KEY_SIZE);
+    const struct hash token = hasher_finish(&hasher);
+    for (size_t i = 0; i < listing->seen_count; i++)
+        if (hash_equal(&listing->seen[i], &token))
+            return true;
+    *APPEND(listing->seen, listing->seen_count, listing->seen_capacity) = token;
+    return false;
+}
+
 static int handle_invite(struct listing *listing, struct bytes record, bool with_spent)
 {
     struct envelope envelope;
@@ -309,6 +381,9 @@ static int handle_invite(struct listing *listing, struct bytes record, bool with
     CLEANUP(arena_deinit) struct arena arena = {0};
     if (envelope_parse(record, &envelope) || invite_decode(envelope.body, &arena, &invite))
         return print_failure("the agent sent an invite that cannot be parsed");
+    const struct directory_record parsed = {.signer = envelope.signer, .body.invite = invite};
+    if (is_repeated(listing, &parsed))
+        return COMMAND_DONE;
     const struct authority_log_operator *by =
         authority_log_find_operator(&listing->session.trust.log, &envelope.signer);
     if (listing->revokes && !listing->is_unrestricted && by != listing->session.signer.operator_) {
@@ -316,7 +391,8 @@ static int handle_invite(struct listing *listing, struct bytes record, bool with
         return COMMAND_DONE;
     }
     if (!with_spent)
-        show_invite(listing, by ? by->name : "?", &invite);
+        show_invite(listing, by ? by->name : "?", &invite,
+                    directory_count_token_uses(&listing->session.directory, &parsed, NULL).count);
     if (listing->revokes && with_spent == listing->is_unrestricted)
         revoke_invite(listing, &invite);
     return COMMAND_DONE;
@@ -327,6 +403,7 @@ static int query_invites(struct listing *listing, bool with_spent)
     struct client *client = &listing->session.client;
     struct control_reply reply;
     int status = COMMAND_DONE;
+    listing->seen_count = 0;
     client_send(client, &(struct control_request){.kind = CONTROL_INVITES, .with_spent = with_spent});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
         if (status == COMMAND_DONE)
@@ -340,7 +417,8 @@ static int query_invites(struct listing *listing, bool with_spent)
 static int fetch_invites(const struct command_line *line, struct listing *listing)
 {
     struct session *session = &listing->session;
-    RETURN_IF_ERROR(listing->revokes ? nodes_open(line, session) : session_open(line, session));
+    RETURN_IF_ERROR(listing->revokes ? session_open_signing(line, session) : session_open(line, session));
+    RETURN_IF_ERROR(nodes_load(session));
     if (listing->revokes) {
         RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_INVITE, NULL, NULL));
         listing->is_unrestricted =
@@ -375,7 +453,7 @@ static void print_invites(const struct command_line *line, struct listing *listi
 
 static int list_or_revoke(const struct command_line *line)
 {
-    static const char *const HEADINGS[] = {"BY", "USES", "LABELS", "EXPIRES"};
+    static const char *const HEADINGS[] = {"BY", "USES LEFT", "LABELS", "EXPIRES"};
     struct listing listing = {
         .revokes = command_line_has(line, "revoke"), .documents = json_array(), .zone = zone_file_local()};
     grid_init(&listing.grid, HEADINGS, COUNT_OF(HEADINGS));
@@ -383,6 +461,7 @@ static int list_or_revoke(const struct command_line *line)
     if (status == COMMAND_DONE)
         print_invites(line, &listing);
     json_decref(listing.documents);
+    free(listing.seen);
     grid_deinit(&listing.grid);
     session_close(&listing.session);
     return status;

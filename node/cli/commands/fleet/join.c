@@ -21,6 +21,7 @@
 #include "node/cli/setup/node_setup.h"
 #include "node/cli/setup/tcp_client.h"
 #include "node/os/clock.h"
+#include "node/os/file.h"
 #include "node/os/socket_address.h"
 
 enum {
@@ -32,6 +33,7 @@ enum {
 
 struct joining {
     struct token token;
+    struct token peer_token; // the same, with the invite and key of the peer that is being asked
     char name[NAME_SIZE];
     bool is_chosen; // the name was given with --name
     struct agent_dir dir;
@@ -178,6 +180,7 @@ static void add_failure(struct joining *joining, const struct address *address, 
 static const char *failure_text(const struct join_client *join_client)
 {
     switch (join_client->outcome) {
+    case JOIN_CLIENT_MANDATE:
     case JOIN_CLIENT_IMPOSTOR:
         return "the machine that answered is not the one that issued the token";
     case JOIN_CLIENT_BROKEN:
@@ -205,33 +208,54 @@ static int run_exchange(struct join_client *join_client, int socket)
     return error;
 }
 
+// Runs one exchange on a new connection, which stays open. Returns like run_exchange().
+static int call(struct joining *joining, const struct address *address, struct join_client_options options)
+{
+    file_close_fd(&joining->socket);
+    join_client_deinit(&joining->join_client);
+    RETURN_IF_ERROR(tcp_client_open(address, &joining->socket));
+    options.token = &joining->peer_token;
+    clock_entropy(options.one_time.b, sizeof options.one_time.b);
+    join_client_init(&joining->join_client, &options);
+    sodium_memzero(&options.one_time, sizeof options.one_time);
+    return run_exchange(&joining->join_client, joining->socket);
+}
+
+static int request_admission(struct joining *joining, const struct address *address, const char *name)
+{
+    return call(joining, address,
+                (struct join_client_options){.keys = &joining->keys,
+                                             .runner_key = joining->runner_key,
+                                             .name = name,
+                                             .is_chosen = joining->is_chosen});
+}
+
+// Joins through a peer other than the one that the token names, if that peer proves its mandate.
+static int request_at_other_peer(struct joining *joining, const struct address *address, const char *name)
+{
+    struct agent_keys throwaway;
+    agent_keys_generate(&throwaway);
+    RETURN_IF_ERROR(
+        call(joining, address, (struct join_client_options){.keys = &throwaway, .asks_mandate = true}));
+    const bool has_mandate =
+        joining->join_client.outcome == JOIN_CLIENT_MANDATE &&
+        join_verify_mandate(buffer_view(&joining->join_client.records), &joining->peer_token);
+    return has_mandate ? request_admission(joining, address, name) : 0;
+}
+
 // Tries to join through one address. Returns true if the answer is final (admitted or refused), false if the
 // next address should be tried.
 static bool try_address(struct joining *joining, const struct address *address)
 {
-    struct join_client_options options = {.token = &joining->token,
-                                          .keys = &joining->keys,
-                                          .runner_key = joining->runner_key,
-                                          .name = joining->name,
-                                          .is_chosen = joining->is_chosen};
-    int error = tcp_client_open(address, &joining->socket);
-    if (error) {
-        add_failure(joining, address, strerror(-error));
-        return false;
-    }
-    clock_entropy(options.one_time.b, sizeof options.one_time.b);
-    join_client_deinit(&joining->join_client);
-    join_client_init(&joining->join_client, &options);
-    sodium_memzero(&options.one_time, sizeof options.one_time);
-    error = run_exchange(&joining->join_client, joining->socket);
-    int outcome = joining->join_client.outcome;
-    if (outcome == JOIN_CLIENT_ADMITTED)
+    joining->peer_token = joining->token;
+    int error = request_admission(joining, address, joining->name);
+    if (joining->join_client.outcome == JOIN_CLIENT_IMPOSTOR)
+        error = request_at_other_peer(joining, address, joining->name);
+    const int outcome = joining->join_client.outcome;
+    if (outcome == JOIN_CLIENT_ADMITTED || outcome == JOIN_CLIENT_REFUSED)
         return true;
-    close(joining->socket);
-    joining->socket = -1;
-    if (outcome != JOIN_CLIENT_REFUSED)
-        add_failure(joining, address, error ? strerror(-error) : failure_text(&joining->join_client));
-    return outcome == JOIN_CLIENT_REFUSED;
+    add_failure(joining, address, error ? strerror(-error) : failure_text(&joining->join_client));
+    return false;
 }
 
 static int contact_inviter(struct joining *joining)
@@ -240,7 +264,7 @@ static int contact_inviter(struct joining *joining)
     for (size_t i = 0; i < joining->token.address_count && !is_final; i++)
         is_final = try_address(joining, &joining->token.addresses[i]);
     if (!is_final)
-        return print_failure("cannot join: %s; check that the agent that issued the token is running and "
+        return print_failure("cannot join: %s; check that a peer that accepts the token is running and "
                              "reachable, and add --at ADDRESS if its address has changed",
                              joining->failures);
     if (joining->join_client.outcome == JOIN_CLIENT_REFUSED)
@@ -250,7 +274,7 @@ static int contact_inviter(struct joining *joining)
 
 static int verify_reply(struct joining *joining)
 {
-    const struct join_verify_claim claim = {.token = &joining->token,
+    const struct join_verify_claim claim = {.token = &joining->peer_token,
                                             .node_key = agent_keys_node_key(&joining->keys),
                                             .admission = joining->join_client.admission,
                                             .records = buffer_view(&joining->join_client.records)};
@@ -271,7 +295,9 @@ static int save(struct joining *joining)
     struct join_verify *new_node = &joining->new_node;
     CLEANUP(node_setup_records_deinit) struct node_setup_records records = {0};
     CLEANUP(buffer_deinit) struct buffer seeds = {0};
-    node_setup_add_record(&records, &joining->keys_id.hash, buffer_view(&joining->keys_record));
+    // A lost reply can leave a second admission at another peer. The keys record says which one counts.
+    if (directory_add(&new_node->directory, &new_node->log, buffer_view(&joining->keys_record)) != 0)
+        node_setup_add_record(&records, &joining->keys_id.hash, buffer_view(&joining->keys_record));
     for (size_t i = 0; i < new_node->member_count; i++)
         node_setup_add_member(&records, new_node->members[i]);
     for (size_t i = 0; i < joining->token.address_count; i++) {
@@ -365,6 +391,7 @@ static void joining_deinit(struct joining *joining)
     buffer_deinit(&joining->keys_record);
     agent_keys_wipe(&joining->keys);
     sodium_memzero(&joining->token, sizeof joining->token);
+    sodium_memzero(&joining->peer_token, sizeof joining->peer_token);
 }
 
 static int join_fleet(const struct command_line *line)
