@@ -8,11 +8,12 @@
 #include <unistd.h>
 
 #include "node/cli/client/ssh_tunnel.h"
+#include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/print.h"
 #include "proto/base/name_validation.h"
 #include "proto/base/text.h"
 
-static const char *home(void)
+const char *location_home(void)
 {
     const char *home = getenv("HOME");
     if (home && *home)
@@ -41,7 +42,7 @@ char *location_dir(const struct command_line *line)
         return base_copy_text(chosen);
     if (geteuid() == 0)
         return base_copy_text(system_dir());
-    return print_new("%s/.local/share/katydid", home());
+    return print_new("%s" LOCATION_USER_DIR, location_home());
 }
 
 static bool has_node(const char *directory)
@@ -91,7 +92,7 @@ char *location_agent(const struct command_line *line)
     const char *url = location_url(line);
     if (!url)
         return location_local_agent(line);
-    AUTO_FREE char *known = print_new("%s/.config/katydid/.hosts", home());
+    AUTO_FREE char *known = print_new("%s/.config/katydid/.hosts", location_home());
     return base_copy_text(tunnel_url_is_valid(url) ? tunnel_open(url, known) : "");
 }
 
@@ -108,8 +109,12 @@ const char *location_owner(const char *directory)
 char *location_keys(const struct command_line *line, const struct fleet_id *fleet)
 {
     const char *chosen = find_chosen(line, "keys", "KATYDID_KEYS");
-    return chosen ? base_copy_text(chosen)
-                  : print_new("%s/.config/katydid/%s", home(), print_hex(fleet, 8).text);
+    if (chosen)
+        return base_copy_text(chosen);
+    AUTO_FREE char *own = print_new("%s" SUDO_KEYS_DIR "%s", location_home(), print_hex(fleet, 8).text);
+    const struct sudo_caller *caller = access(own, F_OK) == 0 ? NULL : sudo_find_caller();
+    return caller ? print_new("%s" SUDO_KEYS_DIR "%s", caller->home, print_hex(fleet, 8).text)
+                  : base_copy_text(own);
 }
 
 const char *location_login(void)

@@ -5,6 +5,7 @@
 #include "node/cli/command_line_parser.h"
 #include "proto/base/ids.h"
 
+#define LOCATION_USER_DIR   "/.local/share/katydid" // in the home directory
 #define LOCATION_SYSTEM_DIR "/var/lib/katydid"
 // Data directory on OpenWrt, where /var does not survive a reboot
 #define LOCATION_OPENWRT_DIR "/etc/katydid/node"
@@ -26,10 +27,13 @@ int location_require_local(const struct command_line *line, const char *what) WA
 char *location_agent(const struct command_line *line);
 const char *location_owner(const char *directory); // the user who owns an agent's directory, in static memory
 // Returns the key directory: --keys, else $KATYDID_KEYS, else ~/.config/katydid/<first 16 hexadecimal digits
-// of the fleet id>. The caller frees it.
+// of the fleet id>. Under sudo that is in the caller's home, unless root has this directory. The caller frees
+// it.
 char *location_keys(const struct command_line *line, const struct fleet_id *fleet);
 // Returns the login name of the effective user, or the numeric uid if the user has no passwd entry.
 const char *location_login(void);
+
+const char *location_home(void);
 
 // Returns the default Unix user for new jobs: the caller's login, or under sudo the user who ran sudo.
 // Returns NULL if that is root, because a job runs as root only if this is requested explicitly.

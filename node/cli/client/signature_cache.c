@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "node/cli/keys/keystore.h"
+#include "node/cli/keys/sudo_caller.h"
 
 enum {
     SLOT_COUNT_MIN = 64,
@@ -83,6 +84,7 @@ struct signature_cache *signature_cache_open(const char *directory)
 {
     struct signature_cache *cache = base_alloc(1, sizeof *cache);
     AUTO_FREE char *path = keystore_path(directory, "proven");
+    SUDO_ENTER_KEYS(path);
     size_t count = 0;
     reserve(cache, 0);
     cache->file = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "node/cli/keys/passphrase.h"
+#include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/print.h"
 #include "node/os/atomic_file_update.h"
 #include "node/os/clock.h"
@@ -68,6 +69,7 @@ static int check_private(const char *path, const struct stat *status, const char
 
 int keystore_prepare(const char *directory)
 {
+    SUDO_ENTER_KEYS(directory);
     struct stat status;
     int error = file_make_parents(directory, 0700);
     if (!error && mkdir(directory, 0700) && errno != EEXIST)
@@ -93,12 +95,14 @@ int keystore_create(const char *directory)
 
 static int write_file(const char *path, const char *text, bool may_replace)
 {
+    SUDO_ENTER_KEYS(path);
     struct file_update update = {.directory = AT_FDCWD, .path = path, .must_be_new = !may_replace};
     return file_update_write(&update, bytes_of_text(text), 0600, (uid_t)-1, (gid_t)-1);
 }
 
 static int read_file(const char *path, char out[KEYSTORE_FILE_SIZE])
 {
+    SUDO_ENTER_KEYS(path);
     struct stat status;
     int file = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
     if (file < 0 || fstat(file, &status)) {

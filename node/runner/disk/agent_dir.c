@@ -334,9 +334,9 @@ int agent_dir_listen(const struct agent_dir *dir, const char *name, int type)
     return r;
 }
 
-int agent_dir_share(const struct agent_dir *dir, const char *name, gid_t group, mode_t mode)
+int agent_dir_share(const struct agent_dir *dir, const char *name, uid_t user, gid_t group, mode_t mode)
 {
-    bool is_shared = fchownat(dir->directory, name, (uid_t)-1, group, AT_SYMLINK_NOFOLLOW) == 0 &&
+    bool is_shared = fchownat(dir->directory, name, user, group, AT_SYMLINK_NOFOLLOW) == 0 &&
                      fchmodat(dir->directory, name, mode, 0) == 0;
     return is_shared ? 0 : -errno;
 }

@@ -3,9 +3,10 @@
 //     DIR       0711  owned by the user who runs the agent
 //       lock    0600  flock held by the runner (or by init and join); contains its pid
 //       control 0600  control socket, owned by the runner; with --group, 0660 and that group
-//       pin     0640  only with --group: a copy of runner/pin for its members
+//       pin     0640  a copy of runner/pin for that group, and for the user in runner/guest, who owns both
+//       waiting 0644  why the machine has not joined yet (cli/commands/fleet/enrolment.h)
 //       runner/ 0700  runner only: pin authority node floors journal leaving left restart key ballast
-//                     watch-* *.spare
+//                     guest enrolment watch-* *.spare
 //       bin/    0755  the programs of `katydid upgrade` (os/agent_program.h)
 //       scripts/ 0711 the scripts of runs in progress (exec/script_file.h)
 //       files/  0711  unpacked files of jobs (exec/staged_files.h)
@@ -22,6 +23,9 @@
 #include "proto/base/base.h"
 
 #define AGENT_DIR_NETWORK_USER "katydid"
+#define AGENT_DIR_GUEST        "runner/guest" // holds the uid of the user who created the node with sudo
+#define AGENT_DIR_ENROLMENT    "runner/enrolment"
+#define AGENT_DIR_WAITING      "waiting"
 
 enum {
     AGENT_DIR_ABSENT = 1, // no node is set up in the directory
@@ -56,8 +60,9 @@ void agent_dir_close(struct agent_dir *dir);
 // creates DIR/control so that clients wait while the network process restarts; the sandbox also forbids that
 // process to create Unix sockets.
 int agent_dir_listen(const struct agent_dir *dir, const char *name, int type) WARN_UNUSED;
-// Sets the group and mode of a file directly in DIR. Returns 0 or -errno.
-int agent_dir_share(const struct agent_dir *dir, const char *name, gid_t group, mode_t mode) WARN_UNUSED;
+// Sets the owner, group and mode of a file directly in DIR. Returns 0 or -errno.
+int agent_dir_share(const struct agent_dir *dir, const char *name, uid_t user, gid_t group,
+                    mode_t mode) WARN_UNUSED;
 
 // Creates the marker runner/leaving, which records that an operator asked this node to leave the fleet. The
 // network process cannot write there, and without the marker the runner ignores its report that the node has

@@ -112,24 +112,28 @@ static int open_state(struct runner *runner)
     return status;
 }
 
-// Lets users in the Unix group given by --group use the control socket. Also gives them a copy of the file
+// Lets the guest and the members of --group use the control socket. Also gives them a copy of the file
 // that identifies the fleet, so that their katydid commands can verify the agent's replies. Returns 0 or
 // -errno.
-static int grant_group_access(const struct runner *runner)
+static int grant_guest_access(const struct runner *runner)
 {
     const struct agent_dir *dir = &runner->dir;
     struct pin pin;
-    if (!runner->options->has_group) {
+    const struct runner_options *options = runner->options;
+    const uid_t user = options->guest ? options->guest : geteuid();
+    const gid_t group = options->has_group ? options->group : (gid_t)-1;
+    const mode_t mode = options->has_group ? 0660 : 0600;
+    if (!options->has_group && !options->guest) {
         unlinkat(dir->directory, "pin", 0);
-        // Without --group, revoke any group access that an earlier runner granted
-        return agent_dir_share(dir, "control", (gid_t)-1, 0600);
+        // Revoke any access that an earlier runner granted
+        return agent_dir_share(dir, "control", user, group, mode);
     }
     int r = pin_load(dir->runner, &pin);
     if (r == 0)
         r = pin_save(dir->directory, &pin);
     if (r == 0)
-        r = agent_dir_share(dir, "pin", runner->options->group, 0640);
-    return r == 0 ? agent_dir_share(dir, "control", runner->options->group, 0660) : r;
+        r = agent_dir_share(dir, "pin", user, group, mode & 0640);
+    return r == 0 ? agent_dir_share(dir, "control", user, group, mode) : r;
 }
 
 static int open_sockets(struct runner *runner, bool is_upgrade)
@@ -143,7 +147,7 @@ static int open_sockets(struct runner *runner, bool is_upgrade)
     int r = runner->ports[0] < 0 ? link_pair(runner->ports) : 0;
     if (r != 0)
         return fail("socketpair", strerror(-r));
-    r = grant_group_access(runner);
+    r = grant_guest_access(runner);
     if (r == -EPERM && !is_upgrade)
         return fail("--group", "the agent must run as root or as a member of that group");
     if (r != 0) // Only warn about other errors, because a full disk must not stop jobs from running.

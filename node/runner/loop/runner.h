@@ -29,6 +29,7 @@ enum {
 struct runner_options {
     const char *directory;
     const char *policy_file; // value of --policy, or NULL
+    uid_t guest;             // a user who may connect to the control socket, or 0
     bool has_group; // members of `group` may connect to the control socket (node/io/control_server.h)
     gid_t group;
     struct sensors_machine machine;

@@ -2,8 +2,10 @@
 // same program with CHILD_ARGUMENT as its first argument.
 #include "node/cli/commands/fleet/agent.h"
 
+#include <fcntl.h>
 #include <grp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/client/directory_location.h"
@@ -16,7 +18,9 @@
 #include "node/io/store/schema.h"
 #include "node/os/capacity.h"
 #include "node/os/disk_budget.h"
+#include "node/os/file.h"
 #include "node/os/socket_address.h"
+#include "node/runner/disk/agent_dir.h"
 #include "node/runner/loop/runner.h"
 
 enum { NUMBER_SIZE = 24, KEEP_RUNS_MAX = 100000, KEEP_MS_MIN = 3600 * 1000 };
@@ -197,7 +201,7 @@ static int read_metered(const struct command_line *line, struct sensors_machine 
     return COMMAND_DONE;
 }
 
-static int read_group(const struct command_line *line, struct args *args, struct runner_options *options)
+static int read_group(const struct command_line *line, struct runner_options *options)
 {
     const char *name = command_line_find(line, "group");
     const struct group *group = name ? getgrnam(name) : NULL;
@@ -208,7 +212,6 @@ static int read_group(const struct command_line *line, struct args *args, struct
                            name, name);
     options->has_group = true;
     options->group = group->gr_gid;
-    add_option(args, "--guests", "yes");
     return COMMAND_DONE;
 }
 
@@ -224,7 +227,9 @@ static int read_options(const struct command_line *line, struct args *args, stru
     RETURN_IF_ERROR(read_addresses(line, "advertise", addresses->advertise, &addresses->advertise_count));
     RETURN_IF_ERROR(read_addresses(line, "seed", addresses->seeds, &addresses->seed_count));
     RETURN_IF_ERROR(read_metered(line, &options->machine));
-    RETURN_IF_ERROR(read_group(line, args, options));
+    RETURN_IF_ERROR(read_group(line, options));
+    if (options->has_group || options->guest)
+        add_option(args, "--guests", "yes");
     if (command_line_has(line, "no-beacon"))
         add_option(args, "--beacon", "no");
     options->arguments = args->items;
@@ -237,11 +242,19 @@ int agent_check_options(const struct command_line *line)
     return read_options(line, &(struct args){0}, &(struct runner_options){0});
 }
 
+static uid_t read_guest(const char *directory)
+{
+    char text[NUMBER_SIZE];
+    AUTO_FREE char *path = print_new("%s/" AGENT_DIR_GUEST, directory);
+    return (uid_t)strtoul(file_read_text(AT_FDCWD, path, O_NOFOLLOW, text, sizeof text), NULL, 10);
+}
+
 int commands_agent(const struct command_line *line)
 {
     struct args args = {0};
     AUTO_FREE char *directory = location_dir(line);
     struct runner_options options = {.directory = directory,
+                                     .guest = read_guest(directory),
                                      .policy_file = command_line_find(line, "policy"),
                                      .build = KATYDID_VERSION,
                                      .store_version = schema_version()};

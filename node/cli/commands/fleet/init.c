@@ -144,7 +144,7 @@ static struct record_id make_node_record(struct setup *setup)
 
 static void make_all(struct setup *setup)
 {
-    const char *login = location_login();
+    const char *login = location_user() ? location_user() : location_login();
     keystore_generate(KEYSTORE_ROOT, "root", &setup->root);
     keystore_generate(KEYSTORE_ROOT, "spare-root", &setup->spare);
     keystore_generate(KEYSTORE_OPERATOR, name_is_valid(bytes_of_text(login)) ? login : "operator",

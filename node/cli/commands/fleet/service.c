@@ -17,6 +17,7 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/agent.h"
+#include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/cli/setup/service_manager.h"
@@ -385,6 +386,35 @@ static int put_profile(const char *profile)
                     stat(MANAGER_OPTIONS_FILE, &status) == 0 ? status.st_mode & 0777 : 0644);
 }
 
+// Names a node that is left from a trial. Root's occupies the directory. The sudo user's holds the port, and
+// that user's commands would go to it.
+static int check_no_trial(const struct service *service)
+{
+    const struct sudo_caller *caller = sudo_find_caller();
+    AUTO_FREE char *pin = caller ? print_new("%s" LOCATION_USER_DIR "/runner/pin", caller->home) : NULL;
+    if (pin && access(pin, F_OK) == 0)
+        print_notice("your commands still go to your own node in ~" LOCATION_USER_DIR
+                     ", which may also hold the port; remove it with `katydid leave --erase`, without sudo");
+    if (has_node(service) && !command_line_has(service->line, "new-identity"))
+        return print_failure("a node is already set up in %s; keep it with `katydid service install`, or "
+                             "remove it with `katydid leave --erase`",
+                             service->directory);
+    return COMMAND_DONE;
+}
+
+// Lets the user who ran sudo connect to the agent. Membership of a group would need a new login.
+static int put_guest(const struct service *service)
+{
+    const struct sudo_caller *caller = sudo_find_caller();
+    if (!caller)
+        return COMMAND_DONE;
+    AUTO_FREE char *path = print_new("%s/" AGENT_DIR_GUEST, service->directory);
+    RETURN_IF_ERROR(
+        put_file(path, bytes_of_text(print_format("%lu\n", (unsigned long)caller->user).text), 0600));
+    report(service, "%s can use this node without sudo", location_user());
+    return COMMAND_DONE;
+}
+
 int service_prepare(const struct command_line *line)
 {
     struct service service;
@@ -396,6 +426,7 @@ int service_prepare(const struct command_line *line)
                        : COMMAND_DONE;
     RETURN_IF_ERROR(open_service(line, NULL, &service));
     RETURN_IF_ERROR(check_same_node(&service));
+    RETURN_IF_ERROR(check_no_trial(&service));
     if (profile)
         RETURN_IF_ERROR(add_profile(profile, &options));
     return make_user(&service);
@@ -407,6 +438,8 @@ int service_finish(const struct command_line *line)
     if (!command_line_has(line, "service"))
         return COMMAND_DONE;
     int status = open_service(line, NULL, &service);
+    if (status == COMMAND_DONE)
+        status = put_guest(&service);
     if (status == COMMAND_DONE && command_line_has(line, "profile"))
         status = put_profile(command_line_find(line, "profile"));
     if (status == COMMAND_DONE)
