@@ -17,7 +17,7 @@ static const struct command_option INIT[] = {
     {"passphrase-file", "FILE",
      .help = "with --from: read the backup's passphrase from the first line of this file instead of "
              "prompting"},
-    {"service", NULL, .help = "also install and start the agent as a system service"},
+    {"service", NULL, .help = "also install and start the agent as a service; without root, a user service"},
     {"profile", "NAME", .help = "with --service: the agent's network profile: lan, wan or metered",
      .default_text = "lan"},
 };
@@ -107,7 +107,7 @@ static const struct command_option JOIN[] = {
     {"name", "NAME", .help = "the name of this node", .default_text = "the host name"},
     {"new-identity", NULL,
      .help = "discard the node that is set up here, with its keys and history, and join as a new node"},
-    {"service", NULL, .help = "also install and start the agent as a system service"},
+    {"service", NULL, .help = "also install and start the agent as a service; without root, a user service"},
     {"profile", "NAME", .help = "with --service: the agent's network profile: lan, wan or metered",
      .default_text = "lan"},
 };
@@ -207,7 +207,8 @@ static const struct command COMMANDS[] = {
             .example = "service install",
             .details =
                 "The service starts the agent at boot. MANAGER is systemd, openrc or procd; by default it is "
-                "detected. Options for the agent go into KATYDID_OPTIONS in /etc/default/katydid."),
+                "detected. Options for the agent go into KATYDID_OPTIONS in /etc/default/katydid. Without "
+                "root, this is a user service of systemd, with its options in ~/.config/katydid/options."),
     COMMAND(
         "restart", commands_restart, "[-- AGENT-OPTION...]", 0, 0,
         "restart or upgrade the agent without stopping running jobs", .reach = COMMAND_LOCAL,

@@ -74,8 +74,8 @@ static int fail_connect(const char *directory, int error)
             "no node is set up in %s: create a fleet with `katydid init`, join one with `katydid join` and a "
             "token from `katydid invite`, or choose another directory with --dir",
             directory);
-    const struct manager *manager = manager_find_running();
-    if (manager && manager_serves(manager, directory))
+    const struct manager *manager = manager_find_serving(directory);
+    if (manager)
         return print_status(COMMAND_NO_AGENT,
                             "no agent is running in %s; see `%s` for the reason, or start it with `%s`",
                             directory, manager->log, manager->start);

@@ -28,9 +28,8 @@ static const struct report_finding AGENT = {.kind = "agent", .needs_action = tru
 // Returns the running service manager if it has a service for this node, or NULL.
 static const struct manager *find_service(const struct doctor_context *doctor)
 {
-    const struct manager *manager = manager_find_running();
     AUTO_FREE char *path = realpath(doctor->client.directory, NULL);
-    return manager && path && manager_serves(manager, path) ? manager : NULL;
+    return path ? manager_find_serving(path) : NULL;
 }
 
 // ---- the agent ----
@@ -171,7 +170,10 @@ void host_check_boot(struct doctor_context *doctor)
 {
     const struct manager *service = find_service(doctor);
     const struct report_finding finding = {.kind = "boot"};
-    if (service && file_exists(AT_FDCWD, service->boot_link)) {
+    if (service && service->linger && !file_exists(AT_FDCWD, service->linger)) {
+        report_add(&doctor->report, &finding, "the agent runs only while you are logged in");
+        report_command(&doctor->report, "sudo loginctl enable-linger $USER");
+    } else if (service && file_exists(AT_FDCWD, service->boot_link)) {
         report_ok(&doctor->report, "starts at boot");
     } else if (service) {
         report_add(&doctor->report, &finding, "the agent will not start at boot: its service is disabled");

@@ -11,7 +11,7 @@
 
 enum { FILE_SIZE_MAX = 64 * 1024 };
 
-#define HEAD         MANAGER_MARK ". Options of the agent: KATYDID_OPTIONS in " MANAGER_OPTIONS_FILE ".\n"
+#define HEAD         MANAGER_MARK ". Options of the agent: KATYDID_OPTIONS in @OPTIONS@.\n"
 #define READ_OPTIONS "[ -r " MANAGER_OPTIONS_FILE " ] && . " MANAGER_OPTIONS_FILE
 #define RELOAD       "@PROGRAM@ restart --dir @DIR@ -- $KATYDID_OPTIONS"
 
@@ -33,7 +33,7 @@ static const char SYSTEMD[] =
          "[Service]\n"
          "Type=notify\n"
          "@ZONE_UNIT@"
-         "EnvironmentFile=-" MANAGER_OPTIONS_FILE "\n"
+         "EnvironmentFile=-@OPTIONS@\n"
          "ExecStart=@PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
          "# A reload switches to the current binary and options without stopping running jobs.\n"
          "# If you add options to ExecStart, add them here as well.\n"
@@ -55,7 +55,7 @@ static const char SYSTEMD[] =
          "# no capabilities, Landlock and a system call filter.\n"
          "\n"
          "[Install]\n"
-         "WantedBy=multi-user.target\n";
+         "WantedBy=@TARGET@\n";
 
 static const char OPENRC[] =
     "#!/sbin/openrc-run\n" HEAD "\n"
@@ -140,6 +140,7 @@ static const struct manager MANAGERS[] = {
         .file = "/etc/systemd/system/katydid.service",
         .mode = 0644,
         .text = SYSTEMD,
+        .options = MANAGER_OPTIONS_FILE,
         .program = "/usr/local/bin/katydid",
         .enable = "systemctl enable katydid.service",
         .start = "systemctl start katydid.service",
@@ -156,6 +157,7 @@ static const struct manager MANAGERS[] = {
         .file = "/etc/init.d/katydid",
         .mode = 0755,
         .text = OPENRC,
+        .options = MANAGER_OPTIONS_FILE,
         .program = "/usr/local/bin/katydid",
         .enable = "rc-update add katydid default",
         .start = "rc-service katydid start",
@@ -172,6 +174,7 @@ static const struct manager MANAGERS[] = {
         .file = "/etc/init.d/katydid",
         .mode = 0755,
         .text = PROCD,
+        .options = MANAGER_OPTIONS_FILE,
         .program = "/usr/bin/katydid",
         .enable = "/etc/init.d/katydid enable",
         .start = "/etc/init.d/katydid start",
@@ -201,6 +204,43 @@ const struct manager *manager_find_running(void)
     for (size_t i = 0; i < COUNT_OF(MANAGERS); i++)
         if (access(MANAGERS[i].marker, F_OK) == 0)
             return &MANAGERS[i];
+    return NULL;
+}
+
+const struct manager *manager_find_own(void)
+{
+    static struct manager own = {
+        .name = "systemd",
+        .mode = 0644,
+        .text = SYSTEMD,
+        .enable = "systemctl --user enable katydid.service",
+        .start = "systemctl --user start katydid.service",
+        .is_active = "systemctl --user is-active katydid.service",
+        .disable = "systemctl --user disable katydid.service",
+        .stop = "systemctl --user stop katydid.service",
+        .reload = "systemctl --user daemon-reload",
+        .log = "journalctl --user-unit katydid",
+    };
+    if (geteuid() == 0 || manager_find_running() != manager_find("systemd"))
+        return NULL;
+    if (!own.file) {
+        own.marker = print_new("/run/user/%lu/systemd/private", (unsigned long)geteuid());
+        own.file = print_new("%s/.config/systemd/user/katydid.service", location_home());
+        own.boot_link =
+            print_new("%s/.config/systemd/user/default.target.wants/katydid.service", location_home());
+        own.program = print_new("%s/.local/bin/katydid", location_home());
+        own.options = print_new("%s/.config/katydid/options", location_home());
+        own.linger = print_new("/var/lib/systemd/linger/%s", location_login());
+    }
+    return &own;
+}
+
+const struct manager *manager_find_serving(const char *directory)
+{
+    const struct manager *managers[] = {manager_find_running(), manager_find_own()};
+    for (size_t i = 0; i < COUNT_OF(managers); i++)
+        if (managers[i] && manager_serves(managers[i], directory))
+            return managers[i];
     return NULL;
 }
 
@@ -255,7 +295,10 @@ void manager_write(const struct manager *manager, const char *program, const cha
     AUTO_FREE char *unit = has_zones ? print_new("Environment=TZDIR=%s\n", zones) : NULL;
     AUTO_FREE char *shell = has_zones ? print_new("export TZDIR=%s\n", zones) : NULL;
     for (const char *text = manager->text; *text;)
-        if (!replace(&text, "@PROGRAM@", program, out) && !replace(&text, "@DIR@", directory, out) &&
+        if (!replace(&text, "@PROGRAM@", program, out) &&
+            !replace(&text, "@OPTIONS@", manager->options, out) &&
+            !replace(&text, "@TARGET@", manager->linger ? "default.target" : "multi-user.target", out) &&
+            !replace(&text, "@DIR@", directory, out) &&
             !replace(&text, "@ZONE_UNIT@", unit ? unit : "", out) &&
             !replace(&text, "@ZONE_SHELL@", shell ? shell : "", out))
             buffer_add_u8(out, (uint8_t)*text++);

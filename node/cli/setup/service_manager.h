@@ -24,11 +24,18 @@ struct manager {
     const char *reload;    // shell command to run after the service file has changed
     const char *boot_link; // symlink that `enable` creates
     const char *log;       // shell command that shows the agent's log
+    const char *options;   // path of the file with KATYDID_OPTIONS
+    const char *linger;    // only for a user's service: exists if that user's services start at boot
     const char *warning;   // warning to print on installation, or NULL
 };
 
 const struct manager *manager_find(const char *name);
 const struct manager *manager_find_running(void);
+// Returns the calling user's own instance of systemd, or NULL for root and under other managers.
+const struct manager *manager_find_own(void);
+// Returns the running manager, the system's or the user's, whose service runs the node in `directory`, or
+// NULL.
+const struct manager *manager_find_serving(const char *directory);
 
 // Returns true if a distribution package has installed a katydid service file. That service runs the node in
 // root's default data directory.

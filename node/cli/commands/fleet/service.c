@@ -67,11 +67,13 @@ PRINTF_LIKE(2, 3) static void report(const struct service *service, const char *
 // ---- running shell commands ----
 
 // Runs a shell command and returns true on success. Its output is stored in `captured` as one line. PATH is
-// extended because `su` may omit the sbin directories.
+// extended because `su` may omit the sbin directories. It also omits what `systemctl --user` needs.
 static bool try_shell(const char *command, struct buffer *captured)
 {
     AUTO_FREE char *full =
-        print_new("PATH=\"$PATH:/usr/sbin:/usr/bin:/sbin:/bin\"; { %s; } </dev/null 2>&1", command);
+        print_new("PATH=\"$PATH:/usr/sbin:/usr/bin:/sbin:/bin\"; "
+                  "export XDG_RUNTIME_DIR=${XDG_RUNTIME_DIR:-/run/user/$(id -u)}; { %s; } </dev/null 2>&1",
+                  command);
     FILE *output = popen(full, "re");
     for (int byte; output && (byte = fgetc(output)) != EOF;)
         if (captured->size < OUTPUT_SIZE_MAX)
@@ -97,13 +99,13 @@ static int run_shell(const char *command, const char *failure)
 
 // ---- files ----
 
-// Returns true if `path` already has this content, is owned by root and is executable by everyone. A binary
+// Returns true if `path` already has this content, is ours and is executable by everyone. A binary
 // that was moved there may still belong to the user who downloaded it, or be unreadable for the user katydid.
 static bool is_installed(const char *path, struct bytes content)
 {
     struct stat status;
     CLEANUP(buffer_deinit) struct buffer current = {0};
-    if (lstat(path, &status) != 0 || status.st_uid != 0 ||
+    if (lstat(path, &status) != 0 || status.st_uid != geteuid() ||
         (status.st_mode & ~(mode_t)S_IWUSR) != (S_IFREG | 0555))
         return false;
     return file_load(path, content.size, &current) == 0 && bytes_equal(buffer_view(&current), content);
@@ -160,13 +162,35 @@ static void find_program(struct service *service)
     snprintf(service->program, sizeof service->program, "%s", program);
 }
 
-static int open_service(const struct command_line *line, const char *manager, struct service *ret_service)
+// Switches to the user's own systemd, unless the machine has a system-wide node and sudo was just forgotten.
+static int use_own_manager(struct service *service, bool installs)
+{
+    const struct manager *own = manager_find_own();
+    AUTO_FREE char *agent = location_agent(service->line);
+    if (!own || service->manager != manager_find(own->name) || strcmp(agent, LOCATION_SYSTEM_DIR) == 0)
+        return print_failure("only root can install or remove this service: run this again with sudo");
+    // Lingering starts the user's systemd, now and at every boot.
+    if (installs && succeeds("loginctl --no-ask-password enable-linger $(id -u)"))
+        for (int waited_ms = 0; waited_ms < START_WAIT_MS && access(own->marker, F_OK) != 0; waited_ms += 100)
+            poll(NULL, 0, 100);
+    if (access(own->marker, F_OK) != 0)
+        return print_failure("systemd runs no services for %s: run this again with sudo, or have root run "
+                             "`loginctl enable-linger %s`",
+                             location_login(), location_login());
+    if (!manager_is_plain_path(own->program))
+        return print_failure("%s cannot be used in a service file: run this again with sudo", own->program);
+    service->manager = own;
+    return COMMAND_DONE;
+}
+
+static int open_service(const struct command_line *line, const char *manager, bool installs,
+                        struct service *ret_service)
 {
     *ret_service = (struct service){.line = line, .is_quiet = command_line_has(line, "json")};
     RETURN_IF_ERROR(find_manager(ret_service, manager));
     RETURN_IF_ERROR(find_directory(ret_service));
     if (geteuid() != 0)
-        return print_failure("only root can install or remove services: run this again with sudo");
+        RETURN_IF_ERROR(use_own_manager(ret_service, installs));
     if (manager_has_foreign_file(ret_service->manager))
         return print_failure("%s was not created by katydid and was not changed: move it away first",
                              ret_service->manager->file);
@@ -216,7 +240,7 @@ static int check_no_manual_agent(const struct service *service)
 
 static int make_user(const struct service *service)
 {
-    if (getpwnam(AGENT_DIR_NETWORK_USER))
+    if (geteuid() != 0 || getpwnam(AGENT_DIR_NETWORK_USER))
         return COMMAND_DONE;
     RETURN_IF_ERROR(run_shell(MAKE_USER, "cannot create the system user katydid"));
     report(service, "created the system user katydid");
@@ -333,9 +357,10 @@ static int install(struct service *service)
     RETURN_IF_ERROR(check_same_node(service));
     RETURN_IF_ERROR(check_no_manual_agent(service));
     RETURN_IF_ERROR(make_user(service));
-    if (has_node(service))
+    if (geteuid() == 0 && has_node(service))
         RETURN_IF_ERROR(chown_net(service));
-    RETURN_IF_ERROR(put_program(service));
+    if (geteuid() == 0 || strcmp(service->program, service->manager->program) == 0)
+        RETURN_IF_ERROR(put_program(service));
     RETURN_IF_ERROR(put_unit(service));
     RETURN_IF_ERROR(put_hook(service));
     RETURN_IF_ERROR(run_shell(service->manager->enable, "the service cannot be enabled"));
@@ -343,7 +368,14 @@ static int install(struct service *service)
     put_completion(service);
     if (service->manager->warning)
         report(service, "%s", service->manager->warning);
-    if (service->runs)
+    const char *linger = service->manager->linger;
+    if (linger)
+        report(service, "this is a user service, so all of its jobs run as %s", location_login());
+    if (linger && access(linger, F_OK) != 0)
+        print_notice(
+            "the service runs only while you are logged in, until root runs `loginctl enable-linger %s`",
+            location_login());
+    else if (service->runs)
         report(service, "the katydid service is running and starts at boot; its log: %s",
                service->manager->log);
     else if (has_node(service))
@@ -357,19 +389,18 @@ static int install(struct service *service)
 
 // Reads the options file into `text` and appends the line that selects the profile. Options that are already
 // there are shell text of the administrator, which is never rewritten.
-static int add_profile(const char *profile, struct buffer *text)
+static int add_profile(const char *path, const char *profile, struct buffer *text)
 {
     static const char SETTING[] = "KATYDID_OPTIONS=";
     AUTO_FREE char *wanted = print_new("%s\"--profile %s\"\n", SETTING, profile);
-    int error = file_load(MANAGER_OPTIONS_FILE, OPTIONS_SIZE_MAX, text);
+    int error = file_load(path, OPTIONS_SIZE_MAX, text);
     if (error && error != -ENOENT)
-        return print_failure("cannot read " MANAGER_OPTIONS_FILE ": %s", strerror(-error));
+        return print_failure("cannot read %s: %s", path, strerror(-error));
     if (bytes_equal(buffer_view(text), bytes_of_text(wanted)))
         return COMMAND_DONE;
     if (text->size && memmem(text->data, text->size, SETTING, strlen(SETTING)))
         return print_failure(
-            MANAGER_OPTIONS_FILE
-            " already has KATYDID_OPTIONS: put --profile %s there, and leave it out of this command",
+            "%s already has KATYDID_OPTIONS: put --profile %s there, and leave it out of this command", path,
             profile);
     if (text->size && text->data[text->size - 1] != '\n')
         buffer_add_u8(text, '\n');
@@ -377,13 +408,12 @@ static int add_profile(const char *profile, struct buffer *text)
     return COMMAND_DONE;
 }
 
-static int put_profile(const char *profile)
+static int put_profile(const char *path, const char *profile)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     struct stat status;
-    RETURN_IF_ERROR(add_profile(profile, &text));
-    return put_file(MANAGER_OPTIONS_FILE, buffer_view(&text),
-                    stat(MANAGER_OPTIONS_FILE, &status) == 0 ? status.st_mode & 0777 : 0644);
+    RETURN_IF_ERROR(add_profile(path, profile, &text));
+    return put_file(path, buffer_view(&text), stat(path, &status) == 0 ? status.st_mode & 0777 : 0644);
 }
 
 // Names a node that is left from a trial. Root's occupies the directory. The sudo user's holds the port, and
@@ -424,11 +454,11 @@ int service_prepare(const struct command_line *line)
     if (!command_line_has(line, "service"))
         return profile ? print_usage("--profile needs --service; otherwise give it to `katydid agent`")
                        : COMMAND_DONE;
-    RETURN_IF_ERROR(open_service(line, NULL, &service));
+    RETURN_IF_ERROR(open_service(line, NULL, true, &service));
     RETURN_IF_ERROR(check_same_node(&service));
     RETURN_IF_ERROR(check_no_trial(&service));
     if (profile)
-        RETURN_IF_ERROR(add_profile(profile, &options));
+        RETURN_IF_ERROR(add_profile(service.manager->options, profile, &options));
     return make_user(&service);
 }
 
@@ -437,11 +467,11 @@ int service_finish(const struct command_line *line)
     struct service service;
     if (!command_line_has(line, "service"))
         return COMMAND_DONE;
-    int status = open_service(line, NULL, &service);
+    int status = open_service(line, NULL, true, &service);
     if (status == COMMAND_DONE)
         status = put_guest(&service);
     if (status == COMMAND_DONE && command_line_has(line, "profile"))
-        status = put_profile(command_line_find(line, "profile"));
+        status = put_profile(service.manager->options, command_line_find(line, "profile"));
     if (status == COMMAND_DONE)
         status = install(&service);
     if (status != COMMAND_DONE)
@@ -463,8 +493,8 @@ char *service_advice(const struct command_line *line, const char *directory)
 
 void service_retire(const char *directory)
 {
-    const struct manager *manager = manager_find_running();
-    if (!manager || !manager_serves(manager, directory))
+    const struct manager *manager = manager_find_serving(directory);
+    if (!manager)
         return;
     // Stop the service explicitly, because OpenRC and procd would restart the agent whatever its exit status.
     (void)succeeds(manager->stop);
@@ -484,7 +514,8 @@ static int remove_service(struct service *service)
     RETURN_IF_ERROR(run_shell(manager->reload, "the service manager cannot reload its configuration"));
     unlink(COMPLETION);
     (void)succeeds("grep -q '" MANAGER_MARK "' " HOOK " && rm " HOOK " && rmdir " HOOKS " /etc/needrestart");
-    report(service, "the katydid service is stopped and removed; the program and the user katydid remain");
+    report(service, "the katydid service is stopped and removed; the program %s",
+           manager->linger ? "and lingering remain" : "and the user katydid remain");
     if (has_node(service))
         report(service, "the node in %s also remains: its fleet sees it as offline until `katydid expel`",
                service->directory);
@@ -520,7 +551,7 @@ int commands_service(const struct command_line *line)
         return print_usage("service %s: expected install, remove or show; restart the agent with `katydid "
                            "restart`, and stop it with the service manager",
                            action);
-    RETURN_IF_ERROR(open_service(line, manager, &service));
+    RETURN_IF_ERROR(open_service(line, manager, installs, &service));
     RETURN_IF_ERROR(installs ? install(&service) : remove_service(&service));
     if (service.is_quiet)
         document_print(json_pack("{s:s, s:b, s:b, s:s, s:s}", "manager", service.manager->name, "installed",
