@@ -112,6 +112,16 @@ static const struct command_option JOIN[] = {
      .default_text = "lan"},
 };
 
+static const struct command_option SERVICE[] = {
+    {"join", "FILE",
+     .help = "for an image: store the token from FILE or -, and join with it at the next boot"},
+    {"name", "NAME", .help = "with --join: the node's name, in which {serial} is the machine's serial number",
+     .default_text = "the host name"},
+    {"at", "HOST:PORT", .help = "with --join: a peer to try before the addresses in the token"},
+    {"profile", "NAME", .help = "with --join: the agent's network profile: lan, wan or metered",
+     .default_text = "lan"},
+};
+
 static const struct command_option DRAIN[] = {
     {"undo", NULL, .help = "let the node accept work again"},
     {"now", NULL,
@@ -204,7 +214,7 @@ static const struct command COMMANDS[] = {
             .reach = COMMAND_LOCAL, .example = "agent --listen 192.0.2.7:5289", COMMAND_OPTIONS(AGENT)),
     COMMAND("service", commands_service, "install|remove|show [MANAGER]", 1, 2,
             "install, remove or show the system service for the agent", .reach = COMMAND_LOCAL,
-            .example = "service install",
+            .example = "service install", COMMAND_OPTIONS(SERVICE),
             .details =
                 "The service starts the agent at boot. MANAGER is systemd, openrc or procd; by default it is "
                 "detected. Options for the agent go into KATYDID_OPTIONS in /etc/default/katydid. Without "

@@ -17,6 +17,7 @@
 #include "node/cli/setup/service_manager.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "node/runner/disk/agent_dir.h"
 #include "proto/base/text.h"
 
 enum {
@@ -68,6 +69,10 @@ static int fail_connect(const char *directory, int error)
                             "%s belongs to another user; run this as that user or as root, or start the "
                             "agent with `--group NAME` for a group that you are in",
                             directory);
+    char reason[2048];
+    AUTO_FREE char *waiting = print_new("%s/" AGENT_DIR_WAITING, directory);
+    if (file_read_text(AT_FDCWD, waiting, O_NOFOLLOW, reason, sizeof reason)[0])
+        return print_status(COMMAND_NO_AGENT, "this machine is waiting to join a fleet: %s", reason);
     if (has_no_node(directory))
         return print_status(
             COMMAND_NO_AGENT,

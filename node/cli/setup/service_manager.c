@@ -25,8 +25,9 @@ static const char SYSTEMD[] =
          "Documentation=man:katydid(1)\n"
          "After=network.target remote-fs.target nss-user-lookup.target time-set.target\n"
          "RequiresMountsFor=@DIR@\n"
-         "# Start only after katydid init or join, and not after katydid leave.\n"
-         "ConditionPathExists=@DIR@/runner/pin\n"
+         "# Start only with a node or a token for one, and not after katydid leave.\n"
+         "ConditionPathExists=|@DIR@/runner/pin\n"
+         "ConditionPathExists=|@DIR@/runner/enrolment\n"
          "ConditionPathExists=!@DIR@/runner/left\n"
          "StartLimitIntervalSec=0\n"
          "\n"
@@ -70,7 +71,7 @@ static const char OPENRC[] =
     "respawn_delay=3\n"
     "respawn_max=0\n"
     "retry=TERM/1830/KILL/5\n"
-    "required_files=@DIR@/runner/pin\n"
+    "[ -e @DIR@/runner/enrolment ] || required_files=@DIR@/runner/pin\n"
     "extra_started_commands=reload\n"
     "description_reload=\"Switch to the current binary and options without stopping jobs\"\n"
     "\n"
@@ -101,7 +102,8 @@ static const char PROCD[] =
     "@ZONE_SHELL@"
     "\n"
     "start_service() {\n"
-    "\t[ -e @DIR@/runner/pin ] && [ ! -e @DIR@/runner/left ] || return 0\n"
+    "\t[ -e @DIR@/runner/pin ] || [ -e @DIR@/runner/enrolment ] || return 0\n"
+    "\t[ ! -e @DIR@/runner/left ] || return 0\n"
     "\t" READ_OPTIONS "\n"
     "\tprocd_open_instance\n"
     "\tprocd_set_param command @PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
@@ -137,6 +139,7 @@ static const struct manager MANAGERS[] = {
     {
         .name = "systemd",
         .marker = "/run/systemd/system",
+        .installed = "/lib/systemd/systemd",
         .file = "/etc/systemd/system/katydid.service",
         .mode = 0644,
         .text = SYSTEMD,
@@ -154,6 +157,7 @@ static const struct manager MANAGERS[] = {
     {
         .name = "openrc",
         .marker = "/run/openrc/softlevel",
+        .installed = "/sbin/openrc-run",
         .file = "/etc/init.d/katydid",
         .mode = 0755,
         .text = OPENRC,
@@ -171,6 +175,7 @@ static const struct manager MANAGERS[] = {
     {
         .name = "procd",
         .marker = "/lib/functions/procd.sh",
+        .installed = "/sbin/procd",
         .file = "/etc/init.d/katydid",
         .mode = 0755,
         .text = PROCD,
@@ -203,6 +208,14 @@ const struct manager *manager_find_running(void)
 {
     for (size_t i = 0; i < COUNT_OF(MANAGERS); i++)
         if (access(MANAGERS[i].marker, F_OK) == 0)
+            return &MANAGERS[i];
+    return NULL;
+}
+
+const struct manager *manager_find_installed(void)
+{
+    for (size_t i = 0; i < COUNT_OF(MANAGERS); i++)
+        if (access(MANAGERS[i].installed, F_OK) == 0)
             return &MANAGERS[i];
     return NULL;
 }

@@ -14,12 +14,13 @@
 #define MANAGER_MARK         "# Made by katydid service" // identifies the service files that katydid wrote
 
 struct manager {
-    const char *name;    // name used on the command line
-    const char *marker;  // a path that exists if this manager is running
-    const char *file;    // path of the service file
-    mode_t mode;         // permissions of the service file
-    const char *text;    // template of the service file, with @PROGRAM@ and @DIR@
-    const char *program; // where to install the binary unless it is already in a system directory
+    const char *name;      // name used on the command line
+    const char *marker;    // a path that exists if this manager is running
+    const char *installed; // a path that exists even in an image that is not running
+    const char *file;      // path of the service file
+    mode_t mode;           // permissions of the service file
+    const char *text;      // template of the service file, with @PROGRAM@ and @DIR@
+    const char *program;   // where to install the binary unless it is already in a system directory
     const char *enable, *disable, *start, *stop, *is_active; // shell commands
     const char *reload;    // shell command to run after the service file has changed
     const char *boot_link; // symlink that `enable` creates
@@ -31,6 +32,7 @@ struct manager {
 
 const struct manager *manager_find(const char *name);
 const struct manager *manager_find_running(void);
+const struct manager *manager_find_installed(void);
 // Returns the calling user's own instance of systemd, or NULL for root and under other managers.
 const struct manager *manager_find_own(void);
 // Returns the running manager, the system's or the user's, whose service runs the node in `directory`, or

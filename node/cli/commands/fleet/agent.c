@@ -10,6 +10,7 @@
 
 #include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/fleet/enrolment.h"
 #include "node/cli/commands/fleet/upgrade_step.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
@@ -259,5 +260,8 @@ int commands_agent(const struct command_line *line)
                                      .build = KATYDID_VERSION,
                                      .store_version = schema_version()};
     RETURN_IF_ERROR(read_options(line, &args, &options));
-    return upgrade_step_answer_rehearsal() ? COMMAND_DONE : runner_main(&options);
+    if (upgrade_step_answer_rehearsal())
+        return COMMAND_DONE;
+    enrolment_complete(directory);
+    return runner_main(&options);
 }

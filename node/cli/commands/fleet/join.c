@@ -1,6 +1,8 @@
 // the `join` command: uses a token to add this machine to a fleet. The node's keys are generated first and
 // always kept, so that a retry after a lost reply does not consume another use of the token. Everything else
 // is written only after the inviting node's reply has been verified.
+#include "node/cli/commands/fleet/join.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <sodium.h>
@@ -16,6 +18,7 @@
 #include "node/cli/options/option.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/setup/device_name.h"
 #include "node/cli/setup/join_client.h"
 #include "node/cli/setup/join_verify.h"
 #include "node/cli/setup/node_setup.h"
@@ -28,6 +31,7 @@ enum {
     // Size limit of a token file, with space for line breaks added by a mail program
     TOKEN_FILE_SIZE_MAX = 16 * 1024,
     FAILURES_SIZE = 2048,
+    REFUSAL_PAUSE_S = 2,
     REPLY_TIMEOUT_MS = 30 * 1000,
 };
 
@@ -35,6 +39,10 @@ struct joining {
     struct token token;
     struct token peer_token; // the same, with the invite and key of the peer that is being asked
     char name[NAME_SIZE];
+    const char *pattern; // source of the two names if the join is unattended, otherwise NULL
+    // Replaces `name` if that is refused. Also used at all peers but the one that the token names, because
+    // two peers could give one name away at the same time.
+    char unique_name[NAME_SIZE];
     bool is_chosen; // the name was given with --name
     struct agent_dir dir;
     struct agent_keys keys;
@@ -79,7 +87,7 @@ static int open_source(const char *argument, int *ret_file)
 {
     if (looks_like_token(argument))
         return print_usage("a token given as an argument is visible to every user of this machine; pass it "
-                           "on stdin (katydid join -) or in a file, and do not use this one any more");
+                           "on stdin (as in katydid join -) or in a file, and do not use this one any more");
     int file =
         strcmp(argument, "-") == 0 ? dup(STDIN_FILENO) : open(argument, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     if (file < 0)
@@ -98,9 +106,8 @@ static int refuse_token(int outcome, size_t position)
     return print_failure("invalid token: %s; copy the whole token again", token_outcome_text(outcome));
 }
 
-static int read_token(const struct command_line *line, struct token *ret_token)
+int join_read_token(const char *argument, struct token *ret_token)
 {
-    const char *argument = command_line_argument(line, 0);
     char text[TOKEN_FILE_SIZE_MAX];
     size_t size = 0, position = 0;
     int file = -1;
@@ -183,6 +190,8 @@ static const char *failure_text(const struct join_client *join_client)
     case JOIN_CLIENT_MANDATE:
     case JOIN_CLIENT_IMPOSTOR:
         return "the machine that answered is not the one that issued the token";
+    case JOIN_CLIENT_REFUSED:
+        return join_client->refusal;
     case JOIN_CLIENT_BROKEN:
         return stream_outcome_text(join_client->stream_outcome);
     case JOIN_CLIENT_MALFORMED:
@@ -250,10 +259,17 @@ static bool try_address(struct joining *joining, const struct address *address)
     joining->peer_token = joining->token;
     int error = request_admission(joining, address, joining->name);
     if (joining->join_client.outcome == JOIN_CLIENT_IMPOSTOR)
-        error = request_at_other_peer(joining, address, joining->name);
+        error =
+            request_at_other_peer(joining, address, joining->pattern ? joining->unique_name : joining->name);
+    else if (joining->join_client.outcome == JOIN_CLIENT_REFUSED && joining->pattern)
+        error = request_admission(joining, address, joining->unique_name);
     const int outcome = joining->join_client.outcome;
-    if (outcome == JOIN_CLIENT_ADMITTED || outcome == JOIN_CLIENT_REFUSED)
+    if (outcome == JOIN_CLIENT_ADMITTED || (outcome == JOIN_CLIENT_REFUSED && !joining->pattern))
         return true;
+    // A peer that distrusts its clock must not keep a device from the others. The pause lets them hear of a
+    // last use or a revocation first.
+    if (outcome == JOIN_CLIENT_REFUSED)
+        sleep(REFUSAL_PAUSE_S);
     add_failure(joining, address, error ? strerror(-error) : failure_text(&joining->join_client));
     return false;
 }
@@ -263,6 +279,8 @@ static int contact_inviter(struct joining *joining)
     bool is_final = false;
     for (size_t i = 0; i < joining->token.address_count && !is_final; i++)
         is_final = try_address(joining, &joining->token.addresses[i]);
+    if (!is_final && joining->pattern)
+        return print_failure("%s", joining->failures);
     if (!is_final)
         return print_failure("cannot join: %s; check that a peer that accepts the token is running and "
                              "reachable, and add --at ADDRESS if its address has changed",
@@ -326,6 +344,8 @@ static void print_joined(const struct command_line *line, const struct joining *
     const struct join_verify *new_node = &joining->new_node;
     const struct directory_node *self = new_node->self;
     struct print_text fleet = print_hex(&joining->token.fleet, HASH_SIZE);
+    if (strcmp(joining->name, self->name) != 0)
+        print_notice("this machine was admitted to the fleet under the name %s", self->name);
     if (command_line_has(line, "json")) {
         document_print(json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
                                  document_text(new_node->log.genesis.name), "node", document_text(self->name),
@@ -351,10 +371,15 @@ static bool has_views(const struct join_verify *new_node)
     return true;
 }
 
-static int join(const struct command_line *line, struct joining *joining)
+static int join(struct joining *joining)
 {
     RETURN_IF_ERROR(load_keys(joining));
     RETURN_IF_ERROR(load_runner_key(joining));
+    if (joining->pattern) {
+        const struct public_key key = agent_keys_node_key(&joining->keys);
+        const struct node_id id = node_id_of(&key);
+        device_name_expand(joining->pattern, &id, joining->name, joining->unique_name);
+    }
     RETURN_IF_ERROR(contact_inviter(joining));
     RETURN_IF_ERROR(verify_reply(joining));
     joining->keys.fleet = joining->token.fleet;
@@ -362,10 +387,6 @@ static int join(const struct command_line *line, struct joining *joining)
                                             has_views(&joining->new_node), &joining->keys_record);
     RETURN_IF_ERROR(save(joining));
     send_keys(joining);
-    if (strcmp(joining->name, joining->new_node.self->name) != 0)
-        print_notice("this machine was admitted to the fleet under the name %s",
-                     joining->new_node.self->name);
-    print_joined(line, joining);
     return COMMAND_DONE;
 }
 
@@ -400,7 +421,7 @@ static int join_fleet(const struct command_line *line)
     struct joining joining = {.socket = -1, .is_chosen = command_line_has(line, "name")};
     option_host_name(joining.name);
     RETURN_IF_ERROR(option_name(line, "name", joining.name));
-    RETURN_IF_ERROR(read_token(line, &joining.token));
+    RETURN_IF_ERROR(join_read_token(command_line_argument(line, 0), &joining.token));
     RETURN_IF_ERROR(override_addresses(line, &joining.token));
     RETURN_IF_ERROR(service_prepare(line));
     AUTO_FREE char *path = location_dir(line), *former = NULL;
@@ -408,13 +429,26 @@ static int join_fleet(const struct command_line *line)
         rename_clone(line, path, joining.name);
     if (command_line_has(line, "new-identity"))
         RETURN_IF_ERROR(leave_clear_dir(line, path, &former));
-    int status =
-        agent_dir_create(&joining.dir, path) ? print_failure("%s", joining.dir.why) : join(line, &joining);
+    int status = agent_dir_create(&joining.dir, path) ? print_failure("%s", joining.dir.why) : join(&joining);
+    if (status == COMMAND_DONE)
+        print_joined(line, &joining);
     agent_dir_close(&joining.dir);
     if (former)
         leave_finish(path, former, status == COMMAND_DONE);
     else if (status != COMMAND_DONE && command_line_has(line, "new-identity"))
         print_notice("this machine is not in any fleet now; fix the problem and run `katydid join` again");
+    return status;
+}
+
+int join_unattended(const char *directory, const struct token *token, const char *pattern)
+{
+    CLEANUP(joining_deinit) struct joining joining = {.socket = -1, .token = *token, .pattern = pattern};
+    const int status =
+        agent_dir_create(&joining.dir, directory) ? print_failure("%s", joining.dir.why) : join(&joining);
+    agent_dir_close(&joining.dir);
+    if (status == COMMAND_DONE)
+        print_notice("joined fleet %s as node %s", joining.new_node.log.genesis.name,
+                     joining.new_node.self->name);
     return status;
 }
 

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/agent.h"
+#include "node/cli/commands/fleet/enrolment.h"
 #include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
@@ -140,12 +142,20 @@ static int find_directory(struct service *service)
 static int find_manager(struct service *service, const char *name)
 {
     service->manager = name ? manager_find(name) : manager_find_running();
+    if (!service->manager && !name && command_line_has(service->line, "join"))
+        service->manager = manager_find_installed();
     if (!service->manager && name)
         return print_usage("unknown service manager %s; expected systemd, openrc or procd", name);
     if (!service->manager)
         return print_failure("systemd, OpenRC and procd are not running: start `katydid agent` from this "
                              "machine's init system, or as the command of a container");
     return COMMAND_DONE;
+}
+
+// Returns a path of this executable. The chroot in which an image is built may lack /proc.
+static const char *own_program(void)
+{
+    return access("/proc/self/exe", F_OK) == 0 ? "/proc/self/exe" : (const char *)getauxval(AT_EXECFN);
 }
 
 // Chooses the path of the executable that the service runs. Root runs it at every boot, so the current path
@@ -155,7 +165,7 @@ static void find_program(struct service *service)
     static const char *const KEPT[] = {PACKAGED_PROGRAM, "/usr/sbin/katydid", "/usr/local/sbin/katydid"};
     char own[PATH_MAX] = "";
     const char *program = service->manager->program;
-    (void)!readlink("/proc/self/exe", own, sizeof own - 1);
+    (void)!realpath(own_program(), own);
     for (size_t i = 0; i < COUNT_OF(KEPT); i++)
         if (strcmp(own, KEPT[i]) == 0)
             program = KEPT[i];
@@ -264,7 +274,7 @@ static int chown_net(const struct service *service)
 static int put_program(const struct service *service)
 {
     CLEANUP(buffer_deinit) struct buffer own = {0};
-    int error = file_load("/proc/self/exe", SIZE_MAX - 1, &own);
+    int error = file_load(own_program(), SIZE_MAX - 1, &own);
     if (error)
         return print_failure("cannot read this executable: %s", strerror(-error));
     if (!is_installed(service->program, buffer_view(&own))) {
@@ -378,6 +388,9 @@ static int install(struct service *service)
     else if (service->runs)
         report(service, "the katydid service is running and starts at boot; its log: %s",
                service->manager->log);
+    else if (command_line_has(service->line, "join"))
+        report(service, "this system, and each copy of it, joins the fleet at its next boot or on `%s`",
+               service->manager->start);
     else if (has_node(service))
         report(service, "the katydid service starts at boot");
     else
@@ -513,6 +526,7 @@ static int remove_service(struct service *service)
         return print_failure("%s cannot be removed: %s", manager->file, strerror(errno));
     RETURN_IF_ERROR(run_shell(manager->reload, "the service manager cannot reload its configuration"));
     unlink(COMPLETION);
+    enrolment_erase(service->directory);
     (void)succeeds("grep -q '" MANAGER_MARK "' " HOOK " && rm " HOOK " && rmdir " HOOKS " /etc/needrestart");
     report(service, "the katydid service is stopped and removed; the program %s",
            manager->linger ? "and lingering remain" : "and the user katydid remain");
@@ -540,10 +554,24 @@ static int show(const struct command_line *line, const char *manager)
     return COMMAND_DONE;
 }
 
+static int prepare_enrolment(const struct service *service)
+{
+    const char *profile = command_line_find(service->line, "profile");
+    RETURN_IF_ERROR(agent_check_profile(profile));
+    RETURN_IF_ERROR(check_same_node(service));
+    RETURN_IF_ERROR(enrolment_save(service->line, service->directory));
+    return profile ? put_profile(service->manager->options, profile) : COMMAND_DONE;
+}
+
 int commands_service(const struct command_line *line)
 {
     const char *action = command_line_argument(line, 0), *manager = command_line_argument(line, 1);
     struct service service;
+    static const char *const OF_JOIN[] = {"join", "name", "at", "profile"};
+    const bool enrols = strcmp(action, "install") == 0 && command_line_has(line, "join");
+    for (size_t i = 0; i < COUNT_OF(OF_JOIN); i++)
+        if (!enrols && command_line_has(line, OF_JOIN[i]))
+            return print_usage("--%s works only in `service install --join FILE`", OF_JOIN[i]);
     if (strcmp(action, "show") == 0)
         return show(line, manager);
     bool installs = strcmp(action, "install") == 0;
@@ -552,6 +580,8 @@ int commands_service(const struct command_line *line)
                            "restart`, and stop it with the service manager",
                            action);
     RETURN_IF_ERROR(open_service(line, manager, installs, &service));
+    if (enrols)
+        RETURN_IF_ERROR(prepare_enrolment(&service));
     RETURN_IF_ERROR(installs ? install(&service) : remove_service(&service));
     if (service.is_quiet)
         document_print(json_pack("{s:s, s:b, s:b, s:s, s:s}", "manager", service.manager->name, "installed",
