@@ -15,6 +15,7 @@ import processes
 from web_receiver import Web
 
 PATH = "docs/recipes.md"
+OF_SERVICES = ("One image for all devices", "Use sudo only once", "No root at all")  # run by real.enrolment and tools/check-services
 BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + f":/usr/sbin:{fleet.ROOT}/build/unpacked/usr/sbin")
 
 
@@ -30,7 +31,7 @@ class Recipes(fleet_case.FleetCase):
         self.addCleanup(self.web.shutdown)
         self.fleet.environment |= {"FLEET_URL": api.url, "APP_URL": self.web.url, "NTFY_URL": f"{self.web.url}/topic",
                                    "REPOSITORY": self.fleet.path("repository"), "no_proxy": "*"}
-        self.remaining = re.findall(r"^## (.*)", guide.read(PATH), re.M)
+        self.remaining = [heading for heading in re.findall(r"^## (.*)", guide.read(PATH), re.M) if heading not in OF_SERVICES]
 
     def follow(self, heading):
         self.assertEqual(self.remaining.pop(0), heading)

@@ -204,6 +204,18 @@ class Tokens(Joining):
         self.assertEqual(len(members(self.one)), 2)
         self.assertIn("used by two", self.refusal(self.three, "-", "--name", "three", stdin=token))
 
+    def test_lost_reply_at_one_peer_and_a_join_at_another_take_one_use(self):
+        peer = self.fleet.join("peer", self.one)
+        token = self.token(self.one, "--uses", "2")
+        self.three.run("join", "-", "--name", "three", stdin=token)
+        place = self.listen(self.two.address, drop_reply(self.one.address))
+        self.refusal(self.two, "-", "--name", "lost", stdin=invite_token.redirect(token, place))
+        fleet.wait_until(lambda: len(members(peer)) == 4, 60, "the peer knows both admissions")
+        self.assertEqual(self.two.ask("join", "-", "--name", "two", "--at", peer.address, stdin=token)["node"], "two")
+        self.two.start()
+        fleet.wait_until(lambda: {row["name"] for row in members(self.one)} == {"one", "two", "three", "peer"}, 60, "one agrees")
+        self.assertNotIn("token", str(self.one.status()["problems"]))
+
     def test_an_expired_token_is_refused(self):
         invited = self.one.ask("invite", "--expires", "1s")
         self.assertEqual(invited["uses"], 1)

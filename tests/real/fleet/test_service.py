@@ -67,6 +67,20 @@ class Service(fleet_case.FleetCase):
         self.node.run("init", "--service", "--profile", "wan", status=None)
         self.assertEqual(self.shell('. /etc/default/katydid; echo "$TZDIR $KATYDID_OPTIONS"'), "/zones --profile wan")
 
+    def test_user_of_sudo_gets_the_keys_and_access(self):
+        program = shutil.copy(fleet.BINARY, self.fleet.folder)
+        del self.fleet.environment["KATYDID_KEYS"]
+        self.fleet.environment["SUDO_USER"] = "anna"
+        self.shell("mkdir -p /run/systemd/system; useradd -md /var/anna anna")
+        self.node.run("init", "--service", status=None)  # the service cannot be loaded
+        self.assertIn("katydid leave --erase", self.refusal("init", "--service"))
+        self.node.start()
+        self.shell(f"HOME=/var/anna setpriv --reuid anna {program} add hello --every 1h -- true")
+        self.node.run("set", "hello", "--every", "2h")
+        self.assertEqual(self.node.ask("show", "hello")["definition"]["by"], "anna")
+        self.assertEqual(self.shell("find /var/anna ! -user anna"), "")
+        self.assertIn("belongs to another user", self.shell(f"setpriv --reuid 65534 --regid anna --clear-groups {program} jobs 2>&1"))
+
     def test_install_creates_user_binary_and_unit_and_remove_deletes_unit(self):
         self.node.init()
         self.assertIn("created the system user katydid", self.node.run("service", "install", "systemd").stdout)

@@ -3,6 +3,7 @@ import glob
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -10,6 +11,7 @@ import time
 import unittest
 
 import fleet
+import guide
 import history
 import network
 import processes
@@ -19,11 +21,11 @@ import fleet_case
 class Machine:
     """A copy of an OS image booted by systemd-nspawn, with only the katydid binary added in /opt."""
 
-    def __init__(self, test, name):
+    def __init__(self, test, name, image=None, boots=True):
         self.node, self.system, self.boots = test.fleet.node(name), test.system, None
         self.root = self.node.directory
         self.cgroup = f"{cgroup_mount()}/katydid-booted-{os.getpid()}-{name}"
-        subprocess.run(["cp", "-ax", f"{os.environ['KATYDID_SYSTEMS']}/{self.system}", self.root], check=True)
+        subprocess.run(["cp", "-ax", image or f"{os.environ['KATYDID_SYSTEMS']}/{self.system}", self.root], check=True)
         os.makedirs(f"{self.root}/opt", exist_ok=True)
         shutil.copy(fleet.BINARY, f"{self.root}/opt/katydid")
         for library in re.findall(r"=> (/\S+)", subprocess.run(["ldd", fleet.BINARY], capture_output=True, text=True).stdout):
@@ -31,6 +33,8 @@ class Machine:
                 shutil.copy(library, self.root + library)
         with open(f"{self.root}/etc/hostname", "w", encoding="ascii") as file:
             file.write(name + "\n")
+        if not boots:
+            return
         os.mkdir(self.cgroup)
         test.addCleanup(self.remove)
         self.boot()
@@ -227,6 +231,66 @@ class Systemd(Debian, fleet_case.FleetCase):
         nas.type("katydid service install")
         nas.wait(is_new)
         nas.type(f"katydid leave --erase && test ! -e {self.directory}/bin")
+
+    def test_three_copies_of_an_image_become_three_workers(self):
+        nas = self.fleet.first_node("nas")
+        peer = self.fleet.join("peer", nas)
+        fleet.wait_until(lambda: nas.run("members").stdout.count("alive") == 2, 60, "both peers are online")
+        image = self.fleet.environment["IMAGE"] = Machine(self, "image", boots=False).root
+        shutil.copy(fleet.BINARY, f"{image}/usr/local/bin/katydid")
+        for line in guide.commands_of("docs/recipes.md", "One image for all devices"):
+            print(guide.run_line(line.replace("chroot", "env -u KATYDID_DIR unshare --net chroot"), nas, self.fleet.folder))
+        guide.run_line("echo v1 > model && katydid add app --every 5s --spread all --workers --where role=kiosk --user root --attach model "
+                       "--shell 'cp model /opt' && echo v2 > model && katydid set app --attach model", nas, self.fleet.folder)
+        fleet.wait_until(lambda: peer.ask("invite", "--list") and peer.run("export").stdout == nas.run("export").stdout, 60, "peer is current")
+        nas.stop()
+        peer.stop()
+        copies = [Machine(self, f"copy{i}", image) for i in range(3)]
+        processes.send(copies[0].init(), 9)
+        copies[0].boots.wait(60)
+        copies[0].boot()
+        for copy in copies:
+            copy.wait(f"katydid status 2>&1 | grep 'waiting to join.*refused' && {self.log} | grep 'waiting to join'")
+        copies[0].type("! katydid status 2>&1")
+        peer.start()
+        for copy in copies:
+            copy.wait("grep v2 /opt/model")
+            copy.type(f"test ! -e {self.directory}/runner/enrolment && stat -c %U {self.directory}/net | grep -x katydid && "
+                      f"{self.log} -o cat | grep joined")
+        print(peer.run("members").stdout)
+        self.assertEqual(len({row["name"] for row in peer.ask("members")["items"] if row["name"].startswith("kiosk-")}), 3)
+
+    def with_user(self, name):
+        """Returns a machine, and a function that types a line there as a user with sudo and a shared group."""
+        machine = Machine(self, name)
+        machine.type("install /opt/katydid /usr/local/bin && useradd -mg users anna && useradd -mg users bob && "
+                     "echo 'anna ALL=NOPASSWD: ALL' > /etc/sudoers.d/anna")
+        return machine, lambda line, stdin="": machine.type(f"su - anna -c {shlex.quote(line)}", stdin)
+
+    def test_sudo_is_needed_once_even_after_the_trial_of_the_readme(self):
+        (nas, anna), (_, on_pi) = self.with_user("nas"), self.with_user("pi")
+        anna("katydid init > /dev/null; katydid agent > log 2>&1 &")
+        nas.wait("su - anna -c 'katydid jobs'")
+        anna(documented_command("katydid leave --erase"))
+        for line in guide.commands_of("docs/recipes.md", "Use sudo only once"):
+            anna(line)
+        anna("katydid run hello --wait && sudo katydid set hello --every 1h && sudo katydid restart && katydid doctor")
+        self.assertIn('"by": "anna"', anna("katydid --json show hello | grep -o '.by.: .[a-z]*.'"))
+        self.assertEqual(nas.type("find ~anna ! -user anna; find ~root -name katydid"), "")
+        self.assertFalse(nas.holds("su - bob -c 'katydid jobs'"))
+        on_pi("sudo katydid join - --service && katydid members", anna("katydid invite"))
+
+    def test_user_service_starts_at_boot(self):
+        nas, anna = self.with_user("nas")
+        for line in guide.commands_of("docs/recipes.md", "No root at all"):
+            anna(line)
+        anna("katydid add up --boot --node nas --shell 'id -un > /tmp/up' > /dev/null && katydid service install && katydid doctor")
+        nas.type("rm -f /tmp/up")
+        nas.reboot()
+        nas.wait("grep anna /tmp/up")
+        anna("katydid service remove && ! katydid jobs")
+        nas.type("systemctl mask --now polkit")
+        self.assertIn("loginctl enable-linger bob", nas.type("su - bob -c 'katydid init --service' 2>&1; true"))
 
     def test_unit_is_valid_and_agent_has_a_cgroup(self):
         nas = Machine(self, "nas")

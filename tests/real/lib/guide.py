@@ -28,6 +28,11 @@ def blocks_of(path, heading=None):
     return [(language, body) for excluded, language, body in BLOCK.findall(text) if not excluded]
 
 
+def commands_of(path, heading):
+    """Returns the lines of the first block under a heading, for a test that provides the machine that they need."""
+    return BLOCK.search(read(path).split(f"## {heading}\n")[1])[3].splitlines()
+
+
 def follow(path, node, heading=None):
     """Runs the blocks on `node`, in the fleet's directory `scratch`. Returns the output of the commands."""
     folder = node.fleet.path("scratch")

@@ -1,8 +1,10 @@
 // test_join_verify.c - tests that a joining node accepts only records that can be verified from its invite
 // token.
 #include "node/cli/setup/join_verify.h"
+#include "proto/peer/message.h"
 #include "proto/record/record_batch_framing.h"
 #include "tests/unit/support/support_inviter.h"
+#include "tests/unit/support/support_records.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -298,12 +300,66 @@ static void parcel_truncated_inside_a_record_is_malformed(void **state)
     buffer_deinit(&parcel);
 }
 
+enum flaw {
+    NO_FLAW,
+    OTHER_ISSUER,
+    OTHER_SIGNER,
+    OTHER_TOKEN,
+    REVOCATION,
+    OTHER_PEER,
+    FOREIGN_KEYS,
+    FLAW_COUNT
+};
+
+static struct hash add_invite(const struct envelope_signer *signer, const struct invite *invite,
+                              struct buffer *out)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    invite_encode(invite, &body);
+    buffer_clear(out);
+    return envelope_sign(signer, ENVELOPE_INVITE, buffer_view(&body), out).hash;
+}
+
+static void only_the_issuer_of_a_token_gives_a_mandate(void **state)
+{
+    (void)state;
+    for (enum flaw flaw = NO_FLAW; flaw < FLAW_COUNT; flaw++) {
+        struct token token = inviter.token;
+        const struct envelope_signer issuer = support_signer(&token.fleet, 1),
+                                     peer = support_signer(&token.fleet, 2),
+                                     thief = support_signer(&token.fleet, 3);
+        const struct envelope_signer *shown = flaw == OTHER_ISSUER ? &thief : &issuer;
+        CLEANUP(buffer_deinit) struct buffer named = {0}, own = {0}, body = {0}, keys = {0}, mandate = {0};
+        struct invite invite = {.token_key = {{7}},
+                                .inviter = {{1}},
+                                .uses = 2,
+                                .expires_ms = SUPPORT_WALL_MS,
+                                .name_pattern = "*",
+                                .authority_number = 1};
+        token.invite = add_invite(&issuer, &invite, &named);
+        add_invite(shown, &invite, &named);
+        invite.inviter = node_id_of(flaw == OTHER_PEER ? &thief.key : &peer.key);
+        invite.token_key.b[1] = flaw == OTHER_TOKEN;
+        invite.uses = flaw == REVOCATION ? 0 : 2;
+        const struct hash id = add_invite(flaw == OTHER_SIGNER ? &thief : shown, &invite, &own);
+        support_body(ENVELOPE_KEYS, &body);
+        envelope_sign(flaw == FOREIGN_KEYS ? &thief : &peer, ENVELOPE_KEYS, buffer_view(&body), &keys);
+        const struct bytes items[] = {bytes_of(shown->key.b, PUBLIC_KEY_SIZE), buffer_view(&named),
+                                      buffer_view(&own), bytes_of(peer.key.b, PUBLIC_KEY_SIZE),
+                                      buffer_view(&keys)};
+        message_list_encode(items, COUNT_OF(items), &mandate);
+        assert_int_equal(join_verify_mandate(buffer_view(&mandate), &token), flaw == NO_FLAW);
+        assert_int_equal(hash_equal(&token.invite, &id), flaw == NO_FLAW);
+    }
+}
+
 int main(void)
 {
 #define JOIN_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         JOIN_TEST(valid_records_verify_in_any_order),
         JOIN_TEST(missing_record_is_detected),
+        JOIN_TEST(only_the_issuer_of_a_token_gives_a_mandate),
         JOIN_TEST(flipped_bit_is_detected),
         JOIN_TEST(another_fleet_or_an_older_log_is_refused),
         JOIN_TEST(a_log_of_another_root_is_refused),
