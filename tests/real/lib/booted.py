@@ -419,7 +419,7 @@ http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
         for other in pi1, pi2:
             self.invite("katydid invite |", nas, other)
         nas.wait("test $(katydid members | grep -c alive) = 3")
-        for beginning in "members", "add tidy", "set tidy", "label pi1", "export", "jobs", "why tidy", "status":
+        for beginning in "members", "add tidy", "set tidy", "label pi1", "export", "jobs  ", "why tidy", "status":
             nas.type(documented_command(f"katydid {beginning}"))
         for machine in machines:
             self.migrate_crontab(nas, machine)
