@@ -123,7 +123,7 @@ class Images(Peers):
         self.assertEqual(subprocess.run(["grep", "-rlF", self.token, node.directory, node.log], capture_output=True, check=False).stdout, b"")
 
     def test_copies_wait_for_a_peer_and_get_distinct_names(self):
-        self.a.add("app", "--every", "1s", "--spread", "all", "--workers", "--where", "role=kiosk", "--shell",
+        self.a.add("app", "--ensure", "--workers", "--where", "role=kiosk", "--shell",
                    f"touch {self.fleet.folder}/ran-$KATYDID_NODE")
         fleet.wait_until(lambda: self.b.run("show", "app", status=None).returncode == fleet.DONE, 60, "b has the job")
         self.a.stop()

@@ -240,7 +240,7 @@ class Systemd(Debian, fleet_case.FleetCase):
         shutil.copy(fleet.BINARY, f"{image}/usr/local/bin/katydid")
         for line in guide.commands_of("docs/recipes.md", "One image for all devices"):
             print(guide.run_line(line.replace("chroot", "env -u KATYDID_DIR unshare --net chroot"), nas, self.fleet.folder))
-        guide.run_line("echo v1 > model && katydid add app --every 5s --spread all --workers --where role=kiosk --user root --attach model "
+        guide.run_line("echo v1 > model && katydid add app --ensure --workers --where role=kiosk --user root --attach model "
                        "--shell 'cp model /opt' && echo v2 > model && katydid set app --attach model", nas, self.fleet.folder)
         fleet.wait_until(lambda: peer.ask("invite", "--list") and peer.run("export").stdout == nas.run("export").stdout, 60, "peer is current")
         nas.stop()
