@@ -229,6 +229,8 @@ static void describe_node(const struct change *change, struct change_text *out)
 static void describe_invite(const struct change *change, struct change_text *out)
 {
     DECODE(invite, change, invite);
+    out->submission =
+        bytes_load(invite.token_key.b, sizeof out->submission); // a token has an invite for each peer
     out->action = invite.uses ? "invite" : "invite revoke";
     snprintf(out->subject, sizeof out->subject, "%s", invite.name_pattern);
     if (invite.uses)

@@ -8,7 +8,7 @@ struct change_text {    // starts zeroed
     const char *action; // a stable word, as listed in docs/history.md
     char subject[NAME_JOB_SIZE];
     uint64_t version;     // of a job or secret, or 0
-    uint64_t submission;  // equal for the records of one `submit`, otherwise 0
+    uint64_t submission;  // equal for the records of one `submit` or `invite`, otherwise 0
     struct buffer detail; // one line for people
     char *diff;           // owned; lines that start with - or +, or NULL
     size_t diff_size;
