@@ -45,6 +45,7 @@ static bool read_definition(struct audit_entry *entry, struct arena *arena, stru
     struct definition job;
     if (definition_decode(entry->envelope.body, arena, &job))
         return false;
+    entry->authority_number = job.authority_number;
     if (!set_job(entry, job.namespace_name, job.name, job.stamp))
         entry->role = AUDIT_VERSION;
     else if (job.batch.count)
@@ -65,6 +66,7 @@ static bool read_secret(struct audit_entry *entry, struct arena *arena, struct b
     struct secret secret;
     if (secret_decode(entry->envelope.body, arena, &secret))
         return false;
+    entry->authority_number = secret.authority_number;
     entry->stamp = secret.stamp;
     secret.page = (struct secret_page){0};
     secret.ephemeral_key = (struct public_key){{1}};
@@ -80,6 +82,7 @@ static bool read_request(struct audit_entry *entry, struct arena *arena)
     struct run_request request;
     if (run_request_decode(entry->envelope.body, arena, &request))
         return false;
+    entry->authority_number = request.authority_number;
     if (set_job(entry, request.namespace_name, request.name,
                 request.stamp)) // the definition says the rest, and `exec` always ends with a cancellation
         return request.user[0] || (request.action == RUN_REQUEST_RUN
@@ -107,11 +110,13 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
     case ENVELOPE_PAUSE:
         if (pause_decode(body, &arena, &pause))
             return false;
+        entry->authority_number = pause.authority_number;
         set_job(entry, pause.namespace_name, pause.name, pause.stamp);
         return true;
     case ENVELOPE_DELETE:
         if (removal_decode(body, &arena, &removal))
             return false;
+        entry->authority_number = removal.authority_number;
         entry->stamp = removal.stamp;
         if (!removal.is_secret && !set_job(entry, removal.namespace_name, removal.name, removal.stamp))
             entry->role = AUDIT_REMOVAL;
@@ -119,6 +124,7 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
     case ENVELOPE_NODE:
         if (node_record_decode(body, &arena, &node))
             return false;
+        entry->authority_number = node.authority_number;
         snprintf(entry->subject, sizeof entry->subject, "%s", node.name);
         entry->stamp = stamp_of_wall_ms(node.at_ms);
         entry->role = node.is_expelled ? AUDIT_REMOVAL : AUDIT_VERSION;
@@ -126,6 +132,7 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
     case ENVELOPE_INVITE:
         if (invite_decode(body, &arena, &invite))
             return false;
+        entry->authority_number = invite.authority_number;
         entry->stamp = stamp_of_wall_ms(invite.made_ms);
         return true;
     default:
@@ -160,6 +167,13 @@ bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_
     memcpy(entry.key.b + sizeof entry.stamp, &hash, sizeof entry.key - sizeof entry.stamp);
     *ret = entry;
     return true;
+}
+
+bool audit_entry_verify(const struct audit_entry *entry, const struct authority_log *log)
+{
+    const struct public_key *key = authority_log_find_key(log, &entry->envelope.signer);
+    return key &&
+           (entry->class == AUDIT_REDACTED || !envelope_verify(&entry->envelope, &log->fleet, key, NULL));
 }
 
 bool audit_range_decode(struct bytes body, struct audit_range *ret)

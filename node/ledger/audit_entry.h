@@ -5,6 +5,7 @@
 #ifndef NODE_LEDGER_AUDIT_ENTRY_H
 #define NODE_LEDGER_AUDIT_ENTRY_H
 
+#include "crdt/authority_log.h"
 #include "proto/base/name_validation.h"
 #include "proto/record/signed_envelope.h"
 
@@ -16,7 +17,14 @@ struct audit_key { // names an entry, and sorts by time: stamp, big endian | has
 };
 
 // Each key has a share of the budget for each class, so that many runs push out no edit.
-enum audit_class { AUDIT_CHANGES, AUDIT_COMMANDS, AUDIT_RUNS, AUDIT_REDACTED, AUDIT_CLASS_COUNT };
+enum audit_class {
+    AUDIT_CHANGES,
+    AUDIT_COMMANDS,
+    AUDIT_RUNS,
+    AUDIT_REDACTED,
+    AUDIT_UNPROVEN, // only in the store: a redacted entry from another peer, which may have invented it
+    AUDIT_CLASS_COUNT
+};
 // A version stays for AUDIT_KEEP_MS after the next version or the removal of its subject.
 enum audit_role { AUDIT_NOTE, AUDIT_REMOVAL, AUDIT_VERSION };
 
@@ -24,6 +32,7 @@ struct audit_entry {
     struct envelope envelope;
     struct audit_key key;
     uint64_t stamp;
+    uint64_t authority_number;   // the last entry of the authority log that the signer knew
     char subject[NAME_JOB_SIZE]; // a job without a transient suffix, a node, or "" for the rest
     enum audit_class class;
     enum audit_role role;
@@ -32,6 +41,8 @@ struct audit_entry {
 // Returns false if the record does not belong in the log. Verifies no signature. The result points into
 // `record`, or into the empty buffer `scratch` if it had to be redacted.
 bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_entry *ret) WARN_UNUSED;
+// Returns true if the signer is known and, unless the entry is redacted, has signed it.
+bool audit_entry_verify(const struct audit_entry *entry, const struct authority_log *log) WARN_UNUSED;
 struct audit_key audit_key_at(uint64_t stamp); // the lowest with this stamp
 uint64_t audit_key_stamp(const struct audit_key *key);
 

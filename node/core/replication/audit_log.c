@@ -155,10 +155,7 @@ static void add_entry(struct self *self, struct bytes record)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct audit_entry entry;
-    const struct public_key *key = audit_entry_read(record, &scratch, &entry)
-                                       ? authority_log_find_key(&self->authority, &entry.envelope.signer)
-                                       : NULL;
-    if (key && (entry.class == AUDIT_REDACTED || !envelope_verify(&entry.envelope, &self->fleet, key, NULL)))
+    if (audit_entry_read(record, &scratch, &entry) && audit_entry_verify(&entry, &self->authority))
         outbox_write(&self->outbox,
                      &(struct effect_write){.kind = EFFECT_WRITE_AUDIT, .envelope = entry.envelope.raw});
     else

@@ -26,6 +26,8 @@ class History(fleet_case.FleetCase):
         self.assertEqual(list(listed), ["edit", "pause", "resume", "run", "node", "invite", "submit", "rm", "exec", "secret set",
                                         "secret rm"])
         self.assertEqual(listed["edit"]["diff"].split(), ["+", "note:", "weekly"])
+        self.assertEqual(listed["edit"]["detail"], "note: weekly")
+        self.assertIn("(unverified)", one.run("history", "exec").stdout)
         self.assertIn("wc -c", listed["exec"]["detail"])
         self.assertIn("role=nas", listed["node"]["detail"])
         self.assertEqual([action for action, change in listed.items() if not change["verified"]], ["exec", "secret set"])
@@ -39,6 +41,19 @@ class History(fleet_case.FleetCase):
         self.assertIn("may no longer", one.run("revert", "backup", status=fleet.FAILED).stderr)
         one.run("revert", "backup", listed["edit"]["record"])
         self.assertIn("weekly", one.run("export").stdout)
+
+    def test_a_command_has_one_row_at_its_own_time(self):
+        one = self.fleet.first_node()
+        self.fleet.join("two", one)
+        one.operator("ann")
+        one.run("invite")
+        one.run("exec", "--node", "one", "--node", "two", *fleet.USER, "--", "true")
+        one.run("default-user", "nobody")
+        one.run("invite", "--revoke")
+        listed = changes(one, "--since", "1h")[:5]
+        self.assertEqual([change["action"] for change in listed], ["invite revoke", "setting", "exec", "invite", "key grant"])
+        self.assertRegex(listed[2]["detail"], "^on one two .*true$")
+        self.assertTrue(listed[4]["at"])
 
     def test_revert_restores_versions_and_files(self):
         one = self.fleet.first_node()

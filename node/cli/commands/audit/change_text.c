@@ -9,10 +9,14 @@
 #include "node/cli/jobfile/diff.h"
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/jobfile/zone_file.h"
+#include "node/cli/notify/channel_definition.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/local_time.h"
 #include "node/os/clock.h"
+#include "node/runner/exec/spawn.h"
+#include "proto/base/text.h"
 #include "proto/record/secret_record.h"
+#include "proto/record/transient_job.h"
 
 // The records in this file have been decoded before, by audit_entry_read().
 #define DECODE(kind, change, name)                                                                           \
@@ -62,7 +66,8 @@ static void say_nodes(struct change_text *out, struct session *session, const st
 
 static void say_command(struct change_text *out, const struct definition *job)
 {
-    const bool is_copy = job->argument_count > 2 && strcmp(job->argv[1], DESTINATION_ARGUMENT) == 0;
+    const bool is_copy = job->argument_count > 3 && strcmp(job->argv[0], SPAWN_OWN_PROGRAM) == 0 &&
+                         strcmp(job->argv[1], DESTINATION_ARGUMENT) == 0;
     if (job->batch.count)
         SAY(out, "%s", print_count(job->batch.total_count, "task").text);
     if (job->node[0])
@@ -71,13 +76,18 @@ static void say_command(struct change_text *out, const struct definition *job)
     say_words(out, "on ", job->selectors, job->selector_count);
     say_words(out, "not on ", job->not_nodes, job->not_node_count);
     say_words(out, "sending ", job->files.sources, job->files.source_count);
-    say_words(out, "collecting ", job->files.collect, job->files.collect_count);
+    say_words(out, "collecting ", job->files.collect, is_copy ? 0 : job->files.collect_count);
     SAY(out, "as %s:", job->user);
     if (job->shell || job->script)
         SAY(out, "%s", job->shell ? job->shell : "(a script)");
-    // A signer can name any program, so the words are shown even for the built-in steps.
-    say_words(out, "", job->argv, job->argument_count);
-    if (job->standard_input)
+    if (is_copy)
+        say_words(out, strcmp(job->argv[2], "put") == 0 ? "to " : "from ", job->argv + 3,
+                  job->argument_count - 3);
+    else
+        say_words(out, "", job->argv, job->argument_count);
+    if (channel_is(job))
+        SAY(out, "to %.*s", (int)strcspn(job->standard_input, "\n"), job->standard_input);
+    else if (job->standard_input)
         SAY(out, "< (input)");
     out->action = job->is_upgrade ? "upgrade" : job->batch.count ? "submit" : is_copy ? "cp" : "exec";
 }
@@ -109,10 +119,11 @@ static void say_diff(struct change_text *out)
 {
     enum { LINE_COUNT = 3 };
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
-    const bool adds = out->diff[0] == '+' || strstr(out->diff, "\n+");
+    const bool adds = text_starts_with(out->diff, "  +") || strstr(out->diff, "\n  +");
     size_t count = 0;
     for (const char *rest = out->diff; *rest;) {
         const char *line = arena_text_next_line(&arena, &rest);
+        line += strspn(line, " ");
         if ((!adds || line[0] == '+') && ++count <= LINE_COUNT)
             buffer_add_format(&out->detail, "%s%s",
                               count > 1 ? "; "
@@ -188,6 +199,18 @@ static void describe_request(struct session *session, const struct change *chang
     say_tasks(out, &request.tasks);
 }
 
+bool change_text_continues(const struct change *change, const struct change *older)
+{
+    const struct envelope *first = &older->entry.envelope, *second = &change->entry.envelope;
+    if (first->kind != ENVELOPE_DEFINITION || second->kind != ENVELOPE_RUN_REQUEST ||
+        !node_id_equal(&first->signer, &second->signer) ||
+        strcmp(change->entry.subject, older->entry.subject) != 0)
+        return false;
+    DECODE(run_request, change, request);
+    DECODE(definition, older, job);
+    return transient_has_prefix(job.name, TRANSIENT_EXEC_LISTED) && strcmp(job.name, request.name) == 0;
+}
+
 static void set_subject(struct change_text *out, const char *namespace_name, const char *name)
 {
     char full[NAME_JOB_SIZE];
@@ -219,18 +242,17 @@ static void describe_node(const struct change *change, struct change_text *out)
 {
     DECODE(node_record, change, node);
     out->action = node.is_expelled ? "expel" : "node";
-    SAY(out, "%s %s", node.is_worker ? "worker" : "peer", node.labels.count ? "with" : "without labels");
-    say_labels(out, "", &node.labels);
     const uint64_t request = node.serial >> NODE_RECORD_DRAIN_SHIFT;
     if (!node.is_expelled && node.serial == request << NODE_RECORD_DRAIN_SHIFT)
         out->action = request % 2 ? "drain" : "drain undo";
+    SAY(out, "%s", node.is_worker ? "worker" : "peer");
+    say_labels(out, "with ", &node.labels);
 }
 
 static void describe_invite(const struct change *change, struct change_text *out)
 {
     DECODE(invite, change, invite);
-    out->submission =
-        bytes_load(invite.token_key.b, sizeof out->submission); // a token has an invite for each peer
+    out->submission = (uint64_t)invite.made_ms; // a command signs one record for each token and peer
     out->action = invite.uses ? "invite" : "invite revoke";
     snprintf(out->subject, sizeof out->subject, "%s", invite.name_pattern);
     if (invite.uses)

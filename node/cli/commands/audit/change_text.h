@@ -18,6 +18,9 @@ void change_text_deinit(struct change_text *text);
 // May ask the agent for the previous version. Returns a command_status.
 int change_text_of(struct change_list *list, const struct change *change,
                    struct change_text *out) WARN_UNUSED;
+// Returns true if `change` only names the nodes for the command that `older` defines. Both then go into one
+// text.
+bool change_text_continues(const struct change *change, const struct change *older);
 void change_text_of_authority(struct session *session, const struct authority_entry *entry,
                               struct change_text *out);
 

@@ -59,11 +59,12 @@ static void add_row(struct listing *listing, const struct change *change, struct
                   text->subject, "version", text->version ? document_number(text->version) : json_null(),
                   "record", is_signed ? document_hex(&change->id, HASH_SIZE) : json_null(), "verified",
                   is_signed, "detail", detail, "diff", document_text_or_null(text->diff)));
-    const struct print_text version = text->version ? print_format("%llu", (unsigned long long)text->version)
-                                                    : print_format("-"),
+    const struct print_text version = print_format("%llu", (unsigned long long)text->version),
                             when = time_of(at_ms);
-    const char *const cells[] = {when.text,     name,         text->action,
-                                 text->subject, version.text, json_string_value(detail)};
+    AUTO_FREE char *subject =
+        text->version ? print_new("%s v%s", text->subject, version.text) : base_copy_text(text->subject);
+    AUTO_FREE char *words = print_new("%s%s", is_signed ? "" : "(unverified) ", json_string_value(detail));
+    const char *const cells[] = {when.text, name, text->action, subject, words};
     for (size_t i = 0; i < COUNT_OF(cells); i++)
         grid_add(&listing->grid, cells[i]);
     if (!listing->prints_diffs)
@@ -73,13 +74,13 @@ static void add_row(struct listing *listing, const struct change *change, struct
         "%s  %s  %s %s  %s", when.text, name, text->action, text->subject,
         is_version
             ? print_format("version %.20s, record %.8s", version.text, print_hex(&change->id, 4).text).text
-            : json_string_value(detail));
+            : words);
     printf("%s\n", text->diff ? text->diff : "");
 }
 
-// Lists the entries of the authority log from `since_ms` on. One without a time comes as early as its order
-// allows.
-static void list_authority(struct listing *listing, int64_t since_ms)
+// Lists the entries of the authority log that are newer than `next`, which may be NULL. One without a time
+// counts as newer if the signer of `next` did not know it yet.
+static void list_authority(struct listing *listing, const struct change *next)
 {
     struct session *session = listing->list.session;
     for (; listing->authority_count && !listing->has_more; listing->authority_count--) {
@@ -88,10 +89,10 @@ static void list_authority(struct listing *listing, int64_t since_ms)
         struct change change = {.id = item->id,
                                 .entry.stamp = MAX_OF(stamp_of_wall_ms(item->entry.operator_.granted_ms),
                                                       item->entry.revoke.stamp)};
-        const struct authority_log_entry *dated = item;
-        while (dated->previous && !dated->entry.operator_.granted_ms && !dated->entry.revoke.stamp)
-            dated = dated->previous;
-        if (MAX_OF(dated->entry.operator_.granted_ms, stamp_wall_ms(dated->entry.revoke.stamp)) < since_ms)
+        const uint64_t stamp = change.entry.stamp;
+        if (next && (stamp ? stamp < next->entry.stamp : item->entry.number <= next->entry.authority_number))
+            return;
+        if (stamp && stamp_wall_ms(stamp) < listing->since_ms)
             return;
         if (item->entry.revoke.more || envelope_parse(buffer_view(&item->envelope), &change.entry.envelope) ||
             !is_wanted(listing, &change.entry.envelope.signer))
@@ -108,13 +109,20 @@ static int list_changes(struct listing *listing)
         const struct change *change;
         RETURN_IF_ERROR(change_list_get(&listing->list, i, &change));
         const int64_t at_ms = change ? stamp_wall_ms(change->entry.stamp) : 0;
-        list_authority(listing, MAX_OF(at_ms, listing->since_ms));
+        list_authority(listing, change);
         if (!change || at_ms < listing->since_ms)
             break;
         if (!is_wanted(listing, &change->entry.envelope.signer))
             continue;
         RETURN_IF_ERROR(change_text_of(&listing->list, change, &text));
-        // The records of a batch share a row, unless they differ.
+        const struct change *next;
+        RETURN_IF_ERROR(change_list_get(&listing->list, i + 1, &next));
+        if (next && change_text_continues(change, next)) {
+            change = next;
+            i++;
+            RETURN_IF_ERROR(change_text_of(&listing->list, change, &text));
+        }
+        // The records of one command share a row, unless they differ.
         const uint64_t submission =
             text.submission ^ short_hash(change->entry.envelope.signer.b, buffer_view(&text.detail));
         if (!text.submission || submission != listing->submission)
@@ -126,8 +134,9 @@ static int list_changes(struct listing *listing)
 
 static json_t *report_gaps(const struct listing *listing)
 {
-    static const char *const CLASSES[AUDIT_CLASS_COUNT] = {"changes", "commands", "runs and batches",
-                                                           "secrets and commands with input"};
+    static const char *const CLASSES[AUDIT_CLASS_COUNT] = {
+        "changes", "commands", "runs and batches", "secrets and commands with input",
+        "secrets and commands with input that other peers report"};
     json_t *gaps = json_array();
     for (struct reader list = reader_of(buffer_view(&listing->list.gaps)); list.rest.size;) {
         struct audit_gap gap;
@@ -140,15 +149,15 @@ static json_t *report_gaps(const struct listing *listing)
         json_array_append_new(
             gaps, json_pack("{s:s, s:s, s:o}", "by", name, "what", what, "until", document_time(until_ms)));
         print_notice(
-            "this node had no space to keep the %s of %s up to %s; a peer with a larger disk may have them",
-            what, name, time_of(until_ms).text);
+            "this node had no space to keep %s's %s up to %s; a peer with a larger disk may have them", name,
+            what, time_of(until_ms).text);
     }
     return gaps;
 }
 
 int commands_history(const struct command_line *line)
 {
-    static const char *const HEADINGS[] = {"WHEN", "WHO", "ACTION", "~OF", ">VERSION", "DETAIL"};
+    static const char *const HEADINGS[] = {"WHEN", "WHO", "ACTION", "~OF", "DETAIL"};
     const struct typed_time_context context = {zone_file_local().zone, clock_wall_ms(), TYPED_TIME_PAST};
     const bool is_json = command_line_has(line, "json");
     char job[NAME_JOB_SIZE] = "";

@@ -104,6 +104,7 @@ static void make_authority(struct setup *setup)
         .previous = setup->fleet.hash,
         .change = AUTHORITY_OPERATOR,
         .operator_ = {.key = setup->operator_.public_key,
+                      .granted_ms = clock_wall_ms(),
                       .scope = {.namespaces = ALL,
                                 .namespace_count = 1,
                                 .actions = ALL,

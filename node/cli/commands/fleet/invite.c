@@ -306,6 +306,7 @@ static int invite(const struct command_line *line, struct inviting *inviting)
 struct listing {
     struct session session;
     bool revokes;
+    int64_t now_ms;
     bool is_unrestricted; // the revoking key has no restrictions
     size_t foreign_count; // open tokens of other keys, which a restricted key cannot revoke
     struct grid grid;
@@ -350,6 +351,7 @@ static void revoke_invite(struct listing *listing, struct invite *invite)
 {
     CLEANUP(buffer_deinit) struct buffer kept = {0};
     invite->uses = 0;
+    invite->made_ms = listing->now_ms;
     invite->expels = (struct bytes){0};
     invite->is_final =
         listing->is_unrestricted && nodes_list_kept(&listing->session.directory, NULL, invite, &kept);
@@ -454,8 +456,10 @@ static void print_invites(const struct command_line *line, struct listing *listi
 static int list_or_revoke(const struct command_line *line)
 {
     static const char *const HEADINGS[] = {"BY", "USES LEFT", "LABELS", "EXPIRES"};
-    struct listing listing = {
-        .revokes = command_line_has(line, "revoke"), .documents = json_array(), .zone = zone_file_local()};
+    struct listing listing = {.revokes = command_line_has(line, "revoke"),
+                              .now_ms = clock_wall_ms(),
+                              .documents = json_array(),
+                              .zone = zone_file_local()};
     grid_init(&listing.grid, HEADINGS, COUNT_OF(HEADINGS));
     int status = fetch_invites(line, &listing);
     if (status == COMMAND_DONE)

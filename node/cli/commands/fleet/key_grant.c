@@ -296,7 +296,7 @@ static int read_scope(const struct command_line *line, struct granting *granting
         granting->entry.operator_.not_after_ms = granting->before->not_after_ms;
         granting->entry.operator_.granted_ms = granting->before->granted_ms;
     }
-    if (command_line_has(line, "expires"))
+    if (command_line_has(line, "expires") || !granting->entry.operator_.not_after_ms)
         granting->entry.operator_.granted_ms = clock_wall_ms();
     struct words namespaces = {scope->namespaces, scope->namespace_count},
                  actions = {scope->actions, scope->action_count}, users = {scope->users, scope->user_count};
