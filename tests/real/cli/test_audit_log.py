@@ -76,6 +76,22 @@ class History(fleet_case.FleetCase):
         one.run("revert", "backup")
         self.assertIn("second", one.run("run", "backup", "--wait").stdout + one.run("logs", "backup").stdout)
 
+    def test_revert_after_rm_passes_over_the_loser_of_a_conflict(self):
+        one = self.fleet.first_node()
+        one.add("job", "--daily", "03:00", "--", "true")
+        two = self.fleet.join("two", one)
+        fleet.wait_until(lambda: two.ask("jobs"), 60, "two has the job")
+        two.stop()
+        one.run("set", "job", "--note", "first")
+        one.run("set", "job", "--note", "winner")
+        one.stop()
+        two.start()
+        two.run("set", "job", "--note", "loser")
+        one.start()
+        fleet.wait_until(lambda: "winner" in two.run("export").stdout, 60, "the edits have merged")
+        two.run("rm", "job")
+        self.assertIn("winner", two.run("revert", "job", "--print").stdout)
+
     def test_a_new_peer_inherits_it_and_a_worker_loses_it(self):
         one = self.fleet.first_node()
         one.add("old", "--daily", "03:00", "--", "true")

@@ -29,6 +29,17 @@ static bool is_meant(const struct job_view *present, const struct change *change
     return !present->row || hash_equal(&change->id.hash, &now->edited_from);
 }
 
+// Returns true if `change` prevailed over the later `other`, as after edits on both sides of a partition.
+static bool outranks(const struct change *change, const struct change *other)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    struct definition a, b;
+    if (definition_decode(change->entry.envelope.body, &arena, &a) ||
+        definition_decode(other->entry.envelope.body, &arena, &b))
+        return false;
+    return a.incarnation == b.incarnation && a.version > b.version;
+}
+
 // Prints the version as a job file. If its signer may no longer define it, the user must have named its
 // record, which shows that they have seen it.
 static int print_version(const struct session *session, const struct change *change, bool is_named,
@@ -65,6 +76,8 @@ int commands_revert(const struct command_line *line)
     char job[NAME_JOB_SIZE];
     CLEANUP(change_list_deinit) struct change_list list = {&session, .subject = job};
     const char *wanted = command_line_argument(line, 1);
+    if (wanted && wanted[0] == 'v') // as `history` prints it
+        wanted++;
     const struct change *change;
     RETURN_IF_ERROR(job_view_name(line->arguments[0], job));
     RETURN_IF_ERROR(session_open(line, &session));
@@ -72,8 +85,9 @@ int commands_revert(const struct command_line *line)
     // Later requests free the view's memory, so the job is fetched after the list.
     RETURN_IF_ERROR(change_list_get(&list, SIZE_MAX, &change));
     RETURN_IF_ERROR(session_find_job(&session, job));
-    for (size_t i = 0; !change && i < list.count; i++)
-        if (strcmp(list.items[i]->entry.subject, job) == 0 && is_meant(&session.view, list.items[i], wanted))
+    for (size_t i = 0; i < list.count; i++)
+        if (strcmp(list.items[i]->entry.subject, job) == 0 &&
+            is_meant(&session.view, list.items[i], wanted) && (!change || outranks(list.items[i], change)))
             change = list.items[i];
     if (!change)
         return print_status(COMMAND_NOT_FOUND, "%s has no %s%s; `katydid history %s` lists its versions",
