@@ -99,6 +99,7 @@ struct event_store_space {
     bool may_lack_jobs;      // that repair may also have lost jobs or changes to them
     char lost_jobs[160];     // the names that are known, as text for people
     bool is_unprotected;     // checksums or the mirror are missing for lack of space
+    bool has_audit_gaps;     // the audit log has dropped entries for lack of space
 };
 
 // The most history that this node keeps of any job, whatever the job asks for. 0 means no limit.

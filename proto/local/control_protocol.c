@@ -133,6 +133,7 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ANY(60, struct control_status, storage_repaired_ms),
     CODEC_ANY(61, struct control_status, storage_lost_ms),
     CODEC_ANY(62, struct control_status, is_storage_unprotected),
+    CODEC_ANY(87, struct control_status, has_audit_gaps),
 };
 
 static const struct codec_field MEMBER_FIELDS[] = {

@@ -243,8 +243,8 @@ struct control_status {
     enum member_storage storage;
     uint64_t storage_max_bytes;                   // size limit of the database
     int64_t history_dropped_ms;                   // when history was last deleted for lack of space, or 0
-    int64_t storage_repaired_ms, storage_lost_ms; // these three are as in struct event_store_space
-    bool is_storage_unprotected;
+    int64_t storage_repaired_ms, storage_lost_ms; // these four are as in struct event_store_space
+    bool is_storage_unprotected, has_audit_gaps;
     uint64_t keep_ms;   // `agent --keep-for`, or 0
     uint32_t keep_runs; // `agent --keep-runs`, or 0
     uint64_t generation;

@@ -147,6 +147,7 @@ void api_status_done(struct api *api, struct answer *answer)
         .storage = (enum member_storage)api->self->storage,
         .storage_max_bytes = api->self->store_space.size_max_bytes,
         .history_dropped_ms = api->self->store_space.dropped_ms,
+        .has_audit_gaps = api->self->store_space.has_audit_gaps,
         .storage_repaired_ms = api->self->store_space.repaired_ms,
         .storage_lost_ms = api->self->store_space.lost_ms,
         .is_storage_unprotected = api->self->store_space.is_unprotected,

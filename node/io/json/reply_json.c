@@ -82,6 +82,7 @@ static void describe_status(struct object out, const void *item)
     object_enum(out, "storage", OBJECT_WORDS(STORAGE_STATES), status->storage);
     object_count(out, "storage_max_bytes", status->storage_max_bytes);
     object_time(out, "history_dropped", status->history_dropped_ms);
+    object_bool(out, "changes_dropped", status->has_audit_gaps);
     object_time(out, "storage_repaired", status->storage_repaired_ms);
     object_time(out, "storage_lost", status->storage_lost_ms);
     object_bool(out, "storage_unprotected", status->is_storage_unprotected);

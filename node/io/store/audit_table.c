@@ -20,6 +20,7 @@ static int evict(struct database *database)
         outcome = database_number(database, oldest, SQL_VALUES(SQL_NUMBER(database->audit_bytes)), &row);
         if (!row)
             break;
+        database->audit_dropped_count++;
         outcome = database_run(database, note, SQL_VALUES(SQL_NUMBER(row)));
         outcome =
             outcome ? outcome
@@ -28,19 +29,23 @@ static int evict(struct database *database)
     return outcome;
 }
 
-static int add(struct database *database, struct bytes record)
+// A copy from another log has no time of arrival, or peers would keep handing each other expired entries.
+static int add(struct database *database, struct bytes record, bool is_copy)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct audit_entry entry;
     if (!audit_entry_read(record, &scratch, &entry))
         return 0;
+    if (is_copy && entry.class == AUDIT_REDACTED)
+        entry.class = AUDIT_UNPROVEN;
     const struct audit_gap share = {.signer = entry.envelope.signer, .class = (uint8_t)entry.class};
     const int outcome = database_run(
         database,
-        "INSERT OR IGNORE INTO audit SELECT NULL, ?1, ?2, ?3, ?4, ?5 FROM meta WHERE key = '" AUDIT_META "'",
+        "INSERT OR IGNORE INTO audit SELECT NULL, ?1, ?2, ?3, ?4, ?5, ?6 FROM meta WHERE key = '" AUDIT_META
+        "'",
         SQL_VALUES(SQL_ID(entry.key), SQL_TEXT(entry.subject),
                    SQL_BYTES(bytes_of(&share, offsetof(struct audit_gap, last))), SQL_NUMBER(entry.role),
-                   SQL_BYTES(entry.envelope.raw)));
+                   SQL_NUMBER(is_copy ? 0 : database->wall_ms), SQL_BYTES(entry.envelope.raw)));
     return outcome || !sqlite3_changes(database->connection) ? outcome : evict(database);
 }
 
@@ -53,7 +58,7 @@ static int add_stored(struct database *database, const char *sql, const struct s
     while (!outcome && size_bytes <= (database->audit_bytes - 1) / 16 &&
            database_next(database, rows, &outcome)) {
         size_bytes += database_column_bytes(rows, 0).size;
-        outcome = add(database, database_column_bytes(rows, 0));
+        outcome = add(database, database_column_bytes(rows, 0), false);
     }
     sqlite3_reset(rows);
     return outcome;
@@ -66,13 +71,15 @@ static int begin(struct database *database)
     return outcome ? outcome : add_stored(database, "SELECT envelope FROM record ORDER BY row DESC", NULL);
 }
 
+// An entry must be old by its arrival too, because its signer chooses the stamp.
 static int expire(struct database *database, int64_t before_ms)
 {
-    static const char sql[] = "DELETE FROM audit WHERE row IN (SELECT row FROM audit a WHERE key < ?1 AND "
-                              "(role < 2 OR EXISTS (SELECT 1 FROM audit WHERE subject = a.subject AND key > "
-                              "a.key AND key < ?1 AND role > 0)) ORDER BY key LIMIT 1000)";
+    static const char sql[] =
+        "DELETE FROM audit WHERE row IN (SELECT row FROM audit a WHERE key < ?1 AND arrived < ?2 AND (role < "
+        "2 OR EXISTS (SELECT 1 FROM audit WHERE subject = a.subject AND key > a.key AND key < ?1 AND arrived "
+        "< ?2 AND role > 0)) ORDER BY key LIMIT 1000)";
     const struct audit_key key = audit_key_at(stamp_of_wall_ms(before_ms));
-    const int outcome = database_run(database, sql, SQL_VALUES(SQL_ID(key)));
+    const int outcome = database_run(database, sql, SQL_VALUES(SQL_ID(key), SQL_NUMBER(before_ms)));
     return outcome ? outcome
                    : database_run(database, "DELETE FROM audit_gap WHERE key < ?1", SQL_VALUES(SQL_ID(key)));
 }
@@ -82,7 +89,7 @@ int audit_table_on_write(struct database *database, const struct effect_write *w
     switch (write->kind) {
     case EFFECT_WRITE_RECORD:
     case EFFECT_WRITE_AUDIT:
-        return add(database, write->envelope);
+        return add(database, write->envelope, write->kind == EFFECT_WRITE_AUDIT);
     case EFFECT_WRITE_RECORD_DROP:
         return add_stored(database, "SELECT envelope FROM record WHERE id = ?1 AND stamp IN (0, ?2)",
                           SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp)));

@@ -121,6 +121,7 @@ static int perform_all(struct commit *commit, const struct request_list *writes)
     if (!request) // refusals must not wait for space to commit earlier batches
         return 0;
     int outcome = transaction_begin(&commit->transaction);
+    commit->database->wall_ms = clock_wall_ms();
     for (; request && !outcome; request = request->next)
         if (!request->is_refused)
             outcome = request->write.kind == EFFECT_WRITE_RETAIN ? plan_retention(commit, &request->write)
@@ -135,6 +136,9 @@ static void count_writes(struct commit *commit, struct request_list *writes)
         commit->unswept_bytes += request->size_bytes;
         discount(commit, request);
     }
+    if (commit->database->audit_dropped_count && !commit->space.has_audit_gaps)
+        commit->unswept = COMMIT_SWEEP_COUNT; // a sweep reports the gap
+    commit->database->audit_dropped_count = 0;
 }
 
 // Reports the committed writes to the core with EVENT_STORED. The events are emitted in the order of the
@@ -200,8 +204,10 @@ static int report_space(struct commit *commit, uint64_t size_max_bytes)
                                       .needed_bytes =
                                           reserve_file_needed_bytes(commit->budget.store_reserve_bytes)};
     int outcome;
-    sqlite3_stmt *statement = database_prepare(
-        commit->database, "SELECT dropped, dropped_at, repaired_at, lost_at, lost_jobs FROM state", NULL);
+    sqlite3_stmt *statement = database_prepare(commit->database,
+                                               "SELECT dropped, dropped_at, repaired_at, lost_at, lost_jobs, "
+                                               "EXISTS (SELECT 1 FROM audit_gap) FROM state",
+                                               NULL);
     while (database_next(commit->database, statement, &outcome)) {
         space.dropped_count = (uint64_t)sqlite3_column_int64(statement, 0);
         space.dropped_ms = sqlite3_column_int64(statement, 1);
@@ -209,12 +215,14 @@ static int report_space(struct commit *commit, uint64_t size_max_bytes)
         space.lost_ms = sqlite3_column_int64(statement, 3);
         const char *jobs = (const char *)sqlite3_column_text(statement, 4);
         space.may_lack_jobs = jobs != NULL;
+        space.has_audit_gaps = sqlite3_column_int(statement, 5);
         if (jobs &&
             snprintf(space.lost_jobs, sizeof space.lost_jobs, "%s", jobs) >= (int)sizeof space.lost_jobs)
             memcpy(space.lost_jobs + sizeof space.lost_jobs - sizeof "...", "...", sizeof "...");
     }
     space.is_unprotected = commit->mirror.is_stale || !database_has_checksums(commit->database);
     if (space.is_unprotected != commit->space.is_unprotected ||
+        space.has_audit_gaps != commit->space.has_audit_gaps ||
         space.size_max_bytes != commit->space.size_max_bytes ||
         space.dropped_count != commit->space.dropped_count)
         reply_queue_add(commit->replies, &(struct event){.kind = EVENT_STORE_SPACE, .is.store_space = space});

@@ -168,7 +168,7 @@ static const char *const STEPS[] = {
      " DELETE FROM content_share WHERE account IN (old.account, new.account) AND held = 0; END;"),
     // The audit log (audit_table.h). An entry costs about 200 bytes more than its record.
     ("CREATE TABLE audit (row INTEGER PRIMARY KEY, key BLOB UNIQUE, subject TEXT, share BLOB, role INTEGER, "
-     "envelope BLOB);"
+     "arrived INTEGER, envelope BLOB);"
      "CREATE INDEX audit_subject ON audit (subject, key);"
      "CREATE INDEX audit_oldest ON audit (share, key);"
      "CREATE TABLE audit_share (share BLOB PRIMARY KEY, size INTEGER) WITHOUT ROWID;"

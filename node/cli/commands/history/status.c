@@ -101,6 +101,12 @@ static void print_drained(const struct control_status *status)
 static void print_dropped(const struct control_status *status)
 {
     const int64_t week_ms = INT64_C(7) * 24 * 3600 * 1000;
+    if (status->has_audit_gaps) {
+        putchar('\n');
+        wrap_line(
+            "", "This node had no space to keep a year of changes; `katydid history` says whose are missing.",
+            0);
+    }
     if (!status->history_dropped_ms || status->history_dropped_ms < status->wall_ms - week_ms)
         return;
     putchar('\n');

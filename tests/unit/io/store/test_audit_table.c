@@ -15,6 +15,7 @@
 #include "proto/record/secret_record.h"
 
 static struct database database;
+static enum effect_write_kind write_kind; // of store()
 
 static void perform(struct effect_write write)
 {
@@ -24,6 +25,7 @@ static void perform(struct effect_write write)
 static int set_up(void **state)
 {
     (void)state;
+    write_kind = EFFECT_WRITE_RECORD;
     assert_int_equal(database_open(&database, ":memory:", &(struct store_options){0}), 0);
     perform((struct effect_write){.kind = EFFECT_WRITE_META, .key = AUDIT_META, .value = bytes_of_text("1")});
     return 0;
@@ -50,7 +52,7 @@ static void store(uint8_t signer, enum envelope_kind kind, struct buffer *body)
         &(struct envelope){
             .kind = (uint8_t)kind, .version = 1, .signer = {{signer}}, .body = buffer_view(body)},
         &record);
-    perform((struct effect_write){.kind = EFFECT_WRITE_RECORD, .envelope = buffer_view(&record)});
+    perform((struct effect_write){.kind = write_kind, .envelope = buffer_view(&record)});
     buffer_deinit(body);
 }
 
@@ -125,9 +127,48 @@ static void the_pages_of_a_secret_leave_one_entry_without_the_value(void **state
     assert_int_equal(number_of("SELECT instr(envelope, CAST('sealed' AS BLOB)) FROM audit"), 0);
 }
 
+static void a_backdated_entry_ages_from_its_arrival(void **state)
+{
+    (void)state;
+    label_node(10);
+    database.wall_ms = 1000;
+    label_node(20);
+    pause_job(1, "job", 10);
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE, .before_ms = 500});
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 3);
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE, .before_ms = 2000});
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 1);
+}
+
+static void invented_entries_displace_no_witnessed_one(void **state)
+{
+    (void)state;
+    static const char SEALED[SECRET_PADDING_SIZE + SECRET_TAG_SIZE];
+    database.audit_bytes = 10000;
+    for (uint64_t stamp = 1; stamp < 100; stamp++) {
+        struct buffer body = {0};
+        secret_encode(&(struct secret){.namespace_name = "main",
+                                       .name = "token",
+                                       .incarnation = 1,
+                                       .version = 1,
+                                       .stamp = stamp,
+                                       .ephemeral_key = {{2}},
+                                       .recipients = &(struct secret_recipient){.id = {{1}}},
+                                       .recipient_count = 1,
+                                       .ciphertext = bytes_of(SEALED, sizeof SEALED)},
+                      &body);
+        store(1, ENVELOPE_SECRET, &body);
+        write_kind = EFFECT_WRITE_AUDIT;
+    }
+    assert_int_equal(number_of("SELECT count(*) FROM audit_gap"), 1);
+    assert_int_equal(number_of("SELECT min(row) FROM audit"), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_backdated_entry_ages_from_its_arrival, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(invented_entries_displace_no_witnessed_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_flood_displaces_only_its_own_share, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_version_ages_from_its_replacement, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_pages_of_a_secret_leave_one_entry_without_the_value, set_up,
