@@ -201,7 +201,7 @@ static const struct command_option SECRET[] = {
 };
 
 static const struct command_option BACKUP[] = {
-    {"history", NULL, .help = "include run history and output"},
+    {"history", NULL, .help = "include runs, their output, and the history of changes"},
     {"no-key", NULL, .help = "leave out your operator key; `init --from` will then need a separate key file"},
     {"passphrase-file", "FILE",
      .help = "read the passphrase from the first line of this file instead of prompting"},

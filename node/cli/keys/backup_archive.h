@@ -22,6 +22,7 @@ enum archive_kind {
     // One signed record. Records are stored in this order: authority log, nodes, jobs, run history.
     ARCHIVE_RECORD,
     ARCHIVE_MEMBER, // the id of a node that had not left the fleet at backup time
+    ARCHIVE_CHANGE, // an entry of the audit log
 };
 
 struct archive_writer {

@@ -55,6 +55,28 @@ class History(fleet_case.FleetCase):
         self.assertRegex(listed[2]["detail"], "^on one two .*true$")
         self.assertTrue(listed[4]["at"])
 
+    def test_status_mentions_a_gap_and_a_backup_keeps_the_rest(self):
+        one, new = self.fleet.node("one"), self.fleet.node("new")
+        one.init()
+        one.start("--store-size", "1M")
+        one.add("old", "--daily", "03:00", "--", "true")
+        self.assertFalse(one.status()["changes_dropped"])
+        for number in range(9):
+            one.run("set", "old", "--shell", f": audited{number} {'x' * 9000}")
+        one.run("rm", "old")
+        fleet.wait_until(lambda: one.status()["changes_dropped"], 60, "status knows of the gap")
+        self.assertIn("a year of changes", one.run("status").stdout)
+        listed = one.ask("history", "old")
+        expected = [change["record"] for change in listed["changes"] if change["at"] > listed["gaps"][0]["until"]]
+        file, phrase = self.fleet.path("backup"), self.fleet.path("phrase")
+        pathlib.Path(phrase).write_text("a long passphrase")
+        one.run("backup", file, "--history", "--passphrase-file", phrase)
+        one.stop()
+        new.run("init", "--from", file, "--passphrase-file", phrase)
+        new.start()
+        self.assertEqual([change["record"] for change in changes(new, "old")], expected)
+        new.run("revert", "old", "v9")
+
     def test_revert_restores_versions_and_files(self):
         one = self.fleet.first_node()
         data = pathlib.Path(self.fleet.path("data"))

@@ -11,6 +11,7 @@
 #include "node/cli/client/backup_inventory.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/audit/change_list.h"
 #include "node/cli/keys/backup_archive.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/keys/passphrase.h"
@@ -213,6 +214,22 @@ static int add_history(struct backup *backup)
     return COMMAND_DONE;
 }
 
+// Holds one page of the audit log in memory at a time.
+static int add_changes(struct backup *backup)
+{
+    for (struct audit_key cursor = {{0}};;) {
+        CLEANUP(change_list_deinit)
+        struct change_list page = {&backup->session, .subject = "", .cursor = cursor};
+        const struct change *first;
+        RETURN_IF_ERROR(change_list_get(&page, 0, &first));
+        for (size_t i = 0; i < page.count; i++)
+            archive_add(&backup->writer, ARCHIVE_CHANGE, page.items[i]->entry.envelope.raw);
+        if (page.is_complete)
+            return COMMAND_DONE;
+        cursor = page.cursor;
+    }
+}
+
 // ---- the backup file ----
 
 static int write_all(struct backup *backup, FILE *file, const char *passphrase)
@@ -223,8 +240,11 @@ static int write_all(struct backup *backup, FILE *file, const char *passphrase)
     RETURN_IF_ERROR(add_key(backup));
     RETURN_IF_ERROR(add_members(backup));
     RETURN_IF_ERROR(add_table(backup));
-    if (command_line_has(backup->line, "history"))
+    if (command_line_has(backup->line, "history")) {
         RETURN_IF_ERROR(add_history(backup));
+        if (add_changes(backup) != COMMAND_DONE) // an agent of 1.0 has none
+            print_notice("the backup lacks changes that `katydid history` would show");
+    }
     archive_end(&backup->writer);
     if (fflush(file) != 0 || ferror(file))
         return print_failure("cannot write the backup: %s", strerror(errno));

@@ -16,6 +16,7 @@
 #include "node/cli/keys/keystore.h"
 #include "node/cli/options/option.h"
 #include "node/cli/setup/node_setup.h"
+#include "node/ledger/audit_entry.h"
 #include "node/os/clock.h"
 #include "proto/reason/reason.h"
 #include "proto/record/record_batch_framing.h"
@@ -345,6 +346,22 @@ static void pack_history(struct restoring *restoring)
         (void)pack_ledger(restoring, record);
 }
 
+static void pack_changes(struct restoring *restoring)
+{
+    struct node_setup_records *records = &restoring->records;
+    *APPEND(records->writes, records->count, records->capacity) =
+        (struct effect_write){.kind = EFFECT_WRITE_META, .key = AUDIT_META, .value = bytes_of_text("1")};
+    for (size_t i = 0; i < restoring->archive.count; i++) {
+        CLEANUP(buffer_deinit) struct buffer scratch = {0};
+        const struct archive_item *item = &restoring->archive.items[i];
+        struct audit_entry entry;
+        if (item->kind == ARCHIVE_CHANGE && audit_entry_read(item->bytes, &scratch, &entry) &&
+            audit_entry_verify(&entry, &restoring->session.trust.log))
+            *APPEND(records->writes, records->count, records->capacity) =
+                (struct effect_write){.kind = EFFECT_WRITE_AUDIT, .envelope = item->bytes};
+    }
+}
+
 static int save_key(const struct restoring *restoring)
 {
     const char *keys = restoring->session.trust.keys;
@@ -361,6 +378,7 @@ static int save(struct restoring *restoring, const struct agent_dir *dir)
     RETURN_IF_ERROR(save_key(restoring));
     pack_table(restoring);
     pack_history(restoring);
+    pack_changes(restoring);
     return node_setup_save_member(dir, &state, &restoring->node, &restoring->records, (struct bytes){0});
 }
 
