@@ -20,7 +20,7 @@ static const struct command_option SUBMIT[] = {
     {"wait", NULL, .help = "then wait for the submitted tasks, as `katydid wait` does"},
     {"print-id", NULL, .help = "print only the id of the submission, for scripts"},
     {"directory", "PATH", .help = "the working directory on each node; '~' is the user's home",
-     .default_text = "the current directory; with --attach, $KATYDID_FILES"},
+     .default_text = "the current directory; with --url, ~; with --attach, $KATYDID_FILES"},
 };
 
 // Returns the options of `add` that apply to tasks.

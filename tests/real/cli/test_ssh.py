@@ -82,6 +82,12 @@ class Laptop(fleet_case.FleetCase):
         self.assertIn("expected ssh://", self.shell("katydid jobs --url ssh://-oa=b", fleet.USAGE))
         fleet.wait_until(lambda: not list(self.home.glob("katydid-ssh-*")), 30, "the tunnels have cleaned up")
 
+    def test_the_laptop_is_not_taken_for_a_node(self):
+        self.shell("seq 4 | xargs -P4 -I{} katydid submit --batch b AS -- pwd; katydid wait b")
+        self.assertNotIn(str(self.home), self.shell("katydid logs b:4"))
+        self.shell("katydid submit --directory here AS -- true", fleet.USAGE)
+        self.assertIn("is no node", self.shell("echo '0 3 * * * true' >table; katydid import crontab table --user root"))
+
     def test_following_and_interrupting(self):
         self.shell(f"katydid add job --daily 03:00 AS --shell 'echo one; until [ -e {self.home}/go ]; do sleep 0.1; done; echo two'; "
                    "katydid run job")

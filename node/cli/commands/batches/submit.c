@@ -8,6 +8,7 @@
 
 #include "crdt/scope_match.h"
 #include "node/cli/client/batch_view.h"
+#include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/batches/task_input.h"
@@ -251,8 +252,11 @@ static int add_directory(struct submission *submission, struct command_line *lin
     const char *path = command_line_find(submission->line, "directory");
     if (path && strcmp(path, "~") == 0 && command_line_has(line, "attach"))
         return print_usage("with --attach, --directory must be a path instead of ~");
-    if (path ? strcmp(path, "~") == 0 : command_line_has(line, "attach"))
+    const bool is_elsewhere = location_url(submission->line) != NULL;
+    if (path ? strcmp(path, "~") == 0 : is_elsewhere || command_line_has(line, "attach"))
         return COMMAND_DONE;
+    if (is_elsewhere && path[0] != '/')
+        return print_usage("--directory %s: with --url, give the full path on the nodes", path);
     if (!path || path[0] != '/') {
         AUTO_FREE char *current = get_current_dir_name();
         if (!current)
@@ -312,10 +316,12 @@ static int read_input(struct submission *submission, struct definition *common)
 }
 
 // Locks the agent's directory, so that concurrent submissions through this node get different task numbers.
+// Each tunnel has its own directory, so commands with a URL lock that of the keys.
 // Returns the descriptor to close, or -1 if the directory is not readable. No task is lost without the lock.
-static int lock_numbers(const struct client *client)
+static int lock_numbers(const struct session *session)
 {
-    const int fd = open(client->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int fd = open(session->client.is_elsewhere ? session->trust.keys : session->client.directory,
+                        O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const uint64_t until_ms = clock_now_ms() + LOCK_WAIT_MS;
     while (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         if (clock_now_ms() > until_ms) {
@@ -354,7 +360,7 @@ int commands_submit(const struct command_line *line)
     RETURN_IF_ERROR(read_input(&submission, &common));
     RETURN_IF_ERROR(session_open_signing(line, &submission.session));
     RETURN_IF_ERROR(transient_run_fit(&submission.session, &common, &submission.arena));
-    const int lock = name ? lock_numbers(&submission.session.client) : -1;
+    const int lock = name ? lock_numbers(&submission.session) : -1;
     const int status = append_tasks(&submission, &common, tasks);
     if (lock >= 0)
         close(lock);

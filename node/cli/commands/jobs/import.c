@@ -342,6 +342,10 @@ static void find_own_name(const struct command_line *line, char ret_name[NAME_SI
     option_host_name(ret_name);
     if (trust_read_pin(directory, &pin) == 0)
         memcpy(ret_name, pin.node_name, NAME_SIZE);
+    else if (location_url(line) && !command_line_has(line, "node") && !command_line_has(line, "anywhere"))
+        print_notice("`import` reads this machine, %s, which is no node; choose where the jobs run with "
+                     "--node or --anywhere",
+                     ret_name);
 }
 
 // Sets `task->path` from the argument. The path is canonicalized only if it leads to one of cron's own
