@@ -64,12 +64,15 @@ def job_keys():
 
 
 def names():
-    yield from (f"command {name}" for name in re.findall(r"^#+ katydid (.*)", source("docs/reference/commands.md"), re.M))
+    commands = re.findall(r"^#+ katydid (.*)", source("docs/reference/commands.md"), re.M)
+    yield from (f"command {name}" for name in commands)
     for command, cells in rows("commands.md"):
         if cells[0].startswith("`-") and not command.startswith("katydid help"):
             value = " VALUE" if re.search(r" [^-`]", cells[0]) else ""
             for option in re.findall(r"(?<=[` ])--?\w[\w-]*", cells[0] + "".join(re.findall(r"alias\w*:[^;]*", cells[1]))):
                 yield f"option {command} {option}{value}"
+                if command == "katydid":  # every command takes a global option
+                    yield from (f"option katydid {name} {option}{value}" for name in commands)
     for key, choices in job_keys().items():
         yield f"key {key}"
         yield from (f"key {key} {choice}" for choice in choices)
