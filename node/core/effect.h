@@ -168,9 +168,9 @@ enum effect_query_kind {
     // "" the complete files that any job needs, after the row `since_ms`.
     EFFECT_QUERY_FILES,
     // These return lists from the audit log (ledger/audit_entry.h).
-    EFFECT_QUERY_AUDIT,      // a page of the entries about `job` before the key `ids`, newest first
-    EFFECT_QUERY_AUDIT_GAPS, // each struct audit_gap
-    EFFECT_QUERY_AUDIT_KEYS, // the MESSAGE_AUDIT_WANT that follows the key `ids`; `until_ms` is the present
+    EFFECT_QUERY_AUDIT,         // a page of the entries about `job` before the key `ids`, newest first
+    EFFECT_QUERY_AUDIT_GAPS,    // each struct audit_gap
+    EFFECT_QUERY_AUDIT_KEYS,    // the MESSAGE_AUDIT_WANT that follows the key `ids`
     EFFECT_QUERY_AUDIT_MISSING, // the answer to the MESSAGE_AUDIT_WANT in `ids`
 };
 

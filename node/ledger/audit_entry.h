@@ -46,8 +46,9 @@ bool audit_entry_verify(const struct audit_entry *entry, const struct authority_
 struct audit_key audit_key_at(uint64_t stamp); // the lowest with this stamp
 uint64_t audit_key_stamp(const struct audit_key *key);
 
-// The keys in (after, until]. In MESSAGE_AUDIT_WANT, `items` are those that the sender has, sorted. In
-// MESSAGE_AUDIT they are the other entries as size u32 | record, and `until` may be lower than was asked for.
+// The keys in (after, until]. In MESSAGE_AUDIT_WANT, `items` are count u8 | the sender's gaps | its keys,
+// sorted. In MESSAGE_AUDIT they are the other entries as size u32 | record, and `until` may be lower than was
+// asked for.
 struct audit_range {
     struct audit_key after, until;
     struct bytes items;

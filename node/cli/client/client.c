@@ -35,8 +35,8 @@ void client_notice_changes(void)
     if (!changes.has_broken_off)
         return;
     if (changes.sent_count > changes.answered_count)
-        print_notice("a change was sent but not confirmed, so it may have been made; `katydid history` shows "
-                     "whether it was");
+        print_notice("a change was sent but not confirmed, so it may have been made; check with `katydid "
+                     "history` or `katydid runs`");
     else if (changes.made_count)
         print_notice("the changes sent before that were made, and runs go on; `katydid history` lists them");
     else

@@ -80,8 +80,7 @@ static void ask(struct audit_log *log)
     plan(log, REPLY_MS);
     start_query(log, (struct audit_query){.node = log->partner},
                 (struct effect_query){.kind = EFFECT_QUERY_AUDIT_KEYS,
-                                      .ids = bytes_of(&log->cursor, sizeof log->cursor),
-                                      .until_ms = log->net->self->wall_ms});
+                                      .ids = bytes_of(&log->cursor, sizeof log->cursor)});
 }
 
 // Moves on to the next online peer in the ring of ids. Metered links are used only for a client.
@@ -155,7 +154,8 @@ static void add_entry(struct self *self, struct bytes record)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct audit_entry entry;
-    if (audit_entry_read(record, &scratch, &entry) && audit_entry_verify(&entry, &self->authority))
+    if (audit_entry_read(record, &scratch, &entry) && audit_entry_verify(&entry, &self->authority) &&
+        (entry.class != AUDIT_REDACTED || stamp_wall_ms(entry.stamp) <= self->wall_ms + LIMIT_STAMP_AHEAD_MS))
         outbox_write(&self->outbox,
                      &(struct effect_write){.kind = EFFECT_WRITE_AUDIT, .envelope = entry.envelope.raw});
     else
@@ -239,8 +239,6 @@ void audit_log_on_row(struct audit_log *log, uint64_t id, struct bytes row)
     else
         (void)links_send(log->net, &query->node,
                          query->kind == EFFECT_QUERY_AUDIT_KEYS ? MESSAGE_AUDIT_WANT : MESSAGE_AUDIT, row);
-    if (query->kind == EFFECT_QUERY_AUDIT_KEYS) // the store may have skipped a gap
-        memcpy(&log->cursor, row.data, sizeof log->cursor);
 }
 
 void audit_log_on_rows_done(struct audit_log *log, uint64_t id, bool has_failed)

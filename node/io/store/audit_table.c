@@ -6,6 +6,8 @@
 #include "crdt/hlc_stamp.h"
 #include "node/ledger/audit_entry.h"
 
+#define GAPS "SELECT CAST(share || key AS BLOB) FROM audit_gap"
+
 enum { KEY_COUNT = BOUND(1024, 2), PAGE_BYTES = BOUND(48 * 1024, 512) };
 
 static int evict(struct database *database)
@@ -120,25 +122,30 @@ static void emit_range(struct result_set *set, struct audit_range range, const s
     emit_list(set, buffer_view(&body));
 }
 
-// Starts after the gaps, because what was dropped would be fetched and dropped again. A gap in the future
-// counts for nothing.
+// Also lists the gaps, because what was dropped would be fetched and dropped again.
 static int list_keys(struct result_set *set, const struct effect_query *query)
 {
-    static const char start[] = "SELECT max(?1, ifnull(max(key), ?1)) FROM audit_gap WHERE key < ?2";
+
     CLEANUP(buffer_deinit) struct buffer keys = {0};
-    const struct audit_key now = audit_key_at(stamp_of_wall_ms(query->until_ms));
+
     struct audit_range range = {.until = audit_key_at(UINT64_MAX)};
     int outcome = 0;
+    assert(query->ids.size == sizeof range.after);
+    memcpy(&range.after, query->ids.data, sizeof range.after);
+    buffer_add_u8(&keys, 0);
     sqlite3_stmt *rows =
-        database_prepare(set->database, start, SQL_VALUES(SQL_BYTES(query->ids), SQL_ID(now)));
-    while (database_next(set->database, rows, &outcome))
-        database_column_id(rows, 0, &range.after, sizeof range.after);
+        database_prepare(set->database, GAPS " WHERE key > ?1 LIMIT 255", SQL_VALUES(SQL_ID(range.after)));
+    for (struct audit_gap gap = {.class = 0}; database_next(set->database, rows, &outcome); keys.data[0]++) {
+        database_column_id(rows, 0, &gap, sizeof gap);
+        buffer_add(&keys, &gap, sizeof gap);
+    }
+    const size_t full_size = keys.size + KEY_COUNT * sizeof(struct audit_key);
     rows = database_prepare(set->database, "SELECT key FROM audit WHERE key > ?1 ORDER BY key LIMIT ?2",
                             SQL_VALUES(SQL_ID(range.after), SQL_NUMBER(KEY_COUNT)));
     for (struct audit_key key = {{0}}; !outcome && database_next(set->database, rows, &outcome);) {
         database_column_id(rows, 0, &key, sizeof key);
         buffer_add(&keys, &key, sizeof key);
-        if (keys.size == KEY_COUNT * sizeof key)
+        if (keys.size == full_size)
             range.until = key;
     }
     if (!outcome)
@@ -151,23 +158,40 @@ static int compare_keys(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct audit_key));
 }
 
+// Returns true if the sender of a MESSAGE_AUDIT_WANT has the entry `last` of this share, or has dropped it.
+static bool is_known(struct bytes items, const struct audit_gap *entry)
+{
+    struct reader reader = reader_of(items);
+    for (size_t count = reader_u8(&reader); count > 0; count--) {
+        struct audit_gap gap;
+        reader_copy(&reader, &gap, sizeof gap);
+        if (node_id_equal(&gap.signer, &entry->signer) &&
+            MIN_OF(gap.class, (uint8_t)AUDIT_REDACTED) == MIN_OF(entry->class, (uint8_t)AUDIT_REDACTED) &&
+            compare_keys(&entry->last, &gap.last) <= 0)
+            return true;
+    }
+    return reader.rest.size && bsearch(&entry->last, reader.rest.data, reader.rest.size / sizeof entry->last,
+                                       sizeof entry->last, compare_keys);
+}
+
 static int list_missing(struct result_set *set, struct bytes want)
 {
     CLEANUP(buffer_deinit) struct buffer entries = {0};
     struct audit_range range;
-    struct audit_key key, last;
+    struct audit_key last;
+    struct audit_gap found;
     int outcome = 0;
     if (!audit_range_decode(want, &range))
         return 0;
     sqlite3_stmt *rows = database_prepare(
-        set->database, "SELECT key, envelope FROM audit WHERE key > ?1 AND key <= ?2 ORDER BY key",
+        set->database,
+        "SELECT CAST(share || key AS BLOB), envelope FROM audit WHERE key > ?1 AND key <= ?2 ORDER BY key",
         SQL_VALUES(SQL_ID(range.after), SQL_ID(range.until)));
     for (last = range.after;
-         database_next(set->database, rows, &outcome) && database_column_id(rows, 0, &key, sizeof key);
-         last = key) {
+         database_next(set->database, rows, &outcome) && database_column_id(rows, 0, &found, sizeof found);
+         last = found.last) {
         const struct bytes entry = database_column_bytes(rows, 1);
-        if (range.items.size &&
-            bsearch(&key, range.items.data, range.items.size / sizeof key, sizeof key, compare_keys))
+        if (is_known(range.items, &found))
             continue;
         if (entries.size && entries.size + entry.size > PAGE_BYTES) {
             range.until = last;
@@ -205,7 +229,7 @@ int audit_table_read(struct result_set *set, const struct effect_query *query)
     case EFFECT_QUERY_AUDIT_MISSING:
         return list_missing(set, query->ids);
     case EFFECT_QUERY_AUDIT_GAPS:
-        return list_page(set, "SELECT CAST(share || key AS BLOB) FROM audit_gap", query);
+        return list_page(set, GAPS, query);
     default:
         return list_page(set, query->job[0] ? of_one : of_all, query);
     }

@@ -90,6 +90,37 @@ static void a_flood_displaces_only_its_own_share(void **state)
         number_of("SELECT count(*) FROM audit a JOIN audit_gap g USING (share) WHERE a.key <= g.key"), 0);
 }
 
+static bool keep_list(void *out, const struct event_row *row, struct decoded_record *record)
+{
+    (void)record;
+    buffer_add(out, row->is.list.data, row->is.list.size);
+    return true;
+}
+
+static void ask(enum effect_query_kind kind, struct bytes ids, struct buffer *out)
+{
+    struct result_set set = {.database = &database,
+                             .sink = &(struct result_set_sink){.on_row = keep_list, .context = out}};
+    assert_int_equal(audit_table_read(&set, &(struct effect_query){.kind = kind, .ids = ids}), 0);
+}
+
+static void a_gap_keeps_only_its_own_share_from_being_fetched(void **state)
+{
+    CLEANUP(buffer_deinit) struct buffer want = {0}, reply = {0};
+    database.audit_bytes = 2000;
+    for (int64_t at_ms = 2; at_ms < 20; at_ms++)
+        pause_job(2, "flood", at_ms);
+    ask(EFFECT_QUERY_AUDIT_KEYS, bytes_of(&(struct audit_key){{0}}, sizeof(struct audit_key)), &want);
+    tear_down(state);
+    set_up(state); // the other peer
+    pause_job(1, "older", 1);
+    for (int64_t at_ms = 2; at_ms < 20; at_ms++)
+        pause_job(2, "flood", at_ms);
+    ask(EFFECT_QUERY_AUDIT_MISSING, buffer_view(&want), &reply);
+    assert_non_null(memmem(reply.data, reply.size, "older", 5));
+    assert_null(memmem(reply.data, reply.size, "flood", 5));
+}
+
 static void a_version_ages_from_its_replacement(void **state)
 {
     (void)state;
@@ -170,6 +201,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_backdated_entry_ages_from_its_arrival, set_up, tear_down),
         cmocka_unit_test_setup_teardown(invented_entries_displace_no_witnessed_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_flood_displaces_only_its_own_share, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_gap_keeps_only_its_own_share_from_being_fetched, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_version_ages_from_its_replacement, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_pages_of_a_secret_leave_one_entry_without_the_value, set_up,
                                         tear_down),
