@@ -44,10 +44,13 @@ const Conflicts = ({ conflicts, onSelect }) => conflicts.map(({ text, by }) => (
     </Section>
 ));
 
+// `check` ends with a verdict on the file alone, which the warnings from the fleet may contradict.
+const withoutVerdict = (explanation) => explanation.trimEnd().split("\n").slice(0, -1).join("\n");
+
 const Explanation = ({ check, check: { answer } }) => (
     <Section title="Explanation">
         {answer?.said && <p class={`note lines ${answer.is_fine ? "warn" : "bad"}`} role="alert">{withoutFileName(answer.said)}</p>}
-        {answer?.explanation && <Lines class="explanation" text={answer.explanation} />}
+        {answer?.explanation && <Lines class="explanation" text={withoutVerdict(answer.explanation)} />}
         <LoadState of={check} />
     </Section>
 );

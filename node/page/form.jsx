@@ -36,6 +36,7 @@ const ENVIRONMENT = [
 const PLACEMENT = [
     { key: "node", label: "Node", hint: "any" },
     { key: "where", type: "labels", label: "Labels (K=V)", hint: "any" },
+    { key: "workers", label: "Also on workers", hint: "if pinned to one" },
     { key: "spread", label: "Spread", hint: "one" },
     { key: "rolling", short: "batch", label: "Rolling batch size", hint: "no rollout" },
 ];
@@ -46,7 +47,7 @@ const LIMITS = [
     { key: "priority", label: "Priority", hint: "50" },
 ];
 const FIELDS = [NOTE, ZONE, ARGUMENTS, ...TRIGGERS, ...COMMANDS, ...ENVIRONMENT, ...PLACEMENT, ...LIMITS];
-const SUGGESTIONS = { spread: ["one", "all", "2", "shards 4"], busy: ["skip", "queue", "replace", "allow"], zone: Intl.supportedValuesOf?.("timeZone") };
+const SUGGESTIONS = { workers: ["yes", "no"], spread: ["one", "all", "2", "shards 4"], busy: ["skip", "queue", "replace", "allow"], zone: Intl.supportedValuesOf?.("timeZone") };
 
 // While an input has the focus it shows what was typed, because the YAML drops a trailing comma or space.
 function Input({ field, value, suggestions, onChange, readOnly }) {

@@ -16,7 +16,7 @@ const ROW_COUNT = 15;
 // The history has up to RUN_COUNT runs, or fewer if they have more than TASK_COUNT tasks. "Load more" multiplies both.
 const RUN_COUNT = 100, RUN_COUNT_MIN = 2, TASK_COUNT = 300, MORE_FACTOR = 10;
 const HISTORY_FIELDS = `${RUN_FIELDS},reason_clauses,jitter_ms,task,tasks`;
-const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count,streams,attached_bytes";
+const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count,streams,attached_bytes,spread,rolling";
 
 // Loads the job's latest runs with their tasks. The answer's `hasMore` is true if older runs were left out.
 function useHistory(job, factor, refresh) {
@@ -124,7 +124,7 @@ const Schedule = ({ job, running }) => (
             ["Guarantee", job.guarantee === "at-most-once" && <>at most once, if the <a href={linkTo("nodes")}>voters</a> agree</>],
             ["Last run", <JobState job={job} running={running} />],
             [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],
-            ["Owner", job.owner ? <NodeLink name={job.owner} /> : "none"],
+            ["Owner", job.spread === "all" && !job.rolling ? "each node schedules its own task" : job.owner ? <NodeLink name={job.owner} /> : "none"],
             ["Replicas", job.replicas.join(", ")],
             ["If a node fails", job.owner && <Failover job={job} />],
         ]} />

@@ -101,9 +101,9 @@ function List({ search = "", status }) {
     );
 }
 
-function failoverOf({ owner, per_node }) {
-    if (per_node) return <span class="quiet">keeps running on its other nodes</span>;
-    return owner ? <>moves to <NodeLink name={owner} /></> : <State word="will not run" tone="warn" />;
+function failoverOf({ owner, per_node }, isOrphan) {
+    if (isOrphan) return <State word="will not run" tone="warn" />;
+    return per_node ? <span class="quiet">keeps running on its other nodes</span> : <>moves to <NodeLink name={owner} /></>;
 }
 
 // Shows where the node's jobs would move if it failed. Jobs that no other node can run come first.
@@ -114,6 +114,7 @@ function FailureImpact({ name, voters }) {
     const orphans = useQuery("/v1/owner", { names: name, limit: JOB_COUNT, failed: true }, refresh);
     const [tally] = itemsOf(all.answer, "tally");
     const byJob = new Map([orphans, all].flatMap(({ answer }) => itemsOf(answer, "owner")).map((successor) => [successor.job, successor]));
+    const effectOf = (successor) => orphans.answer && failoverOf(successor, itemsOf(orphans.answer, "owner").some(({ job }) => job === successor.job));
     const successors = [...byJob.values()].slice(0, JOB_COUNT);
     return (
         <Section title="If this node fails" aside={tally?.match_count > successors.length && <a href={linkTo("jobs", "", { node: name })}>all its jobs</a>}>
@@ -124,8 +125,8 @@ function FailureImpact({ name, voters }) {
                     {tally.match_count > 0 && (tally.orphan_count ? `${number(tally.orphan_count)} of them cannot run on any other node.` : isDecisive ? "all of them have another node." : "all of them would keep running.")}
                 </p>
             )}
-            <Table rows={successors} keyOf={({ job }) => job} columns={[["Job", ({ job }) => <JobLink job={job} />], ["Effect", failoverOf]]} />
-            <LoadState of={all} />
+            <Table rows={successors} keyOf={({ job }) => job} columns={[["Job", ({ job }) => <JobLink job={job} />], ["Effect", effectOf]]} />
+            <LoadState of={all.answer ? orphans : all} />
         </Section>
     );
 }

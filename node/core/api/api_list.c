@@ -4,11 +4,13 @@
 // or removed between steps, so the position is saved as a job name rather than an index.
 #include "node/core/api/api.h"
 
+#include "crdt/directory_node.h"
 #include "crdt/table_job_merge.h"
 #include "node/calendar/ascii.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
@@ -207,6 +209,17 @@ static void filter_job(struct step *step, const struct job *job)
         send_job(step, job);
 }
 
+// Returns true if a job that runs on every node has an online node besides those that are assumed to fail.
+// Its ranking cannot tell, because that leaves out workers.
+static bool has_other_node(const struct step *step, const struct job *job)
+{
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(step->api->jobs, job, node));)
+        if (fleet_is_counted(step->api->fleet, &node->id) &&
+            !node_id_is_among(&node->id, step->list->owners, step->list->owner_count))
+            return true;
+    return false;
+}
+
 static void filter_successor(struct step *step, const struct job *job)
 {
     struct answer_list *list = step->list;
@@ -214,8 +227,9 @@ static void filter_successor(struct step *step, const struct job *job)
     if (!matches_owner(step, job))
         return;
     owner_rank(step->api->jobs, job, list->owners, list->owner_count, &rank);
-    list->tally.orphan_count += rank.none_eligible;
-    if (list->failed && !rank.none_eligible)
+    const bool is_orphan = job->spec.is_per_node ? !has_other_node(step, job) : rank.none_eligible;
+    list->tally.orphan_count += is_orphan;
+    if (list->failed && !is_orphan)
         return;
     list->tally.match_count++;
     if (!is_on_page(step, job))
