@@ -2,7 +2,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { nowMs, useNow } from "./live.js";
 import { linkTo } from "./route.js";
-import { SIGNS, relative, time, toneOf, transientPrefixOf } from "./format.js";
+import { SIGNS, number, relative, time, toneOf, transientPrefixOf } from "./format.js";
 
 // Shows an outcome or state as a coloured symbol and word.
 export const State = ({ word, tone = toneOf(word) }) => (
@@ -68,16 +68,23 @@ export const Section = ({ title, aside, children, ...rest }) => (
 );
 
 // Renders a table. Each column is [title, cell(row), CSS classes]; the class "wide" hides it on phones (see page.css).
-export const Table = ({ columns, rows, keyOf }) => rows.length > 0 && (
-    <table>
-        <thead><tr>{columns.map(([title, , classes]) => <th scope="col" class={classes}>{title}</th>)}</tr></thead>
-        <tbody>
-            {rows.map((row) => (
-                <tr key={keyOf?.(row)}>{columns.map(([, cell, classes]) => <td class={classes}>{cell(row)}</td>)}</tr>
-            ))}
-        </tbody>
-    </table>
-);
+// Rows beyond `limit` are drawn on request.
+export function Table({ columns, rows, keyOf, limit = Infinity }) {
+    const [showsAll, setShowsAll] = useState(false);
+    return rows.length > 0 && (
+        <>
+            <table>
+                <thead><tr>{columns.map(([title, , classes]) => <th scope="col" class={classes}>{title}</th>)}</tr></thead>
+                <tbody>
+                    {rows.slice(0, showsAll ? Infinity : limit).map((row) => (
+                        <tr key={keyOf?.(row)}>{columns.map(([, cell, classes]) => <td class={classes}>{cell(row)}</td>)}</tr>
+                    ))}
+                </tbody>
+            </table>
+            {rows.length > limit && <div class="tools"><button onClick={() => setShowsAll(!showsAll)}>Show {showsAll ? "fewer" : `all ${number(rows.length)}`}</button></div>}
+        </>
+    );
+}
 
 // Renders [name, value] pairs as a definition list, omitting pairs without a value.
 export const Facts = ({ facts }) => (

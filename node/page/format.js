@@ -52,6 +52,9 @@ export function size(bytes) {
     return `${amount.toFixed(power && amount < 10 ? 1 : 0)} ${["B", "kB", "MB", "GB", "TB"][power]}`;
 }
 
+// Orders names so that dev9 comes before dev10.
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
+
 // Formats a list of names, truncated after `limit`: "a, b, c and 4 more".
 export const some = (names, limit = 3) =>
     names.slice(0, limit).join(", ") + (names.length > limit ? ` and ${number(names.length - limit)} more` : "");
@@ -71,4 +74,6 @@ export const outcomeOf = (run) => run.outcome ?? (run.started_ms ? "running" : "
 export const isFinal = (run) => Boolean(run.outcome) && !run.retrying;
 export const canRetry = (run) => isFinal(run) && run.outcome !== "ok" && !(run.count > 1);
 export const stateOf = (run) => (run.retrying && (run.outcome || !run.started_ms) ? "retrying" : outcomeOf(run));
+const WORST_FIRST = ["bad", "warn", "busy", "quiet", "good"];
+export const worstFirst = (a, b) => WORST_FIRST.indexOf(toneOf(stateOf(a))) - WORST_FIRST.indexOf(toneOf(stateOf(b)));
 export const isFailure = (outcome) => ["bad", "warn"].includes(toneOf(outcome));

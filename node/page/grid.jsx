@@ -6,19 +6,19 @@ import { kinds, nowMs, useQuery } from "./live.js";
 import { NodeLink, Section, State, useWidth } from "./components.jsx";
 import { linkToRun } from "./route.js";
 import { timeOf } from "./rows.jsx";
-import { SIGNS, count, stateOf, time, toneOf } from "./format.js";
+import { SIGNS, compareNames, count, number, stateOf, time, toneOf, worstFirst } from "./format.js";
 
 const ROW_COUNT = 12, COLUMN_COUNT_MAX = 40;
 const CELL_PX = 24, LABELS_PX = 170;
-const WORST_FIRST = ["bad", "warn", "busy", "quiet", "good"];
 
 const toneOfTask = (task) => toneOf(stateOf(task));
 
 // A task that never started has no executor. If it was meant for a node, its name is "node NAME".
 const nodeOf = (task) => task.node ?? /^node (.+)/.exec(task.task ?? "")?.[1] ?? "";
 
-// Returns [{ node, cells, failedCount }], most failures first. cells[i] lists the node's tasks in runs[i], worst first.
-function rowsOf(runs) {
+// Returns [{ node, cells, failedCount }]: most failures first, then the `offline` nodes. cells[i] lists the node's tasks
+// in runs[i], worst first.
+function rowsOf(runs, offline) {
     const rows = new Map();
     runs.forEach((run, column) => {
         for (const task of run.tasks?.length ? run.tasks : [run]) {
@@ -28,9 +28,9 @@ function rowsOf(runs) {
         }
     });
     return [...rows].map(([node, cells]) => {
-        cells.forEach((tasks) => tasks.sort((a, b) => WORST_FIRST.indexOf(toneOfTask(a)) - WORST_FIRST.indexOf(toneOfTask(b))));
+        cells.forEach((tasks) => tasks.sort(worstFirst));
         return { node, cells, failedCount: cells.filter(([task]) => task && toneOfTask(task) === "bad").length };
-    }).sort((a, b) => !a.node - !b.node || b.failedCount - a.failedCount || a.node.localeCompare(b.node, "en", { numeric: true }));
+    }).sort((a, b) => !a.node - !b.node || b.failedCount - a.failedCount || offline.has(b.node) - offline.has(a.node) || compareNames(a.node, b.node));
 }
 
 function Cell({ tasks }) {
@@ -49,7 +49,8 @@ function lastMoveOf(runs) {
 function Rows({ runs }) {
     const [frame, width] = useWidth(), [showsAll, setShowsAll] = useState(false);
     const members = itemsOf(useQuery("/v1/members", { fields: "name,state" }, { on: kinds("member") }).answer, "member");
-    const shown = runs.slice(0, Math.max(1, (width - LABELS_PX) / CELL_PX)).reverse(), rows = rowsOf(shown);
+    const offline = new Set(members.filter(({ state }) => state === "dead").map(({ name }) => name));
+    const shown = runs.slice(0, Math.max(1, (width - LABELS_PX) / CELL_PX)).reverse(), rows = rowsOf(shown, offline);
     return (
         <Section title="Runs by node" aside={`${count(shown.length, "run")} since ${time(timeOf(shown[0]), nowMs())}${lastMoveOf(runs)}`}>
             <div ref={frame} class="grid">
@@ -60,13 +61,13 @@ function Rows({ runs }) {
                             {cells.map((tasks) => <Cell tasks={tasks} />)}
                             <td class="small">
                                 {failedCount > 0 && <span class="state bad">{failedCount} failed</span>}{" "}
-                                {members.some(({ name, state }) => name === node && state === "dead") && <State word="offline" tone="warn" />}
+                                {offline.has(node) && <State word="offline" tone="warn" />}
                             </td>
                         </tr>
                     ))}
                 </table>
             </div>
-            {rows.length > ROW_COUNT && <button class="link" onClick={() => setShowsAll(!showsAll)}>show {showsAll ? "fewer" : `all ${rows.length}`} nodes</button>}
+            {rows.length > ROW_COUNT && <button class="link" onClick={() => setShowsAll(!showsAll)}>show {showsAll ? "fewer" : `all ${number(rows.length)}`} nodes</button>}
         </Section>
     );
 }

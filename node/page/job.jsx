@@ -8,7 +8,7 @@ import { kinds, nowMs, useLoad, useQuery } from "./live.js";
 import { LoadState, Facts, Lines, NodeLink, Relative, Section, Sentence, State } from "./components.jsx";
 import { Confirm, Outcome, ReadOnly, useOperator, useSigning } from "./operator.jsx";
 import { linkTo } from "./route.js";
-import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
+import { RUN_FIELDS, RunTable, Strip, loadRunsBackTo, runsOf } from "./rows.jsx";
 import { Trends } from "./trends.jsx";
 import { canRetry, isFinal, shortJob, size, time, transientPrefixOf } from "./format.js";
 
@@ -22,28 +22,22 @@ const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,pause
 function useHistory(job, factor, refresh) {
     const taskCount = useRef(0), widestOf = (answer) => Math.max(1, ...itemsOf(answer, "run").map((run) => run.task_count));
     return useLoad(`${job} ${factor}`, async (signal) => {
-        taskCount.current ||= widestOf(await ask("/v1/runs", { job, limit: RUN_COUNT_MIN, fields: "task_count" }, { signal }));
+        taskCount.current ||= widestOf(await loadRunsBackTo((run) => run.task_count > 1, { job, fields: "task_count" }, signal));
         const limit = factor * Math.max(RUN_COUNT_MIN, Math.min(RUN_COUNT, Math.floor(TASK_COUNT / taskCount.current)));
         const answer = await ask("/v1/runs", { job, limit, fields: HISTORY_FIELDS }, { signal });
-        taskCount.current = widestOf(answer);
+        taskCount.current = Math.max(taskCount.current, widestOf(answer));
         return { ...answer, hasMore: itemsOf(answer, "run").length >= limit };
     }, { ...refresh, keeps: true });
 }
 
-function Runs({ runs, history, onLoadMore }) {
-    const [showsAll, setShowsAll] = useState(false);
-    return (
-        <Section title="Runs" aside={<Strip runs={runs} />}>
-            <RunTable runs={showsAll ? runs : runs.slice(0, ROW_COUNT)} />
-            {history.answer && !runs.length && <p class="quiet">No runs yet.</p>}
-            <div class="tools">
-                {runs.length > ROW_COUNT && <button onClick={() => setShowsAll(!showsAll)}>Show {showsAll ? "fewer" : `all ${runs.length}`}</button>}
-                {history.answer?.hasMore && onLoadMore && <button onClick={onLoadMore}>Load more history</button>}
-            </div>
-            <LoadState of={history} />
-        </Section>
-    );
-}
+const Runs = ({ runs, history, onLoadMore }) => (
+    <Section title="Runs" aside={<Strip runs={runs} />}>
+        <RunTable runs={runs} limit={ROW_COUNT} />
+        {history.answer && !runs.length && <p class="quiet">No runs yet.</p>}
+        <div class="tools">{history.answer?.hasMore && onLoadMore && <button onClick={onLoadMore}>Load more history</button>}</div>
+        <LoadState of={history} />
+    </Section>
+);
 
 function Actions({ job, runs, running, session }) {
     const signing = useSigning(), { name } = job, [last] = runs;

@@ -5,9 +5,9 @@ import { kinds, useQuery } from "./live.js";
 import { LoadState, Facts, JobLink, NodeLink, Search, Section, State, Table } from "./components.jsx";
 import { linkTo, replace } from "./route.js";
 import { QueueTable } from "./rows.jsx";
-import { count, duration, number, size } from "./format.js";
+import { compareNames, count, duration, number, size } from "./format.js";
 
-const JOB_COUNT = 20, QUEUE_LIMIT = 20;
+const JOB_COUNT = 20, QUEUE_LIMIT = 20, NODE_COUNT = 50;
 export const HEALTH_FIELDS = "id,name,state,isolated,accepts_work,clock_trusted,silent_ms,clone_address";
 const LIST_FIELDS = `${HEALTH_FIELDS},self,role,labels,version,clock_offset_ms,path,via,profile`;
 const DISKS = { full: "disk full", failed: "disk failed" };
@@ -25,8 +25,7 @@ export function problemOf(member) {
 export const isUnhealthy = (member) => problemOf(member) !== "";
 // Sort rank of a node. Unhealthy live nodes come before offline ones, of which there may be hundreds.
 const rankOf = (member) => (member.state === "left" ? 3 : !isUnhealthy(member) ? 2 : member.state === "alive" ? 0 : 1);
-const NAMES = new Intl.Collator("en", { numeric: true });
-export const byName = (a, b) => NAMES.compare(a.name, b.name);
+export const byName = (a, b) => compareNames(a.name, b.name);
 export const inOrder = (members) => members.sort((a, b) => rankOf(a) - rankOf(b) || byName(a, b));
 
 const labelsOf = ({ labels }) => Object.entries(labels).map(([key, value]) => `${key}=${value}`).join(", ");
@@ -92,7 +91,7 @@ function List({ search = "", status }) {
             <div class="tools">
                 <Search label="Search names, labels, states" value={search} onChange={(text) => replace(linkTo("nodes", "", { search: text }))} />
             </div>
-            <Table rows={shown} keyOf={({ id }) => id} columns={COLUMNS} />
+            <Table rows={shown} limit={NODE_COUNT} keyOf={({ id }) => id} columns={COLUMNS} />
             {all.length > 0 && !shown.length && <p class="quiet">None of {count(all.length, "node")} matches.</p>}
             {all.length === 1 && <p class="quiet"><code>katydid invite | ssh root@other katydid join - --service</code> adds a node.</p>}
             <LoadState of={members.answer ? meters : members} />

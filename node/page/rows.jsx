@@ -16,6 +16,15 @@ export const timeOf = (run) => run.last_due_ms || run.due_ms || run.started_ms |
 export const runsOf = (answer) =>
     itemsOf(answer, "run").filter((run) => !run.is_task && (run.outcome || run.started_ms || run.due_ms <= nowMs()));
 
+// Loads a job's latest runs, back to one that satisfies `isEnough` if that is among the last 32. The limit grows in steps,
+// because a few runs on single nodes may be followed by runs with a thousand tasks each.
+export async function loadRunsBackTo(isEnough, parameters, signal) {
+    for (let limit = 2; ; limit *= 4) {
+        const answer = await ask("/v1/runs", { ...parameters, limit }, { signal }), runs = itemsOf(answer, "run");
+        if (limit === 32 || runs.length < limit || runs.some(isEnough)) return answer;
+    }
+}
+
 const remarkOf = (run) => [
     run.count > 1 && count(run.count, "due time"),
     run.manual_retry && "manual retry",
@@ -26,8 +35,8 @@ const remarkOf = (run) => [
 export const endMsOf = (run) => run.ended_ms || timeOf(run);
 
 // Renders a table of runs. Shows due times for a single job, or end times and job names if `hasJob` is set.
-export const RunTable = ({ runs, hasJob }) => (
-    <Table rows={runs} keyOf={(run) => `${run.job} ${run.due_ms} ${run.run}`} columns={[
+export const RunTable = ({ runs, hasJob, limit }) => (
+    <Table rows={runs} limit={limit} keyOf={(run) => `${run.job} ${run.due_ms} ${run.run}`} columns={[
         [hasJob ? "Ended" : "Due", (run) => <a href={linkToRun(run)}>{time(hasJob ? endMsOf(run) : run.last_due_ms || run.triggered_ms || timeOf(run), nowMs())}</a>, "when"],
         ...(hasJob ? [["Job", (run) => <JobLink job={run.job} />, "name"]] : []),
         ["Outcome", (run) => <><State word={stateOf(run)} /> <span class="quiet"><Sentence text={remarkOf(run)} /></span></>],

@@ -9,7 +9,7 @@ import { LoadState, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, 
 import { Outcome, useOperator, useSigning } from "./operator.jsx";
 import { loadRetries } from "./retries.js";
 import { linkTo, linkToRun } from "./route.js";
-import { canRetry, count, duration, isFinal, outcomeOf, shortJob, size, stateOf, time, transientPrefixOf } from "./format.js";
+import { canRetry, compareNames, count, duration, isFinal, outcomeOf, shortJob, size, stateOf, time, transientPrefixOf, worstFirst } from "./format.js";
 
 // Returns the response of /v1/why, extended with `row` (the run's record), `retry` (a later attempt that is running),
 // `parent` (the run, if `row` is a task), `waitsFor` and `duplicates` (all runs of the due time, if there were several).
@@ -56,9 +56,13 @@ function factsOf({ why, row }, now) {
     ];
 }
 
+// A list of tasks that is too long to be shown whole starts with the unsuccessful ones.
+const TASK_COUNT = 25;
+const inOrder = (tasks) => (tasks.length > TASK_COUNT ? [...tasks].sort((a, b) => worstFirst(a, b) || compareNames(a.task, b.task)) : tasks);
+
 const Runs = ({ title, aside, rows, shown, now }) => rows.length > 0 && (
     <Section title={title} aside={aside}>
-        <Table rows={rows} columns={[
+        <Table rows={rows} limit={TASK_COUNT} columns={[
             ["Run", (row) => {
                 const name = row.task ?? row.run?.slice(0, 8);
                 return row.run && row.run !== shown ? <a href={linkToRun(row)}>{name}</a> : name;
@@ -156,7 +160,7 @@ function RunDetails({ job, answer, named }) {
                 </Section>
                 <div>
                     <Runs title="Duplicate runs" aside={count(duplicates.length, "run")} rows={duplicates} shown={row?.run} now={now} />
-                    <Runs title="Tasks" rows={why.tasks} shown={row?.run} now={now} />
+                    <Runs title="Tasks" rows={inOrder(why.tasks)} shown={row?.run} now={now} />
                     <EventLog lines={why.event_log} why={why} now={now} />
                 </div>
             </div>
