@@ -41,7 +41,7 @@ export function useFindings(findings, members) {
     const jobs = itemsOf(answer, "job"), moreCount = (itemsOf(answer, "tally")[0]?.match_count ?? 0) - jobs.length;
     const isShownElsewhere = (finding) => finding === rest || (rest && isOfJob(finding)) || (areMany && finding.topic === "node" && offline.includes(finding.subject));
     return [
-        areMany && { link: linkTo("nodes", "", { search: "dead" }), text: `${number(offline.length)} nodes are offline: ${some(offline)}` },
+        areMany && { link: linkTo("nodes", "", { show: "offline" }), text: `${number(offline.length)} nodes are offline: ${some(offline)}` },
         ...findings.filter((finding) => !isShownElsewhere(finding)),
         rest && !areMany && !findings.some(isOfJob) && { link: linkTo("nodes"), text: rest.text },
         ...jobs.map(findingOf),

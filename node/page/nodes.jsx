@@ -1,32 +1,17 @@
-// nodes.jsx - the node list, unhealthy nodes first, and the view of one node, including the effect of its failure.
+// nodes.jsx - the node list, unhealthy nodes first, and the view of one node: its runs, the log of its latest failure,
+// and the effect of its outage. Routes: #/nodes?search=&show=CONDITION and #/nodes/NAME?show=failed
 import { itemsOf } from "./api.js";
 import { Findings } from "./findings.jsx";
-import { kinds, useQuery } from "./live.js";
+import { kinds, nowMs, useQuery } from "./live.js";
+import { Log } from "./log.jsx";
 import { LoadState, Facts, JobLink, NodeLink, Search, Section, State, Table } from "./components.jsx";
+import { CONDITIONS, HEALTH_FIELDS, avoidedBy, byName, standingFailuresOf, tasksOf, useFailures, withHealth } from "./node_health.js";
 import { linkTo, replace } from "./route.js";
-import { QueueTable } from "./rows.jsx";
-import { compareNames, count, duration, number, size } from "./format.js";
+import { RUN_FIELDS, QueueTable, RunTable, Strip, endMsOf } from "./rows.jsx";
+import { count, duration, number, size, time } from "./format.js";
 
-const JOB_COUNT = 20, QUEUE_LIMIT = 20, NODE_COUNT = 50;
-export const HEALTH_FIELDS = "id,name,state,isolated,accepts_work,clock_trusted,silent_ms,clone_address";
+const JOB_COUNT = 20, QUEUE_LIMIT = 20, NODE_COUNT = 50, RUN_COUNT = 20, RUN_ROW_COUNT = 10;
 const LIST_FIELDS = `${HEALTH_FIELDS},self,role,labels,version,clock_offset_ms,path,via,profile`;
-const DISKS = { full: "disk full", failed: "disk failed" };
-
-export function problemOf(member) {
-    if (member.state === "dead") return `offline for ${duration(member.silent_ms, 1)}`;
-    if (member.state === "suspect") return `unresponsive for ${duration(member.silent_ms, 1)}`;
-    if (member.state === "unconfirmed") return "is its agent running?";
-    if (member.state === "left") return "";
-    if (member.clone_address) return "cloned";
-    if (member.isolated) return "isolated";
-    return DISKS[member.metrics?.storage] ?? (!member.accepts_work ? "not accepting jobs" : member.clock_trusted ? "" : "clock not trusted");
-}
-
-export const isUnhealthy = (member) => problemOf(member) !== "";
-// Sort rank of a node. Unhealthy live nodes come before offline ones, of which there may be hundreds.
-const rankOf = (member) => (member.state === "left" ? 3 : !isUnhealthy(member) ? 2 : member.state === "alive" ? 0 : 1);
-export const byName = (a, b) => compareNames(a.name, b.name);
-export const inOrder = (members) => members.sort((a, b) => rankOf(a) - rankOf(b) || byName(a, b));
 
 const labelsOf = ({ labels }) => Object.entries(labels).map(([key, value]) => `${key}=${value}`).join(", ");
 
@@ -42,16 +27,25 @@ const diskOf = ({ metrics }) => metrics && <>{size(metrics.storage_bytes)} used<
 const loadOf = (counts) =>
     counts && (["running", "frozen", "waiting"].filter((name) => counts[name]).map((name) => `${number(counts[name])} ${name}`).join(", ") || "idle");
 
-const MemberState = ({ member }) => <><State word={member.state} /> <span class={member.state === "alive" ? "state warn" : "quiet"}>{problemOf(member)}</span></>;
+const MemberState = ({ member: { condition, detail } }) => <><State word={condition} tone={CONDITIONS[condition]} /> <span class="quiet">{detail}</span></>;
+
+// Returns [condition, number of nodes] for each condition that occurs.
+export const countsOf = (members) =>
+    Object.keys(CONDITIONS).map((condition) => [condition, members.filter((member) => member.condition === condition).length]).filter(([, total]) => total);
+
+// Says so if a node may be failing without being marked. `of` is the result of useFailures.
+export const Unchecked = ({ of }) => (of.uncheckedCount > 0
+    ? <p class="quiet">The nodes of <a href={linkTo("jobs", "", { show: "failed" })}>{count(of.uncheckedCount, "more failing job")}</a> are not marked.</p>
+    : <LoadState of={of} />);
 
 // Returns all nodes, each with its metrics in `node_metrics` if it replied, and the state of the two requests.
-function useMembers(on, more = "") {
+function useMembers(on, failures, more = "") {
     const fields = "node,answered,jobs_owned,running,waiting,storage,storage_bytes,disk_free_bytes";
     const members = useQuery("/v1/members", { fields: `${LIST_FIELDS}${more}` }, { on: kinds("member"), everyMs: 5000 });
     const meters = useQuery("/v1/metrics", { without_jobs: true, fields }, { on, everyMs: 5000 });
     const metricsOf = new Map(itemsOf(meters.answer, "node_metrics").filter(({ answered }) => answered).map((metrics) => [metrics.node, metrics]));
     const all = itemsOf(members.answer, "member").map((member) => ({ ...member, metrics: member.state === "left" ? undefined : metricsOf.get(member.name) }));
-    return { all: inOrder(all), members, meters };
+    return { all: withHealth(all, failures), members, meters };
 }
 
 const COLUMNS = [
@@ -82,19 +76,27 @@ const Voters = ({ voters }) => voters?.items.length > 0 && (
     </Section>
 );
 
-function List({ search = "", status }) {
-    const { all, members, meters } = useMembers(kinds("run", "member", "job")), wanted = search.trim().toLowerCase();
-    const shown = all.filter((member) => [member.name, member.state, member.role, member.profile, member.version, labelsOf(member)].join(" ").toLowerCase().includes(wanted));
+function List({ query: { search = "", show = "" }, status }) {
+    const failing = useFailures(status), wanted = search.trim().toLowerCase();
+    const { all, members, meters } = useMembers(kinds("run", "member", "job"), failing.failures);
+    const textOf = (member) => [member.name, member.condition, member.detail, member.role, member.profile, member.version, labelsOf(member)].join(" ").toLowerCase();
+    const shown = all.filter((member) => (!show || member.condition === show) && textOf(member).includes(wanted));
+    const filter = (change) => replace(linkTo("nodes", "", { search, show, ...change }));
     return (
         <>
-            <h1>Nodes {members.answer && <small>{wanted && `${shown.length} of `}{all.length}</small>}</h1>
+            <h1>Nodes {members.answer && <small>{shown.length < all.length && `${number(shown.length)} of `}{number(all.length)}</small>}</h1>
             <div class="tools">
-                <Search label="Search names, labels, states" value={search} onChange={(text) => replace(linkTo("nodes", "", { search: text }))} />
+                <Search label="Search names, labels, states" value={search} onChange={(text) => filter({ search: text })} />
+                <button aria-pressed={!show} onClick={() => filter({ show: "" })}>All</button>
+                {countsOf(all).map(([condition, total]) => (
+                    <button key={condition} aria-pressed={show === condition} onClick={() => filter({ show: condition })}>{number(total)} {condition}</button>
+                ))}
             </div>
             <Table rows={shown} limit={NODE_COUNT} keyOf={({ id }) => id} columns={COLUMNS} />
             {all.length > 0 && !shown.length && <p class="quiet">None of {count(all.length, "node")} matches.</p>}
             {all.length === 1 && <p class="quiet"><code>katydid invite | ssh root@other katydid join - --service</code> adds a node.</p>}
             <LoadState of={members.answer ? meters : members} />
+            <Unchecked of={failing} />
             {!wanted && <Voters voters={itemsOf(status.answer, "status")[0]?.voters} />}
         </>
     );
@@ -136,9 +138,38 @@ const capacityOf = ({ capacity, used }) => Object.entries(capacity).map(([name, 
     <div>{name}: {amountOf(name, Object.hasOwn(used, name) ? used[name] : 0)} of {amountOf(name, amount)} in use</div>
 ));
 
-function Node({ name, status }) {
-    const { all, members } = useMembers(kinds("member"), ",address,confined");
+// Loads the latest runs on a node, or with `failed` the unsuccessful ones. Loads nothing without a `node`.
+const useRuns = (node, failed) =>
+    useQuery(node && "/v1/runs", { node, failed, limit: RUN_COUNT, fields: `${RUN_FIELDS},output_bytes,tasks` }, { on: (kind, run) => kind === "run" && run.node === node });
+
+function Runs({ name, asked, onlyFailed }) {
+    const runs = tasksOf(asked.answer);
+    return (
+        <Section title="Runs" aside={<Strip runs={runs} />}>
+            <div class="tools">
+                <button aria-pressed={!onlyFailed} onClick={() => replace(linkTo("nodes", name))}>All</button>
+                <button aria-pressed={onlyFailed} onClick={() => replace(linkTo("nodes", name, { show: "failed" }))}>Unsuccessful</button>
+                <a class="button" href={linkTo("timeline", "", { node: name })}>Timeline</a>
+            </div>
+            <RunTable runs={runs} limit={RUN_ROW_COUNT} node={name} hasJob />
+            {asked.answer && !runs.length && <p class="quiet">No {onlyFailed && "unsuccessful "}runs on this node.</p>}
+            <LoadState of={asked} />
+        </Section>
+    );
+}
+
+const FailureLog = ({ task, task: { job, run, outcome } }) => (
+    <Log key={run} job={job} run={run} name={`${job}-${run.slice(0, 8)}`} outcome={outcome} sizeBytes={task.output_bytes}
+        title={`Log of ${job}, ${outcome} at ${time(endMsOf(task), nowMs())}`} />
+);
+
+function Node({ name, onlyFailed, status }) {
+    const { all, members } = useMembers(kinds("member"), useFailures(status).failures, ",address,confined");
     const member = all.find((one) => one.name === name), isAlive = member?.state === "alive";
+    const recent = useRuns(member?.name), failed = useRuns(onlyFailed && member?.name, true);
+    const own = standingFailuresOf(recent.answer).filter(({ node }) => node === name).sort((a, b) => endMsOf(b) - endMsOf(a));
+    const logged = (onlyFailed ? tasksOf(failed.answer) : own).find((task) => task.node === name && task.run && task.started_ms && task.outcome);
+    const isAboutNode = (finding) => (finding.subject === name && ["node", "clone"].includes(finding.topic)) || avoidedBy(finding).some(({ node }) => node === name);
     const queues = useQuery(isAlive && "/v1/queue", { names: name, limit: QUEUE_LIMIT }, { on: kinds("run"), everyMs: 3000 });
     const [queue] = itemsOf(queues.answer, "queue");
     const { findings = [], voters } = itemsOf(status.answer, "status")[0] ?? {};
@@ -146,8 +177,12 @@ function Node({ name, status }) {
     return (
         <>
             <h1>{name} <small><MemberState member={member} /></small></h1>
-            <Findings findings={findings.filter(({ topic, subject }) => subject === name && ["node", "clone"].includes(topic))} />
+            <Findings findings={findings.filter(isAboutNode)} />
             <div class="columns">
+                <div>
+                    <Runs name={name} asked={onlyFailed ? failed : recent} onlyFailed={onlyFailed} />
+                    {logged && <FailureLog task={logged} />}
+                </div>
                 <div>
                     <Section title="Machine">
                         <Facts facts={[
@@ -171,11 +206,12 @@ function Node({ name, status }) {
                             <LoadState of={queues} />
                         </Section>
                     )}
+                    {(isAlive || member.state === "suspect") && <FailureImpact name={name} voters={voters} />}
                 </div>
-                {(isAlive || member.state === "suspect") && <FailureImpact name={name} voters={voters} />}
             </div>
         </>
     );
 }
 
-export const Nodes = ({ route, status }) => (route.subject ? <Node name={route.subject} status={status} /> : <List search={route.query.search} status={status} />);
+export const Nodes = ({ route: { subject, query }, status }) =>
+    (subject ? <Node name={subject} onlyFailed={query.show === "failed"} status={status} /> : <List query={query} status={status} />);

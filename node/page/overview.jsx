@@ -3,11 +3,12 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ask, itemsOf, queueEntriesOf } from "./api.js";
 import { Findings, useFindings } from "./findings.jsx";
 import { kinds, listen, nowMs, useQuery, useLoad } from "./live.js";
-import { HEALTH_FIELDS, byName, inOrder, isUnhealthy, problemOf } from "./nodes.jsx";
+import { CONDITIONS, HEALTH_FIELDS, useFailures, withHealth } from "./node_health.js";
+import { Unchecked, countsOf } from "./nodes.jsx";
 import { LoadState, JobLink, NodeLink, Relative, Section, State, Table } from "./components.jsx";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, QueueTable, endMsOf, timeOf } from "./rows.jsx";
-import { SIGNS, clock, count, isFinal, number, toneOf } from "./format.js";
+import { SIGNS, clock, count, isFinal, number } from "./format.js";
 
 const ROW_COUNT = 8, NODE_COUNT = 24, HOUR_MS = 3600000;
 
@@ -47,28 +48,23 @@ function Head({ node, members }) {
     );
 }
 
-const toneOfNode = (member) => (member.state === "alive" && isUnhealthy(member) ? "warn" : toneOf(member.state));
+const Chip = ({ member: { name, condition, detail } }) => (
+    <li>
+        <span class={`state ${CONDITIONS[condition]}`}><i role="img" aria-label={condition}>{SIGNS[CONDITIONS[condition]]}</i></span>
+        <NodeLink name={name} /> {detail && <span class="quiet">{condition} {detail}</span>}
+    </li>
+);
 
-// Lists the nodes. A large fleet is drawn as one cell per node, sorted by name, and only unhealthy nodes are named.
-function Nodes({ members, asked }) {
-    const isLarge = members.length > NODE_COUNT, named = isLarge ? members.filter(isUnhealthy).slice(0, ROW_COUNT) : members;
-    const cell = (member) => (
-        <a key={member.id} class={toneOfNode(member)} href={linkTo("nodes", member.name)} title={`${member.name} ${problemOf(member)}`} tabIndex={-1}>
-            {SIGNS[toneOfNode(member)]}
-        </a>
-    );
+// Lists the nodes. A large fleet is drawn as a bar of their conditions, and only the worst nodes are named.
+function Nodes({ members, asked, failing }) {
+    const isLarge = members.length > NODE_COUNT, counts = countsOf(members);
+    const named = isLarge ? members.filter(({ condition }) => ["bad", "warn"].includes(CONDITIONS[condition])).slice(0, ROW_COUNT) : members;
+    const links = counts.map(([show, total], i) => <>{i > 0 && " · "}<a class="tight" href={linkTo("nodes", "", { show })}>{number(total)} {show}</a></>);
     return (
-        <Section title="Nodes" aside={isLarge && <>{number(members.filter((member) => !isUnhealthy(member)).length)} healthy · <a href={linkTo("nodes")}>all {number(members.length)}</a></>}>
-            <LoadState of={asked} />
-            {isLarge && <div class="strip cells" aria-hidden="true">{[...members].sort(byName).map(cell)}</div>}
-            <ul class="chips">
-                {named.map((member) => (
-                    <li key={member.id}>
-                        <span class={`state ${toneOfNode(member)}`}><i role="img" aria-label={member.state}>{SIGNS[toneOfNode(member)]}</i></span>
-                        <NodeLink name={member.name} /> <span class="quiet">{problemOf(member)}</span>
-                    </li>
-                ))}
-            </ul>
+        <Section title="Nodes" aside={isLarge && links}>
+            {isLarge && <div class="progress" aria-hidden="true">{counts.map(([condition, total]) => <span class={CONDITIONS[condition]} style={{ flexGrow: total }} />)}</div>}
+            <ul class="chips">{named.map((member) => <Chip key={member.id} member={member} />)}</ul>
+            {asked.answer && !asked.error ? <Unchecked of={failing} /> : <LoadState of={asked} />}
         </Section>
     );
 }
@@ -148,11 +144,12 @@ export const NoJobs = () => (
 export function Overview({ status }) {
     const [node] = itemsOf(status.answer, "status");
     const asked = useQuery("/v1/members", { fields: HEALTH_FIELDS }, { on: kinds("member"), everyMs: 5000 });
-    const members = inOrder(itemsOf(asked.answer, "member")).filter(({ state }) => state !== "left");
+    const failing = useFailures(status);
+    const members = withHealth(itemsOf(asked.answer, "member"), failing.failures).filter(({ state }) => state !== "left");
     return (
         <>
             {node ? <Head node={node} members={members} /> : <LoadState of={status} />}
-            <Nodes members={members} asked={asked} />
+            <Nodes members={members} asked={asked} failing={failing} />
             {node?.jobs === 0 ? <Section title="Jobs"><NoJobs /></Section> : (
                 <div class="columns"><div><Running /><NextHour /></div><RecentRuns /></div>
             )}

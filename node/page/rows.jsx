@@ -25,7 +25,8 @@ export async function loadRunsBackTo(isEnough, parameters, signal) {
     }
 }
 
-const remarkOf = (run) => [
+const remarkOf = (run, node) => [
+    node && run.node && run.node !== node && `on ${run.node}, after an attempt here`,
     run.count > 1 && count(run.count, "due time"),
     run.manual_retry && "manual retry",
     run.duplicate_of && "duplicate run",
@@ -35,12 +36,13 @@ const remarkOf = (run) => [
 export const endMsOf = (run) => run.ended_ms || timeOf(run);
 
 // Renders a table of runs. Shows due times for a single job, or end times and job names if `hasJob` is set.
-export const RunTable = ({ runs, hasJob, limit }) => (
+// With `node`, the table names a node only if the last attempt was on another one.
+export const RunTable = ({ runs, hasJob, node, limit }) => (
     <Table rows={runs} limit={limit} keyOf={(run) => `${run.job} ${run.due_ms} ${run.run}`} columns={[
         [hasJob ? "Ended" : "Due", (run) => <a href={linkToRun(run)}>{time(hasJob ? endMsOf(run) : run.last_due_ms || run.triggered_ms || timeOf(run), nowMs())}</a>, "when"],
         ...(hasJob ? [["Job", (run) => <JobLink job={run.job} />, "name"]] : []),
-        ["Outcome", (run) => <><State word={stateOf(run)} /> <span class="quiet"><Sentence text={remarkOf(run)} /></span></>],
-        ["Node", (run) => (run.task_count ? count(run.task_count, "task") : <NodeLink name={run.node} />), hasJob ? "node wide" : "node"],
+        ["Outcome", (run) => <><State word={stateOf(run)} /> <span class="quiet"><Sentence text={remarkOf(run, node)} /></span></>],
+        ...(node ? [] : [["Node", (run) => (run.task_count ? count(run.task_count, "task") : <NodeLink name={run.node} />), hasJob ? "node wide" : "node"]]),
         ["Duration", (run) => run.started_ms > 0 && run.ended_ms >= run.started_ms && duration(run.ended_ms - run.started_ms), "amount wide"],
     ]} />
 );
