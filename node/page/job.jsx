@@ -9,6 +9,7 @@ import { LoadState, Facts, Lines, NodeLink, Relative, Section, Sentence, State }
 import { Confirm, Outcome, ReadOnly, useOperator, useSigning } from "./operator.jsx";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, Strip, loadRunsBackTo, runsOf } from "./rows.jsx";
+import { RUN_FORM_FIELDS, RunForm, needsRunForm } from "./run_form.jsx";
 import { Trends } from "./trends.jsx";
 import { canRetry, isFinal, shortJob, size, time, transientPrefixOf } from "./format.js";
 
@@ -41,6 +42,8 @@ const Runs = ({ runs, history, onLoadMore }) => (
 
 function Actions({ job, runs, running, session }) {
     const signing = useSigning(), { name } = job, [last] = runs;
+    const [isAsking, setAsking] = useState(false);
+    const run = (options) => signing.sign("run", { job: name, ...options }, `Requested a run of ${name}.`, () => void setAsking(false));
     const remove = () => signing.sign("delete", { job: name }, `Deleted ${name}.`, () => linkTo("jobs"));
     const act = (action, done) => () => signing.sign(action, { job: job.name }, done);
     const cancel = <button disabled={!running.has(name) && runs.every(isFinal)} onClick={act("cancel", `Requested the cancellation of the runs of ${name}.`)}>Cancel runs</button>;
@@ -49,7 +52,9 @@ function Actions({ job, runs, running, session }) {
     return (
         <>
             <div class="tools">
-                <button onClick={act("run", `Requested a run of ${name}.`)}>Run now</button>
+                {needsRunForm(job)
+                    ? <button aria-expanded={isAsking} onClick={() => setAsking(!isAsking)}>Run now…</button>
+                    : <button onClick={() => run()}>Run now</button>}
                 <button onClick={job.paused ? act("resume", `${name} is resumed.`) : act("pause", `${name} is paused.`)}>
                     {job.paused ? "Resume" : "Pause"}
                 </button>
@@ -60,6 +65,7 @@ function Actions({ job, runs, running, session }) {
                     : <button disabled={!last || !canRetry(last)} onClick={act("retry", `Requested a retry of ${name}.`)}>Retry last run</button>}
                 <Confirm label="Delete" question={`Delete ${name} on all nodes? Its history is kept.`} onConfirm={remove} />
             </div>
+            {isAsking && <RunForm job={job} isBusy={signing.isBusy} onRun={run} onClose={() => setAsking(false)} />}
             <Outcome of={signing} />
         </>
     );
@@ -128,7 +134,7 @@ const Schedule = ({ job, running }) => (
 export function Job({ subject }) {
     const name = shortJob(subject), session = useOperator(), running = useRunning(name);
     const refresh = { on: (kind, data) => kind === "member" || (data?.job ?? data?.name) === name, everyMs: 5000 };
-    const asked = useQuery("/v1/job", { job: name, fields: FIELDS }, refresh);
+    const asked = useQuery("/v1/job", { job: name, fields: `${FIELDS},${RUN_FORM_FIELDS}` }, refresh);
     const [factor, setFactor] = useState(1), history = useHistory(name, factor, refresh);
     const found = itemsOf(asked.answer, "job").find(({ when_text }) => when_text), runs = runsOf(history.answer);
     // The buttons must sign for the job named in the heading, whatever name the agent returns.

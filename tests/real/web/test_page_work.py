@@ -57,7 +57,7 @@ class Work(fleet_case.FleetCase):
 
     def save(self, job):
         self.tab.page("click", SAVE)
-        self.tab.wait("main", f"^{job} Run now .*Saved")
+        self.tab.wait("main", f"^{job} Run now…? .*Saved")
         self.assertTrue(self.tab.page("url").endswith(f"#/jobs/{job}"))
         return self.nas.ask("show", job, status=None)
 

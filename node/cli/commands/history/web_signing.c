@@ -248,6 +248,7 @@ static void begin_apply(struct web_signing_call *call)
 // Runs the action's command on the run, batch or job of the request. `format_option` may be NULL.
 static void start_command(struct web_signing_call *call, const char *format_option)
 {
+    static const char *const OPTIONS[] = {"--for", "--note", "--on", "--data"};
     const char *batch = field(call, "batch"), *run = field(call, "run");
     const char *target = batch ? batch : run ? run : field(call, "job");
     struct words words = words_of(call, call->action->command, target);
@@ -255,10 +256,13 @@ static void start_command(struct web_signing_call *call, const char *format_opti
         add_word(&words, format_option);
     if (batch)
         add_word(&words, call->action->batch_option);
-    add_option(&words, "--for", field(call, "for"));
-    add_option(&words, "--note", field(call, "note"));
-    add_option(&words, "--on", field(call, "on"));
     print_notice("signing for the web page: %s %s%s", call->action->command, batch ? "batch " : "", target);
+    for (size_t i = 0; i < COUNT_OF(OPTIONS); i++) {
+        const char *value = field(call, OPTIONS[i] + 2);
+        add_option(&words, OPTIONS[i], value);
+        if (value)
+            print_notice("  %s %s", OPTIONS[i], value);
+    }
     start(call, &words, NULL, reply_done);
 }
 
@@ -282,7 +286,7 @@ static const struct action ACTIONS[] = {
     {"/person/job", "GET", false, begin_job, NULL, "job", "job", NULL},
     {"/person/check", "POST", false, begin_check, NULL, "text", "text,version,job", NULL},
     {"/person/apply", "POST", true, begin_apply, NULL, "text", "text,version,job", NULL},
-    {"/person/run", "POST", true, begin_command, "run", "job", "job", NULL},
+    {"/person/run", "POST", true, begin_command, "run", "job", "job,data,on", NULL},
     {"/person/pause", "POST", true, begin_command, "pause", "job", "job,for,note", NULL},
     {"/person/resume", "POST", true, begin_command, "resume", "job", "job", NULL},
     {"/person/cancel", "POST", true, begin_command, "cancel", "job,run,batch", "job,run,batch", "--batch"},
@@ -297,7 +301,7 @@ static bool is_valid_field(const char *name, const char *value)
     char namespace_name[NAME_SIZE], job[NAME_SIZE];
     if (name_is_listed(name, "job,run,batch"))
         return name_split_job(value, namespace_name, job);
-    return strcmp(name, "text") == 0 || strlen(value) <= WORD_SIZE_MAX;
+    return name_is_listed(name, "text,data") || strlen(value) <= WORD_SIZE_MAX;
 }
 
 // Validates the request's fields. Returns false after sending an error response.

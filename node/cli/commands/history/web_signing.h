@@ -15,7 +15,8 @@
 //   POST /person/apply        {"text", "version"}: the text holds one job; "version" comes from /person/job,
 //                             or is "" for a new job. Refused if the job has changed since. Resolves the
 //                             job's conflicts, even if the text is unchanged
-//   POST /person/run, /pause, /resume   {"job"}; pause also takes "for" ("2h") and "note"
+//   POST /person/run, /pause, /resume   {"job"}; pause also takes "for" ("2h") and "note", and run takes
+//                             "data" and "on" (a node)
 //   POST /person/cancel       {"run"}, {"job"} or {"batch"}
 //   POST /person/retry        {"run"} or {"job"}, optionally with "on" (a node); or {"batch"}, for its failed
 //                             tasks. "done" is null in the reply
