@@ -51,6 +51,8 @@ function Rows({ runs }) {
     const members = itemsOf(useQuery("/v1/members", { fields: "name,state" }, { on: kinds("member") }).answer, "member");
     const offline = new Set(members.filter(({ state }) => state === "dead").map(({ name }) => name));
     const shown = runs.slice(0, Math.max(1, (width - LABELS_PX) / CELL_PX)).reverse(), rows = rowsOf(shown, offline);
+    const unseen = new Set(members.filter(({ state }) => state === "unconfirmed").map(({ name }) => name));
+    const foldedCount = showsAll ? 0 : rows.slice(ROW_COUNT).filter(({ node }) => offline.has(node) || unseen.has(node)).length;
     return (
         <Section title="Runs by node" aside={`${count(shown.length, "run")} since ${time(timeOf(shown[0]), nowMs())}${lastMoveOf(runs)}`}>
             <div ref={frame} class="grid">
@@ -68,6 +70,7 @@ function Rows({ runs }) {
                 </table>
             </div>
             {rows.length > ROW_COUNT && <button class="link" onClick={() => setShowsAll(!showsAll)}>show {showsAll ? "fewer" : `all ${number(rows.length)}`} nodes</button>}
+            {foldedCount > 0 && <> <State word={`${number(foldedCount)} of the others offline`} tone="warn" /></>}
         </Section>
     );
 }

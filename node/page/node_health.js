@@ -31,12 +31,12 @@ function healthOf(member, failingJobs) {
 
 export const byName = (a, b) => compareNames(a.name, b.name);
 
-// Returns the members, worst first, each with its `condition` and `detail`. `failures` is a list of { node, job }.
+// Returns the members, worst first and then peers first, each with its `condition` and `detail`. `failures` is a list of { node, job }.
 export function withHealth(members, failures) {
     const jobs = new Map(members.map(({ name }) => [name, new Set()])), order = Object.keys(CONDITIONS);
     failures.forEach(({ node, job }) => jobs.get(node)?.add(job));
     return members.map((member) => ({ ...member, ...healthOf(member, jobs.get(member.name)) }))
-        .sort((a, b) => order.indexOf(a.condition) - order.indexOf(b.condition) || byName(a, b));
+        .sort((a, b) => order.indexOf(a.condition) - order.indexOf(b.condition) || (a.role === "worker") - (b.role === "worker") || byName(a, b));
 }
 
 // Returns the tasks in a response of /v1/runs. A run without tasks counts as one.

@@ -42,7 +42,7 @@ export const RunTable = ({ runs, hasJob, node, limit }) => (
         [hasJob ? "Ended" : "Due", (run) => <a href={linkToRun(run)}>{time(hasJob ? endMsOf(run) : run.last_due_ms || run.triggered_ms || timeOf(run), nowMs())}</a>, "when"],
         ...(hasJob ? [["Job", (run) => <JobLink job={run.job} />, "name"]] : []),
         ["Outcome", (run) => <><State word={stateOf(run)} /> <span class="quiet"><Sentence text={remarkOf(run, node)} /></span></>],
-        ...(node ? [] : [["Node", (run) => (run.task_count ? count(run.task_count, "task") : <NodeLink name={run.node} />), hasJob ? "node wide" : "node"]]),
+        ...(node ? [] : [["Node", (run) => (run.task_count ? <span class="tight">{count(run.task_count, "task")}</span> : <NodeLink name={run.node} />), hasJob ? "node wide" : "node"]]),
         ["Duration", (run) => run.started_ms > 0 && run.ended_ms >= run.started_ms && duration(run.ended_ms - run.started_ms), "amount wide"],
     ]} />
 );
