@@ -2,6 +2,7 @@
 # batches, and the actions that sign.
 import getpass
 import json
+import pathlib
 import sys
 
 import browser
@@ -43,7 +44,8 @@ class Work(fleet_case.FleetCase):
         self.tab.open(self.web)
         for check in (self.check_new_job, self.check_script_and_stream, self.check_unknown_keys_survive, self.check_delete,
                       self.check_graph, self.check_plots, self.check_grid, self.check_log, self.check_batches,
-                      self.check_data, self.check_files, self.check_first_views, self.check_offline_node):
+                      self.check_data, self.check_files, self.check_run_form, self.check_failing_node, self.check_avoided_node,
+                      self.check_first_views, self.check_offline_node, self.check_workers):
             with self.subTest(check.__name__):
                 check()
                 self.assertEqual(self.tab.faults(), [])
@@ -263,6 +265,58 @@ class Work(fleet_case.FleetCase):
         tab.wait(".counts", r"\A5 ok\Z")
         tab.wait("tbody tr", r"\A(\d frame-\d . ?ok.*\n?){5}\Z")
 
+    def check_run_form(self):
+        tab, witness = self.tab, pathlib.Path(self.fleet.path("versions"))
+        self.nas.add("deploy", "--event", "deploy", "--spread", "all", "--where", "role=sensor",
+                     "--shell", f'echo "$KATYDID_NODE $KATYDID_EVENT_DATA" >>{witness}')
+        tab.go("#/jobs/deploy")
+        self.click("Run now…")
+        tab.wait(".run-form", "all 2 nodes only pi only shed Run without data on 2 nodes")
+        self.assertTrue(tab.fits_a_phone())
+        self.fill(data="--help $(id)")
+        tab.page("selectOption", "[name=on]", "shed")
+        self.click("Run on shed")
+        tab.wait("main", "Requested a run.*ok shed")
+        self.click("Run now…")
+        self.fill(data="v2")
+        self.click("Run on 2 nodes")
+        tab.wait("[aria-label=Runs] tr", "ok .*2 tasks")
+        self.assertCountEqual(witness.read_text().splitlines(), ["shed --help $(id)", "pi v2", "shed v2"])
+
+    def check_failing_node(self):
+        tab = self.tab
+        self.sample.broken.write_text("shed")
+        self.nas.run("run", "verify-disk", "--wait", status=fleet.FAILED)
+        for _ in range(2):  # successes elsewhere must not hide the failure
+            self.nas.run("run", "verify-disk", "--on", "pi", "--wait")
+        tab.go("#/now")
+        tab.wait(".chips li", r"\A✕ ?shed failing verify-disk\n✓ ?nas\n✓ ?pi\Z")
+        tab.go("#/nodes")
+        self.click("1 failing")
+        tab.wait("main > table tbody tr", r"\Ashed ✕ ?failing verify-disk.*\Z")
+        self.click("shed")
+        tab.wait("h1", "shed ✕ ?failing verify-disk")
+        tab.wait("[aria-label=Runs] tbody tr", r"\A.* verify-disk . ?failed exit 1.*\n.* deploy . ?ok")
+        tab.wait(".log", "checking shed .*bad sectors")
+        self.assertTrue(tab.fits_a_phone())
+        self.sample.broken.write_text("")
+        self.nas.run("run", "verify-disk", "--on", "shed", "--wait")
+        tab.wait("h1", "shed ✓ ?alive")
+        self.click("Unsuccessful")
+        tab.wait("[aria-label=Runs] tbody", r"\A(?!.*✓).*verify-disk . ?failed")
+
+    def check_avoided_node(self):
+        """Checks a node that fails a job which then succeeds elsewhere, so that the job is healthy."""
+        self.nas.add("picky", "--prefer", "shed", "--shell", "test $KATYDID_NODE != shed")
+
+        def is_avoided():
+            has_succeeded = self.nas.run("run", "picky", "--wait", status=None).returncode == fleet.DONE
+            return has_succeeded and "finding_node_avoided" in [found["text_code"] for found in self.nas.status()["findings"]]
+        fleet.wait_until(is_avoided, 30, "shed is avoided")
+        self.tab.go("#/nodes/shed")
+        self.tab.wait("main", "^shed ✕ ?failing picky job picky works on other nodes")
+        self.nas.run("rm", "picky")
+
     def check_first_views(self):
         """Checks what a view loads into a new tab: the bytes on the wire until it is drawn, and which libraries."""
         tab = self.tab
@@ -286,6 +340,37 @@ class Work(fleet_case.FleetCase):
         self.tab.wait(".grid tr", r"^pi ✓ ✓ ! ?offline")
         self.tab.wait(".grid tr", r"^(nas|shed) ✓$")
         self.tab.wait("[aria-label='Runs by node']", "moved from pi to")
+        self.tab.go("#/nodes/pi")
+        self.tab.wait("h1", r"^pi ✕ ?offline for \w+$")
+
+    def check_workers(self):
+        """Checks a fleet that is too large to be listed whole. Two of its workers run."""
+        tab, workers = self.tab, [self.fleet.node(f"dev{number}") for number in range(1, 27)]
+        token = self.nas.run("invite", "--worker", "--uses", "26", "--label", "role=device").stdout
+        for node in workers:
+            node.run("join", "-", "--name", node.name, stdin=token)
+        for node in workers[-2:]:
+            node.start("--no-beacon")
+        tab.go("#/now")
+        tab.wait("[aria-label=Nodes]", "1 offline · 4 alive · 24 never seen")
+        tab.go("#/edit")
+        self.fill(yaml="katydid: 1\njobs: {probe: {shell: test $KATYDID_NODE != dev25, spread: all, where: {role: device}}}")
+        self.fill(user=getpass.getuser())
+        self.assertNotIn("all fine", tab.wait("[aria-label=Explanation]", ".*will not run.*")[0])
+        self.fill(workers="yes")
+        self.save("probe")
+        self.click("Run now…")
+        tab.wait(".run-form", "24 of 26 nodes are offline")
+        self.click("Run on 26 nodes")
+        tab.wait("[aria-label=Runs]", "1 ok, 1 failed")
+        tab.page("click", "td.when a")
+        tab.wait("[aria-label=Tasks]", "Reason node dev25 . ?failed.*Show all 26")
+        tab.go("#/nodes/dev25")
+        tab.wait("[aria-label='If this node fails']", "all of them would keep running.*probe keeps running")
+        workers[-1].kill()
+        tab.wait("[aria-label='If this node fails']", "1 of them cannot run on any other node.*probe ! ?will not run")
+        tab.go("#/jobs/probe")
+        tab.wait("[aria-label='Runs by node']", "dev25 ✕ 1 failed dev26 ✓ ! ?offline .*! ?14 of the others offline")
 
 
 if __name__ == "__main__":
