@@ -48,6 +48,8 @@ export const Lines = ({ text, toneOf: toneOfLine, ...rest }) => (
     </pre>
 );
 
+export const Diff = ({ text }) => <Lines class="difference" text={text} toneOf={(line) => ({ "+": "good", "-": "bad" })[line.trimStart()[0]]} />;
+
 // Warns that some nodes did not reply. No total is shown, because the API truncates the list of names.
 export const Unreachable = ({ names }) => names.length > 0 && (
     <p class="quiet"><State word="Incomplete:" tone="warn" /> no answer from {names.slice(0, 3).join(", ")}{names.length > 3 && " and more"}.</p>

@@ -5,7 +5,7 @@ import { useEffect, useState } from "preact/hooks";
 import { ask } from "./api.js";
 import { Form } from "./form.jsx";
 import { useLoad } from "./live.js";
-import { LoadState, Lines, Section } from "./components.jsx";
+import { Diff, LoadState, Lines, Section } from "./components.jsx";
 import { Outcome, ReadOnly, useOperator, useSigning, withoutFileName } from "./operator.jsx";
 import { linkTo } from "./route.js";
 import { shortJob } from "./format.js";
@@ -34,8 +34,6 @@ function useCheck(body) {
     }, [body]);
     return { ...state, isCurrent: state.body === body };
 }
-
-const toneOfLine = (line) => ({ "+": "good", "-": "bad" })[line.trimStart()[0]];
 
 const Conflicts = ({ conflicts, onSelect }) => conflicts.map(({ text, by }) => (
     <Section title="Conflicting version" aside={`by ${by}; not in effect`}>
@@ -87,7 +85,7 @@ function Editor({ job, stored, session }) {
                                 <button onClick={() => change(draft.text, stored.version)}>Compare with latest</button>
                             </p>
                         )}
-                        {answer?.diff && <Lines class="difference" text={answer.diff} toneOf={toneOfLine} />}
+                        {answer?.diff && <Diff text={answer.diff} />}
                         {answer?.is_fine && !answer.diff && <p class="quiet">{hasConflicts ? "Saving keeps this version and resolves the conflict." : "No changes."}</p>}
                     </Section>
                 </div>

@@ -14,7 +14,7 @@ import { Trends } from "./trends.jsx";
 import { canRetry, isFinal, shortJob, size, time, transientPrefixOf } from "./format.js";
 
 const ROW_COUNT = 15;
-// The history has up to RUN_COUNT runs, or fewer if they have more than TASK_COUNT tasks. "Load more" multiplies both.
+// The history has up to RUN_COUNT runs, or fewer if they have more than TASK_COUNT tasks. "Load older runs" multiplies both.
 const RUN_COUNT = 100, RUN_COUNT_MIN = 2, TASK_COUNT = 300, MORE_FACTOR = 10;
 const HISTORY_FIELDS = `${RUN_FIELDS},reason_clauses,jitter_ms,task,tasks`;
 const FIELDS = "name,version,when_text,where_text,guarantee,owner,replicas,paused,next_times,last,health,retry,state_unknown,problem,needs_attention,conflict_count,streams,attached_bytes,spread,rolling";
@@ -35,7 +35,7 @@ const Runs = ({ runs, history, onLoadMore }) => (
     <Section title="Runs" aside={<Strip runs={runs} />}>
         <RunTable runs={runs} limit={ROW_COUNT} />
         {history.answer && !runs.length && <p class="quiet">No runs yet.</p>}
-        <div class="tools">{history.answer?.hasMore && onLoadMore && <button onClick={onLoadMore}>Load more history</button>}</div>
+        <div class="tools">{history.answer?.hasMore && onLoadMore && <button onClick={onLoadMore}>Load older runs</button>}</div>
         <LoadState of={history} />
     </Section>
 );
@@ -63,7 +63,7 @@ function Actions({ job, runs, running, session }) {
                 {last?.reason_clauses.some(({ code }) => code === "rollout_stopped")
                     ? <button onClick={act("resume", "Requested that the rollout continues.")}>Continue rollout</button>
                     : <button disabled={!last || !canRetry(last)} onClick={act("retry", `Requested a retry of ${name}.`)}>Retry last run</button>}
-                <Confirm label="Delete" question={`Delete ${name} on all nodes? Its history is kept.`} onConfirm={remove} />
+                <Confirm label="Delete" question={`Delete ${name} on all nodes? Its runs are kept, and History can restore it.`} onConfirm={remove} />
             </div>
             {isAsking && <RunForm job={job} isBusy={signing.isBusy} onRun={run} onClose={() => setAsking(false)} />}
             <Outcome of={signing} />
@@ -141,7 +141,10 @@ export function Job({ subject }) {
     const job = found && { ...found, name };
     return (
         <>
-            <h1>{name} {job?.paused && <small class="state warn">paused</small>}</h1>
+            <div class="heading">
+                <h1>{name} {job?.paused && <small class="state warn">paused</small>}</h1>
+                {!transientPrefixOf(name) && <a href={linkTo("history", name)}>History</a>}
+            </div>
             {job ? <Actions job={job} runs={runs} running={running} session={session} /> : <LoadState of={asked.answer ? { error: new Error(asked.answer.end.text) } : asked} />}
             {job?.problem && <p class={`note ${job.needs_attention ? "bad" : ""}`}><Sentence text={job.problem} /></p>}
             {job?.conflict_count > 0 && (

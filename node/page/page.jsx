@@ -12,6 +12,7 @@ import { render } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { getToken, itemsOf, setToken, watchToken } from "./api.js";
 import { Batches } from "./batches.jsx";
+import { Changes } from "./changes.jsx";
 import { Edit } from "./edit.jsx";
 import { Graph } from "./graph.jsx";
 import { Jobs } from "./jobs.jsx";
@@ -32,6 +33,7 @@ const VIEWS = {
     jobs: { title: "Jobs", View: Jobs },
     batches: { title: "Batches", View: Batches },
     nodes: { title: "Nodes", View: Nodes },
+    history: { title: "History", View: Changes },
     settle: { title: "Conflicts", View: Conflicts },
     run: { below: "timeline", View: Run },
     graph: { below: "jobs", View: Graph },

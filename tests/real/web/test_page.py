@@ -138,6 +138,8 @@ class OneFleet(Page):
 
     def check_nodes(self):
         tab = self.tab
+        tab.go("#/history/backup")
+        tab.wait("main", "katydid web prints, or run katydid history backup --diff")
         tab.go("#/nodes")
         tab.wait("tr", r"^nas this node . ?alive peer \d running \d\d 0ms [\d.]+ [kM]B used, [\d.]+ [MGT]B free "
                        r"direct lan [\d.]+ role=storage")

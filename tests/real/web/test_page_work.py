@@ -3,6 +3,7 @@
 import getpass
 import json
 import pathlib
+import re
 import sys
 
 import browser
@@ -43,7 +44,7 @@ class Work(fleet_case.FleetCase):
         self.addCleanup(self.web.close)
         self.tab.open(self.web)
         for check in (self.check_new_job, self.check_script_and_stream, self.check_unknown_keys_survive, self.check_delete,
-                      self.check_graph, self.check_plots, self.check_grid, self.check_log, self.check_batches,
+                      self.check_history, self.check_graph, self.check_plots, self.check_grid, self.check_log, self.check_batches,
                       self.check_data, self.check_files, self.check_run_form, self.check_failing_node, self.check_avoided_node,
                       self.check_first_views, self.check_offline_node, self.check_workers):
             with self.subTest(check.__name__):
@@ -59,7 +60,7 @@ class Work(fleet_case.FleetCase):
 
     def save(self, job):
         self.tab.page("click", SAVE)
-        self.tab.wait("main", f"^{job} Run now…? .*Saved")
+        self.tab.wait("main", f"^{job} History Run now…? .*Saved")
         self.assertTrue(self.tab.page("url").endswith(f"#/jobs/{job}"))
         return self.nas.ask("show", job, status=None)
 
@@ -148,8 +149,36 @@ class Work(fleet_case.FleetCase):
             self.click(label)
         self.tab.wait("main", "^Jobs .*Deleted rich")
         self.assertNotIn("rich", [job["name"] for job in self.nas.ask("jobs")])
-        # The job's view may ask for the job once more before the deletion is confirmed.
+        # The job's view may ask for the job once more before the deletion is confirmed. A new tab ends those requests.
+        self.tab.open(self.web)
         self.assertEqual([fault for fault in self.tab.faults() if "404" not in fault], [])
+
+    def check_history(self):
+        tab, note = self.tab, lambda: re.findall("note: (.*)", self.nas.ask("show", "rich", status=None)["definition"]["yaml"])
+        tab.go("#/history")
+        tab.wait(".changes li", r"\A.* by \w+ .*rm rich")
+        for label in ("Restore…", "Restore"):
+            self.click(label)
+        tab.wait("main", "^rich .*Restored rich")
+        self.assertEqual(self.web.ask("/person/check", {"text": RICH.replace("times: 2", "times: 3").replace("30d", "40d")})["diff"], "")
+        for text in ("first", "second"):
+            self.nas.run("set", "rich", "--note", text)
+        self.click("History")
+        tab.wait(".changes li", r"\A.*edit rich version 3 - note: first \+ note: second")
+        self.click("Undo…")
+        tab.wait(".revert", r"- note: second \+ note: first")
+        self.assertTrue(tab.fits_a_phone())
+        self.nas.run("set", "rich", "--note", "meanwhile")
+        self.click("Undo")
+        tab.wait(".revert .bad", "changed")
+        self.assertEqual((note(), [fault for fault in tab.faults() if "409" not in fault]), (["meanwhile"], []))
+        for label in ("Revert to version 2…", "Revert to version 2"):
+            self.click(label)
+        tab.wait("main", "Reverted rich")
+        self.assertEqual(note(), ["first"])
+        self.click("History")
+        tab.page("click", "text=Revert to version 1… >> nth=-1")  # from before the deletion
+        tab.wait(".revert", "- note: first")
 
     def check_graph(self):
         tab = self.tab

@@ -104,7 +104,7 @@ class Signing(fleet_case.FleetCase):
                                    ("run", {"job": "slow", "run": "slow"}, 400), ("apply", {"text": TEXT}, 400),
                                    ("run?job=slow", None, 405), ("job?job=%ff", None, 400), ("rm", {"job": "slow"}, 404),
                                    ("delete", {"job": "*"}, 400), ("delete", {"batch": "slow"}, 400), ("retry", {"batch": "--help"}, 400),
-                                   ("job?job=none", None, 404)):
+                                   ("earlier", {"job": "slow", "which": "--help"}, 400), ("job?job=none", None, 404)):
             self.assertTrue(web.ask(f"/person/{path}", body, status)["end"]["text"])
         self.assertIn("only these string fields", web.ask("/person/cancel", {"job,run": "slow"}, 400)["end"]["text"])
         self.assertEqual(web.fetch("/person/run", {"job": "slow"}, {"Authorization": None}).status, 401)

@@ -200,6 +200,32 @@ static void begin_job(struct web_signing_call *call)
     start(call, &words, NULL, reply_job);
 }
 
+static void begin_history(struct web_signing_call *call)
+{
+    struct words words = words_of(call, "history", "--json");
+    add_option(&words, "--limit", field(call, "limit"));
+    if (field(call, "job"))
+        add_word(&words, field(call, "job"));
+    start(call, &words, NULL, reply_done);
+}
+
+static void reply_earlier(struct web_signing_call *call)
+{
+    if (!refuse_if_failed(call))
+        respond(call, 200,
+                json_pack("{s:o, s:o}", "text", document_bytes(buffer_view(&call->child.out)), "said",
+                          child_stderr(call)));
+}
+
+static void begin_earlier(struct web_signing_call *call)
+{
+    struct words words = words_of(call, "revert", field(call, "job"));
+    add_word(&words, "--print");
+    if (field(call, "which"))
+        add_word(&words, field(call, "which"));
+    start(call, &words, NULL, reply_earlier);
+}
+
 static void reply_check(struct web_signing_call *call)
 {
     json_auto_t *plan = call->child.status == COMMAND_DONE ? child_json(call) : NULL;
@@ -284,6 +310,8 @@ static void begin_retry(struct web_signing_call *call)
 static const struct action ACTIONS[] = {
     {"/person/me", "GET", false, begin_me, NULL, "", "", NULL},
     {"/person/job", "GET", false, begin_job, NULL, "job", "job", NULL},
+    {"/person/history", "POST", false, begin_history, NULL, "limit", "limit,job", NULL},
+    {"/person/earlier", "POST", false, begin_earlier, NULL, "job", "job,which", NULL},
     {"/person/check", "POST", false, begin_check, NULL, "text", "text,version,job", NULL},
     {"/person/apply", "POST", true, begin_apply, NULL, "text", "text,version,job", NULL},
     {"/person/run", "POST", true, begin_command, "run", "job", "job,data,on", NULL},
@@ -301,6 +329,8 @@ static bool is_valid_field(const char *name, const char *value)
     char namespace_name[NAME_SIZE], job[NAME_SIZE];
     if (name_is_listed(name, "job,run,batch"))
         return name_split_job(value, namespace_name, job);
+    if (strcmp(name, "which") == 0) // positional too
+        return value[strspn(value, "0123456789abcdef")] == 0;
     return name_is_listed(name, "text,data") || strlen(value) <= WORD_SIZE_MAX;
 }
 

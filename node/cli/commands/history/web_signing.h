@@ -9,6 +9,9 @@
 //                             signing is not possible
 //   GET  /person/job?job=JOB  {"job", "text", "version", "by", "conflicts": [{"text", "by", "at"}]}: each
 //                             text is a complete job file; "version" is an opaque id for all of them
+//   POST /person/history      {"limit"}, optionally with "job" -> {"done": the output of `history`, "said"}
+//   POST /person/earlier      {"job"}, optionally with "which" (a version or record) -> {"text", "said"}: the
+//                             job file that `revert` would apply. Signs nothing
 //   POST /person/check        {"text", "version"} -> {"is_fine": bool, "explanation", "diff", "said"}: the
 //                             output of `check`; the "- old" and "+ new" lines, or "" if unchanged; errors
 //                             ("stdin:LINE:COLUMN: ...") and warnings. Signs nothing
