@@ -3,6 +3,7 @@
 #include "node/calendar/calendar_trigger.h"
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempts_and_outcomes.h"
@@ -24,6 +25,17 @@ static void claim_range(struct schedule *schedule, struct job *job, const struct
     }
 }
 
+bool backfill_is_overtaken(const struct job *job, const struct hash *id, const struct run_request *request)
+{
+    // An edit from before the request may arrive after its first claim
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_key *key = &job->attempts.items[i].key;
+        if (hash_equal(&key->cause, id) && !run_version_is_of_schedule(job, key))
+            return true;
+    }
+    return request->stamp < job->spec.since;
+}
+
 void backfill_run_request(struct schedule *schedule, struct job *job, const struct hash *id,
                           const struct run_request *request)
 {
@@ -35,7 +47,8 @@ void backfill_run_request(struct schedule *schedule, struct job *job, const stru
                                  .start_ms = schedule->self->wall_ms};
     int64_t until_ms = MIN_OF(request->until_ms, schedule->self->wall_ms), last_ms;
     uint64_t count = 0;
-    if (!schedule_can_claim(schedule, job) || until_ms < request->from_ms)
+    if (!schedule_can_claim(schedule, job) || until_ms < request->from_ms ||
+        backfill_is_overtaken(job, id, request))
         return;
     for (size_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].compiled)

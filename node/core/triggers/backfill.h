@@ -9,6 +9,7 @@
 #ifndef NODE_CORE_TRIGGERS_BACKFILL_H
 #define NODE_CORE_TRIGGERS_BACKFILL_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct hash;
@@ -20,6 +21,9 @@ enum {
     BACKFILL_COUNT_MAX = 1000, // maximum due times per request, over all triggers
 };
 
+// Returns true if the job's schedule is no longer the one that the request was made for. The request then
+// claims nothing more, because each day would be a new occurrence. Claimed runs keep their version.
+bool backfill_is_overtaken(const struct job *job, const struct hash *id, const struct run_request *request);
 // Executes a backfill request: schedules a run for each due time in its range that this request has not
 // scheduled yet. This node must own the job. `id` is the request's record id.
 void backfill_run_request(struct schedule *schedule, struct job *job, const struct hash *id,

@@ -148,7 +148,11 @@ static void claim(struct schedule *schedule, struct job *job, const struct backl
 {
     const struct table_run_request *request = jobs_find_request(schedule->jobs, &row->key.cause);
     if (request->body.from_ms) {
-        backfill_run_request(schedule, job, &row->key.cause, &request->body);
+        if (backfill_is_overtaken(job, &row->key.cause, &request->body))
+            schedule_close(schedule, job, &row->key, LEDGER_MISSED,
+                           REASON_CONST(SCHEDULE_CHANGED_BEFORE_START));
+        else
+            backfill_run_request(schedule, job, &row->key.cause, &request->body);
         return;
     }
     // The details go to the event log, because the request itself is deleted after a day.

@@ -513,6 +513,62 @@ static void backfill_continues_after_owner_dies(void **state)
     scenario_end(sim);
 }
 
+static void define_daily(struct sim_node *node, const char *time)
+{
+    scenario_define(node, &(struct sim_job){.name = "digest",
+                                            .every_ms = HOURS(24),
+                                            .anchor_ms = scenario_time(time),
+                                            .work = {"for=10000"}});
+}
+
+static void backfill_keeps_its_schedule_through_an_edit(void **state)
+{
+    (void)state;
+    enum { DURING, AFTER, UNSEEN_BEFORE, EDIT_COUNT };
+    for (int edit = 0; edit < EDIT_COUNT; edit++) {
+        struct sim *sim = scenario_begin(79, 3, TEN);
+        define_daily(sim->nodes[0], "2026-09-01 02:00:00");
+        sim_run(sim, SECONDS(30));
+        struct sim_node *owner = scenario_owner(sim, "digest"), *other = scenario_other(sim, owner);
+        if (edit == UNSEEN_BEFORE) {
+            sim_net_isolate(sim, other->index);
+            define_daily(other, "2026-09-01 03:00:00");
+        }
+        backfill(owner, "digest", "2026-09-19 09:00:00", "2026-09-22 09:00:00");
+        sim_run(sim, edit == DURING ? SECONDS(5) : SECONDS(45));
+        if (edit == UNSEEN_BEFORE)
+            sim_net_heal_all(sim);
+        else
+            define_daily(other, "2026-09-01 03:00:00");
+        sim_run(sim, SECONDS(45));
+        sim_node_kill_network(owner);
+        sim_run(sim, SECONDS(30));
+        sim_node_power_cut(owner);
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(scenario_starts(sim, "digest"), 3);
+        assert_int_equal(rows_with(other, "main/digest", "backfill"), 3);
+        assert_int_equal(rows_with(other, "main/digest", "the schedule was changed before the run started"),
+                         0);
+        scenario_end(sim);
+    }
+}
+
+static void backfill_that_an_edit_overtakes_is_missed(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(79, 3, TEN);
+    define_daily(sim->nodes[0], "2026-09-01 02:00:00");
+    sim_run(sim, SECONDS(30));
+    struct sim_node *owner = scenario_owner(sim, "digest"), *other = scenario_other(sim, owner);
+    sim_node_power_cut(owner);
+    backfill(other, "digest", "2026-09-19 09:00:00", "2026-09-22 09:00:00");
+    define_daily(other, "2026-09-01 03:00:00");
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "digest"), 0);
+    assert_int_equal(rows_with(other, "main/digest", "the schedule was changed before the run started"), 1);
+    scenario_end(sim);
+}
+
 static void oversized_backfill_is_not_started(void **state)
 {
     (void)state;
@@ -607,6 +663,8 @@ int main(void)
         cmocka_unit_test(a_failed_run_is_tried_again_before_the_interval_begins),
         cmocka_unit_test(backfill_runs_sequentially),
         cmocka_unit_test(backfill_continues_after_owner_dies),
+        cmocka_unit_test(backfill_keeps_its_schedule_through_an_edit),
+        cmocka_unit_test(backfill_that_an_edit_overtakes_is_missed),
         cmocka_unit_test(oversized_backfill_is_not_started),
         cmocka_unit_test(a_backfill_may_be_cancelled),
         cmocka_unit_test(a_pause_ends_by_itself_at_its_time),
