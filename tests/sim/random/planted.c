@@ -15,6 +15,7 @@ struct finding {
     uint64_t seed;
     char failure[1024];
     enum sim_rule broken_rule;
+    bool has_crashed; // proves nothing about the rules, so the search goes on
     double since_s;
 };
 
@@ -24,6 +25,7 @@ static void record_failure(void *context, uint64_t seed, const struct sim_world_
     if (!result->failure[0] || finding->seed)
         return;
     finding->seed = seed;
+    finding->has_crashed = result->has_crashed;
     finding->broken_rule = result->broken_rule;
     memcpy(finding->failure, result->failure, sizeof finding->failure);
 }
@@ -70,7 +72,8 @@ static uint64_t search(const struct plant *plant, struct seed_batch batch, struc
         done += seed_batch_run(&batch, record_failure, finding, &failed);
         batch.first = finding->seed + 1;
         batch.count = end - batch.first;
-    } while (failed && plant->found_by && finding->broken_rule != plant->found_by);
+    } while (failed &&
+             (finding->has_crashed || (plant->found_by && finding->broken_rule != plant->found_by)));
     return done;
 }
 

@@ -64,7 +64,8 @@ const struct plant plants[] = {
     [PROMISES_ARE_NOT_KEPT - 1] = {"forgetful", 7, "promises are not persisted", .is_slow = false},
     [PROMISES_ARE_LOWERED - 1] = {"lower", 7, "a takeover is granted despite a higher promise",
                                   .is_slow = false},
-    [CLAIMS_ARE_NOT_WRITTEN - 1] = {"unclaimed", 7, "the cursor advances without a claim", .is_slow = false},
+    [CLAIMS_ARE_NOT_WRITTEN - 1] = {"unclaimed", 7, "the cursor advances without a claim", .is_slow = false,
+                                    .skipped_count = 3},
     [RUNNING_IS_FORGOTTEN - 1] = {"silent", 8, "runs reported in takeover replies are forgotten",
                                   .is_slow = true},
     [ATTEMPT_IS_ALWAYS_ONE - 1] = {"anew", 8, "every attempt has number 1", .is_slow = false,
@@ -83,7 +84,7 @@ const struct plant plants[] = {
                                 .is_slow = true},
     [CLOCK_JUMPS_STAY - 1] = {"unborn", 4, "records with future timestamps are not undone", .is_slow = true},
     [FORGERS_ARE_TRUSTED - 1] = {"credulous", 7, "claims from any node are trusted like the owner's",
-                                 .is_slow = false},
+                                 .is_slow = false, .skipped_count = 25},
     [CLONES_ARE_IGNORED - 1] = {"copies", 11, "a node ignores messages from its passive clone",
                                 .is_slow = true},
     [CLONE_STATE_LOST - 1] = {"reborn", 11, "a restarted clone forgets that it is a clone",
@@ -291,7 +292,7 @@ bool __wrap_takeover_on_request(struct takeovers *takeovers, const struct node_i
     for (size_t i = 0; i < count; i++) {
         kept[i] = (struct kept_role){takeovers->jobs->items[i]->ownership.role,
                                      takeovers->jobs->items[i]->ownership.epoch};
-        if (is_planted(PROMISES_ARE_LOWERED))
+        if (is_planted(PROMISES_ARE_LOWERED) && kept[i].role != OWNER_STATE_TAKING)
             FORCE(takeovers->jobs->items[i]->ownership.promised) = (struct ledger_epoch){0};
     }
     bool outcome = __real_takeover_on_request(takeovers, from, body);
@@ -315,7 +316,10 @@ WRAP(void, ledger_writer_claim, struct ledger *ledger, struct job *job, const st
 
 void __wrap_ledger_writer_claim(struct ledger *ledger, struct job *job, const struct ledger_claim *claim)
 {
-    if (!is_planted(CLAIMS_ARE_NOT_WRITTEN))
+    // The claim exists only in memory. A dispatch would assert that its claim is being written.
+    if (is_planted(CLAIMS_ARE_NOT_WRITTEN) && node_id_equal(&claim->executor, &claim->epoch.node))
+        attempts_claim(&job->attempts, claim);
+    else
         __real_ledger_writer_claim(ledger, job, claim);
 }
 
@@ -457,7 +461,8 @@ void __wrap_ledger_apply_row(struct ingest *ingest, const struct event_row *row)
     if (is_planted(FORGERS_ARE_TRUSTED) && job && job->ownership.role != OWNER_STATE_OWNER &&
         ingest->self->is_ready) {
         size_t trigger = row->is.claim.occurrence.trigger;
-        FORCE(job->ownership.promised) = row->is.claim.epoch;
+        if (ledger_epoch_compare(&row->is.claim.epoch, &job->ownership.promised) > 0)
+            FORCE(job->ownership.promised) = row->is.claim.epoch;
         if (trigger < job->trigger_count)
             FORCE(job->triggers[trigger].cursor.decided_ms) =
                 MAX_OF(job->triggers[trigger].cursor.decided_ms, row->is.claim.occurrence.due_ms);

@@ -87,7 +87,7 @@ static struct sim_world_result reap_child(struct child *child)
     waitpid(child->pid, &status, 0);
     child->pid = 0;
     if (size != (ssize_t)sizeof result) {
-        result = (struct sim_world_result){0};
+        result = (struct sim_world_result){.has_crashed = true};
         describe_death(status, result.failure, sizeof result.failure);
     }
     return result;

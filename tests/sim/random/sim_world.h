@@ -62,6 +62,7 @@ struct sim_world_result {
     unsigned faults;
     char summary[160];         // replaces the list of faults, unless ""
     enum sim_rule broken_rule; // the rule behind the failure, if there is one
+    bool has_crashed;          // the process died without a result
     char failure[1024];        // failure message, or "" on success
 };
 
