@@ -32,8 +32,25 @@ static const char *const SCHEDULES[] = {"every: 7s",
 static const char *const POLICIES[] = {
     "", "", "catch_up: all", "catch_up: all\nnode: n1", "catch_up: all\nspread: all", "prefer: n2"};
 
+// Cases that once failed, with the samples that they drew then. Each new job key changes that draw.
+static const struct {
+    size_t number;
+    const char *edits[4]; // ends with NULL
+} ONCE_FAILED[] = {
+    {448, {"rolling: {max_failures: 50%}", "alert: {on: nodes}"}},
+    {599, {"guarantee: at-most-once"}},
+    {674, {"node: 2"}},
+    {699, {"process_limit: 2"}},
+    {760, {"member: {node: at-most-once}"}},
+    {792, {"stdin: n2", "rolling: {max_failures: 50%}", "memory_limit: 2"}},
+    {981, {"every: {period: 9s, anchor: '2026-09-22T10:03Z'}"}},
+    {1161, {"not_node: 2", "env: {A: up.key}", "after: {jobs: [up, down], outcome: any}"}},
+    {1174, {"when: {command: 2}", "catch_up: {spread: 1m}", "at: '2026-09-22T10:03Z'"}},
+};
+
 struct trial {
     struct sim *sim;
+    const char *const *edits; // replace the samples that are drawn, unless NULL
     const struct job_samples *samples;
     const char *schedule, *policy;          // of the job before the partition
     struct envelope_signer keys[2];         // the second adopts the job of the first
@@ -114,7 +131,8 @@ static void edit_key(struct trial *trial, struct sim_node *node, size_t key)
     char base[JOB_SAMPLES_TEXT_SIZE];
     snprintf(base, sizeof base, "%s\n%s", trial->schedule,
              strstr(trial->schedule, "spread") ? "" : trial->policy);
-    define(trial, node, row->texts[sim_random(trial->sim, row->count)], base);
+    const char *drawn = row->texts[sim_random(trial->sim, row->count)];
+    define(trial, node, trial->edits && *trial->edits ? *trial->edits++ : drawn, base);
 }
 
 // Pauses the job, or lifts the pause `lifted`.
@@ -345,6 +363,9 @@ static void check_history(struct trial *trial)
 static bool run_case(const struct job_samples *samples, size_t number, bool is_loud)
 {
     struct trial trial = {.samples = samples};
+    for (size_t i = 0; i < COUNT_OF(ONCE_FAILED); i++)
+        if (ONCE_FAILED[i].number == number)
+            trial.edits = ONCE_FAILED[i].edits;
     begin(&trial, number + 1, is_loud);
     change_apart(&trial, number);
     if (!trial.sim->failure[0])
@@ -371,9 +392,8 @@ static void concurrent_operations_merge_to_a_working_job(void **state)
     size_t failed_count = 0;
     for (size_t i = 0; i < count; i++)
         failed_count += !run_case(&samples, first + i, count == 1);
-    static const size_t ONCE_FAILED[] = {448, 599, 674, 699, 760, 792, 981, 1161, 1174};
     for (size_t i = 0; !cases && i < COUNT_OF(ONCE_FAILED); i++)
-        failed_count += !run_case(&samples, ONCE_FAILED[i], false);
+        failed_count += !run_case(&samples, ONCE_FAILED[i].number, false);
     job_samples_deinit(&samples);
     assert_int_equal(failed_count, 0);
 }
