@@ -381,7 +381,9 @@ static bool decides_over(const struct history_item *due, const struct history_ru
                                                : due->is_task || run->status >= earlier->status;
     if (is_final && earlier->status != LEDGER_OK && run->attempt > earlier->attempt)
         return true;
-    return run->status > earlier->status || (run->status == earlier->status && run->status == LEDGER_OPEN);
+    if (run->status == LEDGER_OPEN && earlier->status == LEDGER_OPEN) // the latest claim counts
+        return run->attempt > earlier->attempt || run->claimed_ms >= earlier->claimed_ms;
+    return run->status > earlier->status;
 }
 
 const struct history_run *history_deciding_run(const struct history_item *due)

@@ -146,6 +146,28 @@ static void running_command_decides_over_claims_and_presumptions(void **state)
     }
 }
 
+static void the_latest_open_claim_of_an_attempt_decides(void **state)
+{
+    (void)state;
+    const struct node_id *const nodes[] = {&anna, &bert};
+    for (size_t latest = 0; latest < 2; latest++) {
+        struct history gather = {0};
+        for (size_t i = 0; i < 3; i++) { // an owner, its successor, and the owner again
+            const struct node_id *node = nodes[(latest + i) % 2];
+            struct event_row row = {.kind = EVENT_ROW_CLAIM, .signer = *node};
+            row.is.claim = (struct ledger_claim){.occurrence = occurrence_at(11000),
+                                                 .run = {{node->b[0]}},
+                                                 .executor = *node,
+                                                 .attempt = 1,
+                                                 .count = 1,
+                                                 .at_ms = 11000 + (int64_t)i};
+            history_row(&gather, &row, node);
+        }
+        assert_true(node_id_equal(&history_deciding_run(gather.items)->executor, nodes[latest]));
+        history_deinit(&gather);
+    }
+}
+
 static void overlapping_ranges_list_each_due_time_once(void **state)
 {
     (void)state;
@@ -519,6 +541,7 @@ int main(void)
         cmocka_unit_test(run_on_another_node_splits_a_range),
         cmocka_unit_test(open_claim_takes_the_status_of_its_range),
         cmocka_unit_test(running_command_decides_over_claims_and_presumptions),
+        cmocka_unit_test(the_latest_open_claim_of_an_attempt_decides),
         cmocka_unit_test(overlapping_ranges_list_each_due_time_once),
         cmocka_unit_test(known_trigger_determines_split_points),
         cmocka_unit_test(deciding_run_is_independent_of_row_order),
