@@ -95,7 +95,7 @@ struct event_store_space {
     uint64_t dropped_count;  // history items and output segments ever deleted for lack of space
     int64_t dropped_ms;      // wall time at which that last happened, or 0
     int64_t repaired_ms;     // wall time of the last repair of damage, or 0
-    int64_t lost_ms;         // and of the last one that may have lost history
+    int64_t lost_ms;         // and of the last repair or undone upgrade that may have lost history
     bool may_lack_jobs;      // that repair may also have lost jobs or changes to them
     char lost_jobs[160];     // the names that are known, as text for people
     bool is_unprotected;     // checksums or the mirror are missing for lack of space

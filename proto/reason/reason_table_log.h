@@ -151,6 +151,9 @@
     ROW(FINDING_STORAGE_LOST_JOBS, OTHER, \
         "damaged storage was repaired at {at:time}: jobs, changes to them and history may be missing, and " \
         "no peer is online to restore them[; lost jobs: {jobs}]") \
+    ROW(FINDING_UPGRADE_UNDONE, OTHER, \
+        "this node undid an upgrade at {at:time}: all jobs were kept, but runs, output, events and " \
+        "one-off work from its trial may be missing, and no peer is online to restore them") \
     ROW(FINDING_FILES_NO_SPACE, OTHER, \
         "{node} has no space for files[ of job {job}]; free disk space there, or raise `agent --files-size`") \
     ROW(FINDING_FILES_UNAVAILABLE, OTHER, \

@@ -156,6 +156,7 @@ static int save_store(const struct agent_dir *dir, const struct node_setup_recor
         return error;
     unlinkat(dir->net, STORE_FILE STORE_REPAIR_SUFFIX, 0);
     unlinkat(dir->net, STORE_FILE STORE_READY_SUFFIX, 0);
+    unlinkat(dir->net, STORE_FILE STORE_UNDO_SUFFIX, 0);
     unlinkat(dir->net, STORE_MIRROR_FILE, 0);
     (void)move_to_net(dir, STORE_MIRROR_FILE); // the agent writes a missing one
     return move_to_net(dir, STORE_FILE);

@@ -497,6 +497,8 @@ static void find_storage_loss(const struct api *api, struct problem_list *found)
     problem_add(found, problem_about_node(api, &api->self->id),
                 store->may_lack_jobs
                     ? reason_make(REASON_FINDING_STORAGE_LOST_JOBS, store->lost_ms, store->lost_jobs)
+                : store->lost_ms > store->repaired_ms
+                    ? reason_make(REASON_FINDING_UPGRADE_UNDONE, store->lost_ms)
                     : reason_make(REASON_FINDING_STORAGE_LOST_HISTORY, store->lost_ms));
 }
 

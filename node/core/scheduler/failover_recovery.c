@@ -479,6 +479,13 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
         return false;
     if (!plan->open && closing_status(schedule, job, due, plan) != LEDGER_OPEN)
         return false; // the last result stands, whatever happened since
+    // An upgrade that went back on this node has itself cost the records, but the runner still has its
+    // result.
+    struct attempts_key own_task = due->key;
+    own_task.target = schedule->self->id;
+    if (state == EVIDENCE_ABANDONED && jobs_definition(schedule->jobs, job)->is_upgrade &&
+        attempts_find(&job->attempts, &own_task))
+        return false;
     if (state == EVIDENCE_AWAITED)
         open_note_waiting(job);
     else

@@ -107,22 +107,33 @@ static int restore_identity(struct database *database, struct bytes identity)
     return outcome;
 }
 
-// Records a repair inside the caller's transaction. After a loss, restores what the mirror has.
-static int note_repair(const struct repair *repair, struct database *database, bool has_lost)
+// Records a loss inside the caller's transaction, and restores what the mirror has.
+static int note_loss(const struct repair *repair, struct database *database, int64_t at_ms)
 {
     bool is_whole = false;
-    int outcome =
-        database_run(database, "UPDATE state SET repaired_at = ?1", SQL_VALUES(SQL_NUMBER(clock_wall_ms())));
-    if (outcome || !has_lost)
-        return outcome;
-    outcome = mirror_restore(repair->directory, database, &is_whole);
+    int outcome = mirror_restore(repair->directory, database, &is_whole);
     if (!outcome && !is_whole)
         outcome = restore_identity(database, repair->options->identity);
     if (!outcome)
-        outcome =
-            database_run(database, "UPDATE state SET lost_at = repaired_at, lost_jobs = iif(?1, NULL, '')",
-                         SQL_VALUES(SQL_NUMBER(is_whole)));
+        outcome = database_run(database, "UPDATE state SET lost_at = ?1, lost_jobs = iif(?2, NULL, '')",
+                               SQL_VALUES(SQL_NUMBER(at_ms), SQL_NUMBER(is_whole)));
     return outcome ? outcome : name_lost_jobs(database);
+}
+
+// Records a repair inside the caller's transaction.
+static int note_repair(const struct repair *repair, struct database *database, bool has_lost)
+{
+    const int64_t at_ms = clock_wall_ms();
+    const int outcome =
+        database_run(database, "UPDATE state SET repaired_at = ?1", SQL_VALUES(SQL_NUMBER(at_ms)));
+    return outcome || !has_lost ? outcome : note_loss(repair, database, at_ms);
+}
+
+static int commit_undo(const struct repair *repair)
+{
+    int outcome = transaction_begin(repair->transaction);
+    return transaction_end(repair->transaction,
+                           outcome ? outcome : note_loss(repair, repair->database, clock_wall_ms()), false);
 }
 
 static int commit_repair(const struct repair *repair, bool has_lost)
@@ -255,6 +266,9 @@ static int open_files(const struct repair *repair, bool is_rebuilt)
 {
     struct transaction *transaction = repair->transaction;
     close_files(repair);
+    const bool is_undo = has_file(repair, STORE_UNDO_SUFFIX);
+    if (is_undo && !rename_file(repair, STORE_UNDO_SUFFIX, STORE_READY_SUFFIX))
+        return STORE_FAILED;
     int outcome = open_database(repair);
     if (!outcome)
         outcome =
@@ -262,9 +276,9 @@ static int open_files(const struct repair *repair, bool is_rebuilt)
     if (outcome)
         return outcome;
     // A WAL that has lost its end can put old pages over newer ones, all with valid checksums.
-    if (transaction->has_lost_commits && !is_rebuilt)
+    if (transaction->has_lost_commits && !is_rebuilt && !is_undo)
         return STORE_CORRUPT;
-    outcome = commit_other_repairs(repair);
+    outcome = is_undo && transaction->has_lost_commits ? commit_undo(repair) : commit_other_repairs(repair);
     if (!outcome)
         outcome = mirror_open(repair->mirror, repair->database);
     return !outcome && repair->mirror->was_damaged ? commit_repair(repair, false) : outcome;

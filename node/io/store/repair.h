@@ -8,6 +8,7 @@
 //     -repair   empty; the database is known to be damaged
 //     -new      the copy while it is built; discarded after a crash
 //     -ready    the complete copy; replaces the database and its WAL
+//     -undo     the database from before a failed upgrade; like -ready, but its age is no sign of damage
 //     -damaged  the last damaged database, kept if space is ample so that its bad sectors are not reused
 #ifndef NODE_IO_STORE_REPAIR_H
 #define NODE_IO_STORE_REPAIR_H

@@ -26,6 +26,7 @@ struct store;
 #define STORE_REDO_SUFFIX   "-redo"
 #define STORE_REPAIR_SUFFIX "-repair" // see repair.h
 #define STORE_READY_SUFFIX  "-ready"
+#define STORE_UNDO_SUFFIX   "-undo"
 #define STORE_MIRROR_FILE   "mirror" // see record_mirror.h
 
 enum { STORE_GATHER_MS = 3000 };

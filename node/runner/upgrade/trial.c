@@ -65,14 +65,14 @@ int trial_prepare(const struct agent_dir *dir, bool migrates)
     return !error && migrates ? copy_database(dir) : error;
 }
 
-// The store installs a file with the suffix -ready (io/store/repair.h). It then finds by its redo log that
-// commits are missing, and recovers and reports them as after any damage.
+// The store installs a file with the suffix -undo (io/store/repair.h). It then finds by its redo log that
+// commits are missing, and recovers the jobs and keys from its mirror.
 void trial_undo(const struct agent_dir *dir)
 {
     if (file_exists(dir->directory, PROGRAM_FOLDER "/" PROGRAM_TRIAL)) {
         process_log(EFFECT_WARNING, "an upgrade was not completed; the previous program stays in use");
-        if (renameat(dir->net, COPY, dir->net, DATABASE "-ready") == 0 ? fsync(dir->net) != 0
-                                                                       : errno != ENOENT) {
+        if (renameat(dir->net, COPY, dir->net, DATABASE "-undo") == 0 ? fsync(dir->net) != 0
+                                                                      : errno != ENOENT) {
             process_log(EFFECT_ERROR, "cannot restore %s/net/" COPY ": %s", dir->path, strerror(errno));
             return;
         }

@@ -127,6 +127,18 @@ class Upgrade(fleet_case.FleetCase):
                 self.assertEqual((answer["nodes"][0]["exit_code"], version_of(canary)), (1, OLD))
         other.run("exec", *fleet.USER, "--", "true")
 
+    def test_an_undone_migration_is_a_failed_upgrade_and_no_damage(self):
+        one = self.fleet.first_node()
+        command = self.begin_trial(one, one, MIGRATES)
+        one.add("during", "--every", "1w", "--", "true")
+        os.kill(one.runner, signal.SIGSEGV)
+        answer = json.loads(command.communicate()[0])
+        self.assertEqual(states(answer), {one.name: "failed"}, answer)
+        self.assertEqual(answer["nodes"][0]["exit_code"], 1)
+        self.assertIsNone(one.status()["storage_repaired"])
+        self.assertNotIn("damage", one.run("status", status=None).stdout)
+        one.run("run", "during", "--wait")
+
     def test_a_power_cut_undoes_the_trial_and_its_migration(self):
         one = self.fleet.first_node()
         one.add("before", "--every", "1w", "--", "true")

@@ -35,6 +35,7 @@ static const struct advice {
     {REASON_FINDING_FILES_UNAVAILABLE, "node", "katydid status", true},
     {REASON_FINDING_FILES_DROPPED, "node", "katydid status", true},
     {REASON_FINDING_FILES_DAMAGED, "node", "katydid status", true},
+    {REASON_FINDING_UPGRADE_UNDONE, "node", "katydid status", false},
     {REASON_FINDING_DISK_FULL, "disk", NULL, false},
     {REASON_FINDING_DISK_FAILED, "disk", NULL, false},
     {REASON_FINDING_STORAGE_LOST_HISTORY, "disk", NULL, false},

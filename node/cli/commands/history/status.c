@@ -121,10 +121,9 @@ static void print_damage(const struct control_status *status)
                   age_ms = status->wall_ms - status->storage_repaired_ms;
     if (status->storage_repaired_ms && age_ms < week_ms) {
         putchar('\n');
-        print_line("This node repaired damaged storage %s ago%s. Unless it undid an upgrade then, its disk "
-                   "may be failing.",
+        print_line("This node repaired damaged storage %s ago%s. Its disk may be failing.",
                    print_duration(MAX_OF(age_ms / 1000, 1) * 1000).text,
-                   status->storage_lost_ms == status->storage_repaired_ms ? "" : " and lost nothing");
+                   status->storage_lost_ms >= status->storage_repaired_ms ? "" : " and lost nothing");
     }
     if (status->is_storage_unprotected) {
         putchar('\n');
