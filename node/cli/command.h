@@ -52,6 +52,8 @@ struct command {
     size_t option_count;
     // Optional callback that supplies additional options: returns the one at `index`, or NULL past the last.
     const struct command_option *(*more_options)(size_t index);
+    // If set, `katydid help NAME` lists only these options, separated by commas, unless it is given --all.
+    const char *common_options;
     int (*run)(const struct command_line *line);
     const char *details; // optional paragraph for `katydid help NAME`
 };

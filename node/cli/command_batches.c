@@ -43,7 +43,10 @@ static const struct command COMMANDS[] = {
         "submit", commands_submit, "[OPTION]... -- COMMAND ARG...", 0, 0,
         "queue one-off tasks for the nodes that have room",
         .example = "submit --batch sim --each-line seeds.txt -- /opt/sim --seed", .takes_rest = true,
-        COMMAND_OPTIONS(SUBMIT), .more_options = submit_option,
+        COMMAND_OPTIONS(SUBMIT),
+        .common_options = "batch,each-line,tasks,wait,shell,script,user,env,where,workers,time-limit,"
+                          "attach,collect,demand,retry",
+        .more_options = submit_option,
         .details =
             "Without --each-line or --tasks, submits one task. With --shell, a task's arguments "
             "are $1, $2 and so on. "

@@ -212,11 +212,14 @@ static const struct command_option HOOK[] = {
     {"unset", "OPTION", .help = "remove secret, filter, id or allow-get", .is_repeatable = true},
 };
 
+#define COMMON_JOB_OPTIONS                                                                                   \
+    "cron,daily,every,at,event,after,catch-up,shell,user,env,where,node,spread,time-limit,retry"
+
 static const struct command COMMANDS[] = {
     COMMAND(
         "add", commands_add, "NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1, "create a job",
-        .example = "add backup --daily 02:30 --node nas --timeout 2h -- /usr/local/bin/backup /srv",
-        .takes_rest = true, .more_options = job_keys_option,
+        .example = "add backup --daily 02:30 --node nas --time-limit 2h -- /usr/local/bin/backup /srv",
+        .takes_rest = true, .more_options = job_keys_option, .common_options = COMMON_JOB_OPTIONS,
         .details =
             "A job needs at least one trigger and a command. DUR is a duration like 90s, 5m or 2h30m. See "
             "also `katydid help triggers` and `katydid help dependencies`."),
@@ -244,6 +247,7 @@ static const struct command COMMANDS[] = {
             "change a job; takes the same options as `add`",
             .example = "set backup --daily 04:00 --time-limit 3h --unset node", .takes_rest = true,
             COMMAND_OPTIONS(SET), .more_options = job_keys_option,
+            .common_options = "unset," COMMON_JOB_OPTIONS,
             .details =
                 "Settings that you do not name stay as they are. Any of --cron, --daily, --weekly, --every "
                 "and --at replaces all time triggers of the job; --env, --where, --when and --demand add to "
@@ -283,7 +287,10 @@ static const struct command COMMANDS[] = {
     COMMAND(
         "exec", commands_exec, "[OPTION]... -- COMMAND ARG...", 0, 0,
         "run a command once on all matching nodes", .example = "exec --where role=device -- cat /etc/version",
-        .takes_rest = true, COMMAND_OPTIONS(EXEC), .more_options = exec_option,
+        .takes_rest = true, COMMAND_OPTIONS(EXEC),
+        .common_options = "node,where,dry-run,no-stdin,within,time-limit,shell,script,user,env,workers,"
+                          "rolling,canary,attach,collect",
+        .more_options = exec_option,
         .details =
             "Piped or redirected standard input, up to 31 KiB, is signed with the command and passed to it. "
             "Prints the output as it arrives, once for all nodes on which it is the same. Ctrl-C cancels the "

@@ -29,7 +29,7 @@ static int fail_command(const struct command_table *table, const char *name)
     const char *near = nearest_find(name, names, command_count(table));
     if (near)
         return print_usage("unknown command `%s`; did you mean `%s`?", name, near);
-    return print_usage("unknown command `%s`; `katydid help` lists the commands", name);
+    return print_usage("unknown command `%s`; `katydid help --all` lists the commands", name);
 }
 
 const char *command_line_nearest_option(const struct command *command, const char *typed)
@@ -63,8 +63,8 @@ static int fail_option(const struct command_line *line, const char *typed)
         return print_usage("`--%s` takes no value", near);
     if (near)
         return print_usage("unknown option `%s`; did you mean `--%s`?", typed, near);
-    return print_usage("unknown option `%s`; `katydid help%s%s` lists the options", typed, *name ? " " : "",
-                       name);
+    return print_usage("unknown option `%s`; `katydid help%s%s --all` lists the options", typed,
+                       *name ? " " : "", name);
 }
 
 static int add_value(struct command_line *line, const struct command_option *option, const char *text)

@@ -9,11 +9,15 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
+#include "proto/base/name_validation.h"
 
 enum {
     TERM_WIDTH = 22, // width of the column of option names; a longer name gets a line of its own
     PAGE_WIDTH = 80,
 };
+
+static const char *const EVERYDAY_COMMANDS[] = {"init", "invite", "join", "status", "add",  "set", "rm",
+                                                "jobs", "run",    "runs", "logs",   "exec", "web"};
 
 // Prints wrapped text from `column` on. Output to a pipe is wrapped too, because help is read in pagers.
 static void print_text(const char *text, size_t column)
@@ -35,7 +39,9 @@ static void print_term(const char *prefix, const struct command_option *term)
 {
     const struct print_text label = print_format("%s%s%s%s", prefix, term->name, term->argument ? " " : "",
                                                  term->argument ? term->argument : "");
-    AUTO_FREE char *help = command_option_describe(term);
+    struct command_option shown = *term;
+    shown.alias = NULL; // only the reference and the man pages list aliases
+    AUTO_FREE char *help = command_option_describe(&shown);
     if (term->heading)
         print_heading(term->heading);
     if (strlen(label.text) > TERM_WIDTH)
@@ -55,20 +61,54 @@ static void print_options(const char *heading, const struct command *command)
     }
 }
 
-static void print_overview(const struct command_table *table)
+static void print_common_options(const struct command *command)
 {
-    printf("katydid is a peer-to-peer job scheduler: cron for a fleet, with no server.\n\n"
-           "usage: katydid [--dir DIR] [--json] COMMAND ...\n");
+    print_heading("Common options");
+    for (size_t i = 0; command_option_at(command, i); i++) {
+        struct command_option option = *command_option_at(command, i);
+        option.heading = NULL;
+        if (name_is_listed(option.name, command->common_options))
+            print_term("--", &option);
+    }
+    printf("\n`katydid help %s --all` lists every option.\n", command->name);
+}
+
+static void print_summary(const char *name, const char *summary)
+{
+    print_text(summary, (size_t)printf("  %-12s ", name));
+}
+
+static void print_all_commands(const struct command_table *table)
+{
     for (size_t i = 0; i < command_count(table); i++) {
         const struct command *command = command_get(table, i);
         if (command_find_heading(table, command))
             print_heading(command_find_heading(table, command));
-        print_text(command->help, (size_t)printf("  %-12s ", command->name));
+        print_summary(command->name, command->help);
     }
+}
+
+static void print_everyday_commands(const struct command_table *table)
+{
+    print_heading("Everyday commands");
+    for (size_t i = 0; i < COUNT_OF(EVERYDAY_COMMANDS); i++)
+        print_summary(EVERYDAY_COMMANDS[i], command_find(table, EVERYDAY_COMMANDS[i])->help);
+    printf("\n`katydid help --all` lists all %zu commands and the global options.\n", command_count(table));
+}
+
+static void print_overview(const struct command_table *table, bool wants_all)
+{
+    printf("katydid is a peer-to-peer job scheduler: cron for a fleet, with no server.\n\n"
+           "usage: katydid [--dir DIR] [--json] COMMAND ...\n");
+    if (wants_all)
+        print_all_commands(table);
+    else
+        print_everyday_commands(table);
     print_heading("Help topics");
     for (const struct help_topic *topic = help_topics; topic->name; topic++)
-        print_text(topic->summary, (size_t)printf("  %-12s ", topic->name));
-    print_options("Global options", &command_global);
+        print_summary(topic->name, topic->summary);
+    if (wants_all)
+        print_options("Global options", &command_global);
     printf("\nRun `katydid help COMMAND` or `katydid help TOPIC` for details.\n");
 }
 
@@ -89,7 +129,7 @@ static void print_example(const char *rest)
     printf("%s\n", rest);
 }
 
-static void print_command(const struct command *command)
+static void print_command(const struct command *command, bool wants_all)
 {
     bool has_rest = command->takes_rest;
     const struct print_text usage =
@@ -103,14 +143,18 @@ static void print_command(const struct command *command)
         putchar('\n');
         print_text(command->details, 0);
     }
-    print_options("Options", command);
-    print_options("Global options", &command_global);
+    if (command->common_options && !wants_all) {
+        print_common_options(command);
+    } else {
+        print_options("Options", command);
+        print_options("Global options", &command_global);
+    }
     print_heading("Example");
     print_example(command->example);
 }
 
 // Prints the list of job-file keys. If a key has an equivalent command-line option, only the name of that
-// option is shown, because `katydid help add` describes it.
+// option is shown, because `katydid help add --all` describes it.
 static void print_job_keys(void)
 {
     for (const struct job_key *row = job_keys; row->name; row++) {
@@ -151,7 +195,7 @@ static int fail_unknown(const struct command_table *table, const char *name)
     const char *near = nearest_find(name, names, count);
     if (near)
         return print_usage("unknown command or topic `%s`; did you mean `%s`?", name, near);
-    return print_usage("unknown command or topic `%s`; see `katydid help`", name);
+    return print_usage("unknown command or topic `%s`; see `katydid help --all`", name);
 }
 
 // Handles `help [COMMAND|TOPIC]`, and --help with or without a command.
@@ -162,9 +206,9 @@ int commands_help(const struct command_line *line)
                                     : name           ? command_find(line->table, name)
                                                      : NULL;
     if (command)
-        print_command(command);
+        print_command(command, command_line_has(line, "all"));
     else if (!name)
-        print_overview(line->table);
+        print_overview(line->table, command_line_has(line, "all"));
     else if (help_topics_find(name))
         print_topic(help_topics_find(name));
     else

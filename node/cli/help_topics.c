@@ -154,7 +154,7 @@ const struct help_topic help_topics[] = {
      "and its default window is 30d.\n",
      TRIGGERS},
     {"dependencies", "running jobs after other jobs",
-     "A job with --after JOB (or --depends-on JOB) runs each time that upstream job succeeds. "
+     "A job with --after JOB runs each time that upstream job succeeds. "
      "--outcome not-ok reacts to any other outcome, including skipped and missed runs, and "
      "--outcome any to all of them. A run that will be retried has no outcome yet.\n\n"
      "  katydid add upload --after backup -- /usr/local/bin/upload\n"
@@ -179,7 +179,7 @@ const struct help_topic help_topics[] = {
      "A node runs up to 4 jobs per CPU core at once (`agent --slots`). Other runs wait in its "
      "queue, as do runs whose --demand for resources cannot be met yet. `katydid queue` shows "
      "them. A run that waits longer than --wait-limit is given up.\n\n"
-     "--max-parallel (or --concurrency) limits the concurrent runs of one job, and --busy decides "
+     "--max-parallel limits the concurrent runs of one job, and --busy decides "
      "what happens to a run over that limit. --group shares a limit among several jobs across the "
      "fleet.\n\n"
      "The queue discipline decides which run goes first. Set it for the fleet with `katydid queue "
@@ -221,7 +221,7 @@ const struct help_topic help_topics[] = {
      "      spread: all\n"
      "      shell: read-sensor >> ~/readings          # or a line for /bin/sh\n\n"
      "A job needs at least one trigger and exactly one of `run` and `shell`. Without `zone`, times "
-     "are in UTC. Unknown keys are errors. Most keys match an option of `katydid help add`.\n\n"
+     "are in UTC. Unknown keys are errors. Most keys match an option of `katydid help add --all`.\n\n"
      "Below, `retry.delay` means the key `delay` in the map under `retry`. A plain value is short "
      "for the first nested key: `retry: 3` means `retry: {times: 3}`.\n",
      job_keys_top_level},

@@ -134,7 +134,7 @@ static void print_command(const struct command *command)
 
 static void print_commands(void)
 {
-    puts("\n`katydid help COMMAND` prints the same text. See also [job files](job-file.md),\n"
+    puts("\n`katydid help COMMAND --all` prints the same text. See also [job files](job-file.md),\n"
          "[environment variables](environment.md) and [exit codes](exit-codes.md).\n\n"
          "| Command | Summary |\n|---|---|");
     for (size_t i = 0; i < command_count(&command_table); i++) {

@@ -45,7 +45,7 @@ static int refuse_unset(const struct command_line *line, const char *typed)
     const char *near = command_line_nearest_option(line->command, typed);
     if (near && strcmp(near, typed) != 0)
         return print_usage("--unset %.60s: there is no such option; did you mean %s?", typed, near);
-    return print_usage("--unset %.60s: expected a job option, like time-limit; see `katydid help set`",
+    return print_usage("--unset %.60s: expected a job option, like time-limit; see `katydid help set --all`",
                        typed);
 }
 

@@ -248,10 +248,23 @@ class Usability(fleet_case.FleetCase):
         one.run("set", "sensor", "--node", two.name)
         shown(r"\nsensor .* \? .*\n  no eligible node: a-second is offline", "jobs")
 
+    def test_help_leads_with_what_is_common(self):
+        one = self.fleet.node("one")
+        for name, common, rare in (((), "add", "voters"), (("add",), "--cron", "--ionice"), (("set",), "--unset", "--ionice"),
+                                   (("exec",), "--attach", "--ionice"), (("submit",), "--each-line", "--nice")):
+            brief = one.run("help", *name).stdout
+            terms = re.findall(r"^  (\S+)", brief, re.MULTILINE)
+            self.assertIn(common, terms)
+            self.assertNotIn(rare, terms)
+            self.assertLessEqual(len(terms), 20)
+            self.assertIn("--all", brief)
+            self.assertEqual(one.run(*name, "--help").stdout, brief)
+            self.assertIn(rare, one.run("help", *name, "--all").stdout.split())
+
     def test_help_fits_and_its_job_files_are_valid(self):
         one = self.fleet.node("one")
-        overview = one.run("help").stdout
-        pages = {name: one.run("help", name).stdout for name in re.findall(r"^  ([a-z][a-z-]+) ", overview, re.MULTILINE)}
+        overview = one.run("help", "--all").stdout
+        pages = {name: one.run("help", name, "--all").stdout for name in re.findall(r"^  ([a-z][a-z-]+) ", overview, re.MULTILINE)}
         self.assertEqual([line for page in (overview, *pages.values()) for line in page.splitlines() if len(line) > 80], [])
         self.assertLessEqual({"dependencies", "exit-codes", "job-file", "triggers", "queues", "alerts", "environment"}, set(pages))
         self.assertRegex(pages["add"], r"\nFailures and retries\n  --retry N ")
