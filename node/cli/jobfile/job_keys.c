@@ -546,6 +546,18 @@ const struct job_key *job_keys_find(const char *name)
     return NULL;
 }
 
+bool job_keys_alias(const struct job_key *key, char ret_alias[NAME_SIZE])
+{
+    const char *option = key->option.alias ? key->option.alias : key->option.name;
+    if (!option)
+        return false;
+    assert(strlen(option) < NAME_SIZE);
+    memcpy(ret_alias, option, strlen(option) + 1);
+    for (char *dash = ret_alias; (dash = strchr(dash, '-'));)
+        *dash = '_';
+    return strcmp(ret_alias, key->name) != 0;
+}
+
 const struct command_option *job_keys_option(size_t index)
 {
     static const struct command_option *options[COUNT_OF(job_keys)];

@@ -56,6 +56,9 @@ extern const struct command_option job_keys_top_level[JOB_KEYS_TOP_LEVEL_COUNT +
 const struct job_key *job_keys_next(const struct job_key *key);
 // Returns the first row of the key with this name, or NULL.
 const struct job_key *job_keys_find(const char *name);
+// Writes the other name by which a job file may call `key`: its option's alias or name, with underscores.
+// Returns false if that is the key's own name.
+bool job_keys_alias(const struct job_key *key, char ret_alias[NAME_SIZE]);
 // Returns the command-line option number `index` of the key table, or NULL past the last. An option that
 // several rows share is counted once.
 const struct command_option *job_keys_option(size_t index);

@@ -131,13 +131,21 @@ static bool is_repeated(const struct job_key *key, const struct job_file_node *n
     return key->flags & JOB_KEY_REPEATS && !is_plain;
 }
 
+// Returns the value that `map` has under the name of `key` or under its alias, or NULL.
+static const struct job_file_node *find_value(const struct job_file_node *map, const struct job_key *key)
+{
+    char alias[NAME_SIZE];
+    const struct job_file_node *node = job_file_find(map, key->name);
+    return !node && job_keys_alias(key, alias) ? job_file_find(map, alias) : node;
+}
+
 // Reads the job's own value of `key`, or else the one under `defaults:`.
 static bool read_key(struct job_reading *reading, const struct job_key *key, const struct job_file_node *map)
 {
-    const struct job_file_node *node = job_file_find(map, key->name);
+    const struct job_file_node *node = find_value(map, key);
     reading->value.error->key = key->name;
     if (!node && may_be_default(key))
-        node = job_file_find(reading->context->defaults, key->name);
+        node = find_value(reading->context->defaults, key);
     if (!node)
         return true;
     if (!is_repeated(key, node))
@@ -156,7 +164,7 @@ static bool lacks_trigger(const struct job_reading *reading, const struct job_ke
     const char *name = strcmp(key->name, "expires") == 0                   ? "at"
                        : name_is_listed(key->name, "input,upstream_files") ? "after"
                                                                            : NULL;
-    return name && job_file_find(map, name) &&
+    return name && find_value(map, job_keys_find(name)) &&
            !due_count_kind(reading->definition, job_keys_find(name)->trigger);
 }
 
@@ -193,11 +201,24 @@ static bool check_keys(const struct job_schema_context *context, const struct jo
                        bool are_defaults, struct job_file_error *ret_error)
 {
     const char *names[KEY_COUNT_MAX];
+    char aliases[KEY_COUNT_MAX][NAME_SIZE];
     size_t count = 0;
     for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key)) {
-        assert(count < KEY_COUNT_MAX);
-        if (!are_defaults || may_be_default(key))
-            names[count++] = key->name;
+        assert(count + 2 <= KEY_COUNT_MAX);
+        if (are_defaults && !may_be_default(key))
+            continue;
+        names[count++] = key->name;
+        char *alias = aliases[count];
+        const struct job_file_node *aliased = job_keys_alias(key, alias) ? job_file_find(map, alias) : NULL;
+        if (!aliased)
+            continue;
+        names[count++] = alias;
+        if (job_file_find(map, key->name)) {
+            job_file_fail(ret_error, aliased->place, "`%s` is another name for `%s`; give only one", alias,
+                          key->name);
+            if (!job_schema_recover(context, ret_error))
+                return false;
+        }
     }
     return job_schema_check_names(context, map, names, count, ret_error);
 }

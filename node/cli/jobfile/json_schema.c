@@ -151,6 +151,19 @@ static json_t *value_schema(const struct job_key *key)
     return json_pack("{s:o}", "anyOf", forms);
 }
 
+// Like map_with(), and allows the aliases of these job keys. They are patterns, so editors do not offer them.
+static json_t *map_with_aliases(json_t *keys)
+{
+    json_t *patterns = json_object(), *map = map_with(keys);
+    char alias[NAME_SIZE];
+    for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key))
+        if (json_object_get(keys, key->name) && job_keys_alias(key, alias))
+            json_object_set_new(patterns, print_format("^%s$", alias).text,
+                                reference(print_format("job/properties/%s", key->name).text));
+    json_object_set_new(map, "patternProperties", patterns);
+    return map;
+}
+
 void json_schema_print(void)
 {
     json_t *job = json_object(), *defaults = json_object();
@@ -167,7 +180,7 @@ void json_schema_print(void)
         // in the order of job_keys_top_level
         json_pack("{s:[is]}", "enum", 1, "1"),
         reference("name"),
-        map_with(defaults),
+        map_with_aliases(defaults),
         json_pack("{s:[ss], s:{s:s}, s:o}", "type", "object", "null", "propertyNames", "pattern",
                   "^(" NAME "/)?" NAME "$", "additionalProperties", reference("job")),
     };
@@ -183,7 +196,7 @@ void json_schema_print(void)
                         json_pack("{s:o, s:o, s:o, s:o, s:o}", "text", scalar(NULL), "name",
                                   scalar("^" NAME "$"), "duration", string("^[0-9].*[A-Za-z]$"), "map",
                                   map_of(either(reference("text"), json_pack("{s:s}", "type", "null"))),
-                                  "job", map_with(job)));
+                                  "job", map_with_aliases(job)));
     json_dumpf(schema, stdout, JSON_INDENT(2));
     putchar('\n');
 }

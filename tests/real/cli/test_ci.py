@@ -158,7 +158,8 @@ jobs:
   c: {grace: 1s}           # error
   -d: {run: [x]}           # error
 """
-GOOD = ("every: 5m", "every: [5m, {period: 1h, from: end}]", "retry: 3", "retry: {times: '3', growth: 1.5}", "boot: true, node: 7",
+GOOD = ("depends_on: j1, timeout: 5m, retries: {times: 2}",
+        "every: 5m", "every: [5m, {period: 1h, from: end}]", "retry: 3", "retry: {times: '3', growth: 1.5}", "boot: true, node: 7",
         "catch_up: 'all:12h'", "time_limit: none", "workers: true", "preemptible: no", "env: {A: 1, B: }", "spread: 3",
         "event: {name: x, from: {role: gw}}", "file: {path: /x, on: [create]}, spread: all", "member: [join, dead]",
         "secrets: {A: b}", "secrets: [A]", "when: {mains: yes, battery: 30}", "rolling: 10%", "keep: {runs: 0}",

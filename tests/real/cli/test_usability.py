@@ -77,6 +77,15 @@ class Usability(fleet_case.FleetCase):
         one.run("set", "second", "--unset", "timeout")
         self.assertNotIn("time_limit", one.run("export").stdout)
 
+    def test_job_file_takes_the_names_of_options(self):
+        one = self.fleet.first_node()
+        given = {"daily": "02:30", "timeout": "5m", "retries": "2", "timezone": "Europe/Berlin", "depends-on": "other",
+                 "concurrency": "3", "dst-gap": "skip", "dst-overlap": "twice", "shell": "date"}
+        one.add("job", *(f"--{name}={value}" for name, value in given.items()))
+        keys = ", ".join(f"{name.replace('-', '_')}: '{value}'" for name, value in given.items() if name != "retries")
+        one.run("apply", "-", *fleet.USER, stdin=f"katydid: 1\ndefaults: {{time_limit: 1m, retries: 2}}\njobs:\n  job: {{{keys}}}")
+        self.assertEqual(one.ask("show", "job")["version"], 1)
+
     def test_typo_gets_a_suggestion(self):
         one = self.fleet.node("nas")
         os.mkdir(one.directory, 0o755)

@@ -184,8 +184,9 @@ static void unknown_and_later_keys_are_refused_with_a_hint(void **state)
 {
     (void)state;
     rejected(LINE_3("{^evry: 5m, run: [x]}"), "did you mean `every`?");
-    rejected(LINE_3("{every: 5m, run: [x], ^timeout: 5m}"),
-             "unknown key `timeout`; did you mean `time_limit`?");
+    rejected(LINE_3("{every: 5m, run: [x], time_limit: 1m, timeout: ^5m}"), "another name for `time_limit`");
+    rejected("katydid: 1\ndefaults: {retries: ^1, retry: 2}\njobs: {}\n", "another name for `retry`");
+    rejected(LINE_3("{every: 5m, run: [x], ^cwd: /}"), "unknown key `cwd`; did you mean `directory`?");
     rejected(LINE_3("{event: usb, run: [x], ^queue: fifo}"), "unknown key `queue`");
     rejected(LINE_3("{after: {^joob: b}, run: [x]}"), "did you mean `job`?");
     rejected(LINE_3("{every: 5m, run: [x], retry: {times: 3, ^dely: 1m}}"), "did you mean `delay`?");
