@@ -103,7 +103,20 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
     }
 }
 
-void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out)
+// Returns true if katydid chose the anchor of `wanted` for this version of the job.
+static bool has_chosen(const struct definition *definition, const struct definition_trigger *wanted)
+{
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        if (trigger->kind == DEFINITION_EVERY && trigger->anchor_ms == wanted->anchor_ms &&
+            trigger->period_ms == wanted->period_ms)
+            return job_trigger_has_chosen_anchor(definition, trigger);
+    }
+    return false;
+}
+
+void job_yaml_print_beside(const struct definition *definition, const struct definition *other,
+                           const char *name, struct buffer *out)
 {
     struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX];
     struct definition brief = *definition;
@@ -112,9 +125,14 @@ void job_yaml_print_brief(const struct definition *definition, const char *name,
         triggers[i] = definition->triggers[i];
         // If the job has a limit on its number of runs, always print the time from which its intervals count
         // (the anchor), because that time determines which runs count toward the limit.
-        if (triggers[i].kind == DEFINITION_EVERY && !definition->due_count &&
-            job_trigger_has_chosen_anchor(definition, &triggers[i]))
+        if (triggers[i].kind == DEFINITION_EVERY && !definition->due_count && !other->due_count &&
+            (has_chosen(definition, &triggers[i]) || has_chosen(other, &triggers[i])))
             triggers[i].anchor_ms = JOB_TRIGGER_NO_ANCHOR;
     }
     job_yaml_print(&brief, name, out);
+}
+
+void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out)
+{
+    job_yaml_print_beside(definition, definition, name, out);
 }

@@ -11,5 +11,8 @@ void job_yaml_print(const struct definition *definition, const char *name, struc
 // Like job_yaml_print(), but omits the start time (anchor) of an `every` trigger if katydid chose it
 // automatically. If the output is applied, an existing job keeps its anchors and a new job gets new ones.
 void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out);
+// Like job_yaml_print_brief(), for one side of a diff with `other`. Both sides omit the same anchors.
+void job_yaml_print_beside(const struct definition *definition, const struct definition *other,
+                           const char *name, struct buffer *out);
 
 #endif

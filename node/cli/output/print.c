@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/cli/output/terminal_escaping.h"
+#include "proto/record/transient_job.h"
 
 static void PRINTF_LIKE(3, 0) write_line(FILE *out, const char *prefix, const char *format, va_list values)
 {
@@ -165,4 +166,11 @@ const char *print_outcome(enum ledger_status status)
         [LEDGER_LOST] = "was lost",         [LEDGER_TIMEOUT] = "timed out",
         [LEDGER_OK] = "succeeded"};
     return TEXT_AT(VERBS, status, "failed");
+}
+
+struct print_text print_job_name(const char *job)
+{
+    char name[NAME_JOB_SIZE];
+    transient_strip(job, name);
+    return print_format("%s", name_short_job(name));
 }

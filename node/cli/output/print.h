@@ -43,6 +43,8 @@ struct print_text print_size(uint64_t size_bytes); // Formats a size, like "512 
 // Formats a count with its noun, like "1 job" or "2 jobs".
 struct print_text print_count(uint64_t count, const char *noun);
 struct print_text print_hex(const void *id, size_t size);
+// Names a job in a table: without "main/", and without the suffix of a transient job.
+struct print_text print_job_name(const char *job);
 // Returns the outcome as a verb phrase: "failed", "timed out", "was skipped".
 const char *print_outcome(enum ledger_status status);
 const char *print_confined(enum member_confined confined);

@@ -2,21 +2,12 @@
 
 #include <string.h>
 
-#include "proto/base/name_validation.h"
 #include "proto/reason/reason.h"
-#include "proto/record/transient_job.h"
-
-static struct print_text name_of(const char *job)
-{
-    char name[NAME_JOB_SIZE];
-    transient_strip(job, name);
-    return print_format("%s", name_short_job(name));
-}
 
 struct print_text queue_row_name(const struct control_queue_entry *run)
 {
-    return run->task ? print_format("%s:%u", name_of(run->job).text, run->task)
-                     : print_format("%s", name_short_job(run->job));
+    return run->task ? print_format("%s:%u", print_job_name(run->job).text, run->task)
+                     : print_job_name(run->job);
 }
 
 const char *queue_row_state(const struct control_queue_entry *run)
@@ -62,7 +53,7 @@ static struct queue_row_sentence describe_group(const struct control_queue_entry
         why = print_format(" (until %s responds)", run->group_awaited);
     else if (run->behind[0])
         why = print_format(" (%u of %u held, %sby %s)", run->group_held, run->group_limit,
-                           run->group_held > 1 ? "one " : "", name_of(run->behind).text);
+                           run->group_held > 1 ? "one " : "", print_job_name(run->behind).text);
     snprintf(sentence.text, sizeof sentence.text, "waiting %s so far for group %s%s",
              print_duration((int64_t)run->waited_ms).text, run->group, why.text);
     return sentence;
@@ -104,7 +95,7 @@ struct queue_row_sentence queue_row_sentence(const struct control_queue_entry *r
     uint64_t span_ms = is_running ? run->ran_ms : is_frozen ? run->frozen_ms : run->waited_ms;
     snprintf(sentence.text, sizeof sentence.text, "%s for %s%s%s%s%s%s", queue_row_state(run),
              print_duration((int64_t)span_ms).text, is_behind ? " behind " : "",
-             is_behind ? name_of(run->behind).text : "",
+             is_behind ? print_job_name(run->behind).text : "",
              is_behind ? print_format(", priority %u", run->behind_priority).text : "",
              is_frozen ? print_format(", having run %s", print_duration((int64_t)run->ran_ms).text).text : "",
              describe_future(run, now_ms).text);
@@ -158,7 +149,7 @@ struct print_text queue_row_behind(const struct control_queue_entry *run)
         return print_format("key limit");
     if (!run->behind[0] || run->state == CONTROL_RUNNING)
         return (struct print_text){""};
-    return print_format("%s (%u)", name_of(run->behind).text, run->behind_priority);
+    return print_format("%s (%u)", print_job_name(run->behind).text, run->behind_priority);
 }
 
 static void print_share(const struct resources_item *total, uint64_t amount, struct buffer *out)

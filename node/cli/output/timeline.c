@@ -131,7 +131,7 @@ static struct layout lay_out(const struct timeline *timeline, size_t row_count, 
     for (size_t i = 0; i < row_count; i++) {
         const struct timeline_span *span = &timeline->spans[timeline->rows[i].span_index];
         node_width = MAX_OF(node_width, terminal_width(span->node));
-        job_width = MAX_OF(job_width, terminal_width(name_short_job(span->job)));
+        job_width = MAX_OF(job_width, terminal_width(print_job_name(span->job).text));
     }
     node_width = MIN_OF(node_width, width / 6);
     job_width = MIN_OF(job_width, width / 4);
@@ -250,7 +250,7 @@ void timeline_draw(struct timeline *timeline, const struct zone *zone, size_t ro
     draw_times(timeline, &layout, zone, page);
     for (size_t i = 0; i < row_count; i++) {
         const struct timeline_span *span = &timeline->spans[timeline->rows[i].span_index];
-        draw_names(page, &layout, strcmp(node, span->node) ? span->node : "", name_short_job(span->job),
+        draw_names(page, &layout, strcmp(node, span->node) ? span->node : "", print_job_name(span->job).text,
                    TERMINAL_PLAIN);
         draw_bar(timeline, &layout, &timeline->rows[i], page);
         node = span->node;

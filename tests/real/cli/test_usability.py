@@ -86,6 +86,14 @@ class Usability(fleet_case.FleetCase):
         one.run("apply", "-", *fleet.USER, stdin=f"katydid: 1\ndefaults: {{time_limit: 1m, retries: 2}}\njobs:\n  job: {{{keys}}}")
         self.assertEqual(one.ask("show", "job")["version"], 1)
 
+    def test_internal_names_are_not_shown(self):
+        one = self.fleet.first_node()
+        one.add("job", "--every", "1h", "--", "true")
+        one.run("exec", *fleet.USER, "--", "true")
+        for command in (("set", "job", "--every", "2h"), ("show", "job"), ("runs",), ("timeline",)):
+            self.assertNotRegex(one.run(*command).stdout, r"anchor|incarnation|\.tmp")
+        self.assertNotIn("every", one.run("set", "job", "--jitter", "1m").stdout)
+
     def test_typo_gets_a_suggestion(self):
         one = self.fleet.node("nas")
         os.mkdir(one.directory, 0o755)

@@ -143,7 +143,7 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     if (control_run_took_ms(row) >= 0)
         took = print_duration(control_run_took_ms(row));
     if (!list->has_job)
-        grid_add(grid, row->is_task ? "" : name_short_job(row->job));
+        grid_add(grid, row->is_task ? "" : print_job_name(row->job).text);
     if (row->is_task)
         grid_add_format(grid, "  %s", row->task_text);
     else if (row->count > 1)

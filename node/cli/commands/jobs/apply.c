@@ -116,10 +116,10 @@ static void draft_step(struct session *session, struct step *step, const struct 
     uint64_t stamp = sign_stamp(&session->signer);
     struct job_change_base base;
     if (view->row) {
-        job_yaml_print(&view->signed_.definition, name, &step->before);
         job_view_base(&session->trust, view, &base);
         job_change_set_next(definition, &base, stamp);
-        job_yaml_print(definition, name, &step->after);
+        job_yaml_print_beside(base.definition, definition, name, &step->before);
+        job_yaml_print_beside(definition, base.definition, name, &step->after);
         if (source && !has_source(base.definition, source))
             buffer_add_format(&step->after, "    # source: %s\n", source);
     } else {

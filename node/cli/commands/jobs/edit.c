@@ -108,14 +108,15 @@ static int check_base(struct editing *editing)
 static void print_result(const struct editing *editing, const struct definition *definition, bool is_changed)
 {
     const char *name = name_short_job(editing->view->job);
-    CLEANUP(buffer_deinit) struct buffer after = {0};
-    job_yaml_print(definition, name, &after);
+    CLEANUP(buffer_deinit) struct buffer before = {0}, after = {0};
     if (editing->is_json) {
         document_print(json_pack("{s:s, s:o, s:b}", "name", name, "version",
                                  document_number(definition->version), "changed", is_changed));
     } else if (is_changed) {
         print_line("changed %s (version %llu)", name, (unsigned long long)definition->version);
-        diff_print(buffer_view(&editing->before), buffer_view(&after), stdout);
+        job_yaml_print_beside(editing->base.definition, definition, name, &before);
+        job_yaml_print_beside(definition, editing->base.definition, name, &after);
+        diff_print(buffer_view(&before), buffer_view(&after), stdout);
     } else {
         print_line("unchanged %s", name);
     }

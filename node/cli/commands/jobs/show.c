@@ -64,9 +64,9 @@ static void print_definition(const struct definition *definition, const char *na
 static void print_signature(const struct display *display)
 {
     const struct trust_definition *definition = &display->view->signed_;
-    wrap_field("signed    ", "by %s, %s (incarnation %llu, version %llu)%s%s", definition->signer,
+    wrap_field("signed    ", "by %s, %s (version %llu)%s%s", definition->signer,
                time_of(display, stamp_wall_ms(definition->definition.stamp)).text,
-               (unsigned long long)definition->definition.incarnation,
+
                (unsigned long long)definition->definition.version,
                definition->permission ? "; does not run: " : "",
                definition->permission ? permission_text(definition->permission) : "");
