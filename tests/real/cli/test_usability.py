@@ -107,7 +107,7 @@ class Usability(fleet_case.FleetCase):
                              (("label", "nass", "a=b"), "did you mean nas?"),
                              (("queue", "--node", "nass"), "did you mean nas?"),
                              (("key", "revoke", "rott"), "did you mean root?"),
-                             (("help", "history"), "did you mean `runs`?"),
+                             (("help", "ps"), "did you mean `runs`?"),
                              (("next", "@daily", "--zone", "berlin"), "did you mean Europe/Berlin?"),
                              ((*add, "x", "--timout", "1h"), "did you mean `--timeout`?"),
                              (("help", "dependences"), "did you mean `dependencies`?"),
