@@ -39,7 +39,9 @@ class History(fleet_case.FleetCase):
         one.run("key", "revoke", "ann")
         self.assertEqual(changes(one)[0]["action"], "key revoke")
         self.assertIn("may no longer", one.run("revert", "backup", status=fleet.FAILED).stderr)
-        one.run("revert", "backup", listed["edit"]["record"])
+        self.assertNotIn("may no longer", one.run("revert", "backup", "1", "--print").stderr)
+        for options in ("--print",), ():
+            self.assertIn("ann may no longer", one.run("revert", "backup", listed["edit"]["record"], *options).stderr)
         self.assertIn("weekly", one.run("export").stdout)
 
     def test_a_command_has_one_row_at_its_own_time(self):

@@ -41,7 +41,7 @@ static bool outranks(const struct change *change, const struct change *other)
 }
 
 // Prints the version as a job file. If its signer may no longer define it, the user must have named its
-// record, which shows that they have seen it.
+// record, and is still warned, because the page names records for them.
 static int print_version(const struct session *session, const struct change *change, bool is_named,
                          struct buffer *out)
 {
@@ -55,13 +55,17 @@ static int print_version(const struct session *session, const struct change *cha
     RETURN_IF_ERROR(job_view_check_supported(&old));
     struct permission_request request = permission_for_definition(job);
     request.record = &change->id.hash;
-    if (!is_named &&
-        permission_check_at(&session->trust.log, signer, &request, clock_wall_ms()) != PERMISSION_GRANTED)
+    const bool is_permitted =
+        permission_check_at(&session->trust.log, signer, &request, clock_wall_ms()) == PERMISSION_GRANTED;
+    if (!is_permitted && !is_named)
         return print_failure("%s: version %llu is by %s, who may no longer define it; check it with `katydid "
                              "history %s --diff`, then run `katydid revert %s %s`",
                              name, (unsigned long long)job->version, by, name, name,
                              print_hex(&change->id, 8).text);
     print_notice("%s: taking version %llu, by %s", name, (unsigned long long)job->version, by);
+    if (!is_permitted)
+        print_notice("%s: warning: %s may no longer define this version; a revert signs it with your key",
+                     name, by);
     if (job->webhook.gateways && !session->view.signed_.definition.webhook.gateways)
         print_notice("%s: its webhook stays off; `katydid hook add` makes a new URL", name);
     buffer_add_format(out, "katydid: 1\njobs:\n");
