@@ -91,7 +91,7 @@ static void refuse_guest(struct control_client *client)
                                         .last = true,
                                         .exit_status = 1,
                                         .text =
-                                            "permission denied: you have no operator key, so this request "
+                                            "permission denied: no operator key signs this request, so it "
                                             "needs the node's key; run it as root or as the agent's user"};
     control_reply_encode(&reply, &encoded);
     client->is_busy = true;

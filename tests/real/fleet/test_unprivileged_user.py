@@ -52,6 +52,12 @@ class GroupAccess(fleet_case.FleetCase):
         for command in (("drain",), ("clock", "trust"), ("emit", "deploy", "--as-node"), ("rejoin", "127.0.0.1:1"),
                         ("backup", self.fleet.path("anna/copy"), "--passphrase-file", passphrase)):
             self.assertIn("needs the node's key", self.colleague(*command, status=fleet.FAILED))
+        self.assertIn("restricted", self.colleague("drain", "one", status=fleet.FAILED))
+        key = shutil.copy(f"{self.fleet.keys}/operator.key", self.fleet.path("anna/unrestricted"))
+        shutil.chown(key, NOBODY)
+        for undo in (), ("--undo",):
+            self.colleague("drain", "one", *undo, "--operator", key)
+            self.assertEqual(one.status()["drained"], not undo)
         for command in ("leave", "restart"):
             self.assertIn("run this as", self.colleague(command, status=fleet.FAILED))
         self.assertIn("no problems", one.run("status").stdout)

@@ -80,7 +80,7 @@ static void print_moved(const struct command_line *line, const char *text, json_
     print_line("%s", text);
 }
 
-// Waits until another node has followed the request and, for a drain, has finished its runs.
+// Waits until the node has followed the request and, for a drain, has finished its runs.
 static int await_node(const struct command_line *line, struct client *client, const char *name)
 {
     const bool is_undo = command_line_has(line, "undo");
@@ -108,7 +108,7 @@ static int await_node(const struct command_line *line, struct client *client, co
     return COMMAND_DONE;
 }
 
-static int drain_other(const struct command_line *line, const char *name)
+static int drain_signed(const struct command_line *line, const char *name)
 {
     CLEANUP(session_close) struct session session = {0};
     const struct directory_node *node;
@@ -131,6 +131,13 @@ static int drain_other(const struct command_line *line, const char *name)
     return await_node(line, &session.client, node->name);
 }
 
+// Returns true for root and the agent's user on this machine, whose requests need no signature.
+static bool is_local_owner(const struct command_line *line, const struct client *client)
+{
+    AUTO_FREE char *runner = print_new("%s/runner", client->directory);
+    return !location_url(line) && access(runner, W_OK) == 0;
+}
+
 int commands_drain(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
@@ -140,8 +147,8 @@ int commands_drain(const struct command_line *line)
     char own_name[NAME_SIZE];
     RETURN_IF_ERROR(find_own_name(&client, own_name));
     const char *name = command_line_argument(line, 0);
-    if (name && strcmp(name, own_name) != 0)
-        return drain_other(line, name);
+    if (name && (strcmp(name, own_name) != 0 || !is_local_owner(line, &client)))
+        return drain_signed(line, name);
     struct control_request request = {.kind = CONTROL_DRAIN,
                                       .run = getenv("KATYDID_RUN"),
                                       .undo = command_line_has(line, "undo"),
