@@ -1,5 +1,6 @@
 #include "node/cli/keys/sudo_caller.h"
 
+#include <grp.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,7 +35,8 @@ bool sudo_enter_keys(const char *path)
         return false;
     keys[strlen(keys) - 1] = '\0';
     if (lstat(keys, &status) == 0 && status.st_uid == 0)
-        return false; // version 1.0 made it, under a sudo that keeps $HOME
+        return false;          // version 1.0 made it, under a sudo that keeps $HOME
+    (void)!setgroups(0, NULL); // root needs none, and the caller's links must not lead into their folders
     return setegid(caller->group) == 0 && seteuid(caller->user) == 0;
 }
 

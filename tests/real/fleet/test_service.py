@@ -72,6 +72,8 @@ class Service(fleet_case.FleetCase):
         del self.fleet.environment["KATYDID_KEYS"]
         self.fleet.environment["SUDO_USER"] = "anna"
         self.shell("mkdir -p /run/systemd/system; useradd -md /var/anna anna")
+        self.shell("mkdir -m 775 /var/of-root; rm -rf /var/anna/.config; ln -s /var/of-root /var/anna/.config")
+        self.assertIn("Permission denied", self.shell(f"setpriv --groups 0 {program} init 2>&1; rm /var/anna/.config"))
         self.node.run("init", "--service", status=None)  # the service cannot be loaded
         self.assertIn("katydid leave --erase", self.refusal("init", "--service"))
         self.node.start()
