@@ -123,8 +123,9 @@ class Images(Peers):
         self.assertEqual(subprocess.run(["grep", "-rlF", self.token, node.directory, node.log], capture_output=True, check=False).stdout, b"")
 
     def test_copies_wait_for_a_peer_and_get_distinct_names(self):
-        self.a.add("app", "--ensure", "--workers", "--where", "role=kiosk", "--shell",
-                   f"touch {self.fleet.folder}/ran-$KATYDID_NODE")
+        script = pathlib.Path(self.fleet.path("install"))
+        script.write_text(f"touch {self.fleet.folder}/ran-$KATYDID_NODE")
+        self.a.add("app", "--ensure", "--workers", "--where", "role=kiosk", "--attach", str(script), "--", "sh", "install")
         fleet.wait_until(lambda: self.b.run("show", "app", status=None).returncode == fleet.DONE, 60, "b has the job")
         self.a.stop()
         self.b.stop()
