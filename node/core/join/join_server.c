@@ -129,10 +129,13 @@ static bool is_name_refused(struct ingest *ingest, struct link *link, const stru
     const bool may_reuse = directory_record_is_unrestricted(invite, NULL, &ingest->self->authority);
     for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
         enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
+        // A worker's token lies on every copy of an image, so it must not displace a peer that is offline.
+        const bool may_replace =
+            may_reuse && state == FLEET_DEAD && (node->is_worker || !invite->body.invite.is_worker);
         if (strcmp(node->name, admission->name) != 0 || node_id_equal(&node->id, &by) || node->is_revoked ||
-            (may_reuse && (state == FLEET_LEFT || (state == FLEET_DEAD && is_chosen))))
+            (may_reuse && state == FLEET_LEFT) || (may_replace && is_chosen))
             continue;
-        if (may_reuse && state == FLEET_DEAD)
+        if (may_replace)
             (void)refuse(
                 ingest, link,
                 "%s is the name of a dead node; use --name %s to replace that node, or choose another name",
