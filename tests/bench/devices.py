@@ -1,7 +1,7 @@
 """The cost per peer and per worker against the number of workers, in the simulator (tests/sim/random/worker_fleet.c).
 
 The simulator is deterministic, so each size runs once. The baseline of each row is the smallest fleet. The plot is
-written to build/devices.svg, and docs/devices.svg is a copy of it."""
+written to build/devices.svg, and docs/design/devices.svg is a copy of it."""
 import collections
 import os
 import subprocess

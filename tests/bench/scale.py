@@ -1,7 +1,7 @@
 """The cost per node against the size of the fleet, in the simulator (tests/sim/random/fleet_cost.c).
 
 The simulator is deterministic, so each size runs once. The baseline of each row is the smallest fleet. The plot is
-written to build/scale.png, and docs/scale.png is a copy of it."""
+written to build/scale.png, and docs/design/scale.png is a copy of it."""
 import collections
 import os
 import resource

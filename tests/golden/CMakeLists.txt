@@ -1,4 +1,4 @@
-# Compares this build with the golden files of each released version (docs/compatibility.md).
+# Compares this build with the golden files of each released version (docs/reference/compatibility.md).
 add_executable(golden_samples samples.c sample_messages.c)
 target_compile_definitions(golden_samples PRIVATE _GNU_SOURCE)
 target_link_libraries(golden_samples PRIVATE unit_support)

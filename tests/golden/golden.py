@@ -105,7 +105,7 @@ def main():
     folders = sorted(HERE.glob("[0-9]*"))
     assert folders, "there are no golden files"
     if sum(check(folder) for folder in folders):
-        sys.exit("this build is incompatible with a released version; see docs/compatibility.md")
+        sys.exit("this build is incompatible with a released version; see docs/reference/compatibility.md")
 
 
 if __name__ == "__main__":

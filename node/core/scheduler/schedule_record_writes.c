@@ -163,7 +163,7 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
 }
 
 // Records that an attempt which the job's owner sent to this node will not run. Writes a result rather than a
-// skip record, because the owner waits for a result from this node (rule 8 in docs/protocol.md).
+// skip record, because the owner waits for a result from this node (rule 8 in docs/design/protocol.md).
 static void close_dispatched(struct schedule *schedule, struct job *job, const struct attempts_key *key,
                              const struct ledger_skip *fields)
 {

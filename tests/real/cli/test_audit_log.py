@@ -89,7 +89,7 @@ class History(fleet_case.FleetCase):
         data.write_text("second")
         one.run("set", "backup", "--attach", str(data))
         data.unlink()
-        follow("docs/history.md", one)
+        follow("docs/guides/history.md", one)
         self.assertEqual(one.run("export").stdout, first)
         one.run("revert", "backup", "2")
         one.run("rm", "backup")

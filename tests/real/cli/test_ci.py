@@ -51,7 +51,7 @@ class Remote(Outside):
 
     def test_guide(self):
         self.fleet.environment |= {"FLEET_URL": self.api.url, "no_proxy": "*"}
-        guide.follow("docs/ci.md", self.node)
+        guide.follow("docs/guides/ci.md", self.node)
 
     def test_apply_drift_and_prune(self):
         drift = ("--dry-run", "--exit-code")
@@ -90,7 +90,7 @@ class Remote(Outside):
         return self.fetch_signed(control.field(1, kind), age_s, sent_kind and control.field(1, sent_kind), **replaced).status
 
     def fetch_signed(self, body, age_s=0, sent=None, **replaced):
-        """Signs a request as docs/protocol.md describes."""
+        """Signs a request as docs/design/protocol.md describes."""
         def tagged(tag, data):
             return hashlib.blake2b(tag + b"\0" + data, digest_size=32).digest()
         key = dict(line.split() for line in pathlib.Path(self.key).read_text().splitlines()) | replaced
@@ -193,7 +193,7 @@ class Files(Outside):
             return HEAD + "".join(f"  j{n}: {{run: [sleep, 1], {keys}}}\n" for n, keys in enumerate(cases))
 
         self.katydid("check", "-", stdin=file_of(GOOD))
-        examples = [text for path in glob.glob("docs/*.md", root_dir=fleet.ROOT)
+        examples = [text for path in glob.glob("docs/*/*.md", root_dir=fleet.ROOT)
                     for language, text in guide.blocks_of(path) if language == "yaml" and "katydid: 1" in text]
         self.assertTrue(examples)
         for text in (file_of(GOOD), HEAD, *examples):

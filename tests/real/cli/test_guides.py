@@ -30,7 +30,7 @@ class Guides(fleet_case.FleetCase):
                 self.fleet.join(other, nas)
             fleet.wait_until(lambda: [member["state"] for member in nas.ask("members")["items"]] == ["alive"] * 3, 30,
                              "all nodes are alive")
-        follow(f"docs/{name}.md", nas)
+        follow(f"docs/guides/{name}.md", nas)
 
     def test_readme(self):
         follow("README.md", self.fleet.node("one"))
@@ -42,7 +42,7 @@ for guide in GUIDES:
 
 class Documents(unittest.TestCase):
     def test_every_guide_with_commands_is_tested(self):
-        for path in glob.glob("docs/*.md", root_dir=fleet.ROOT):
+        for path in glob.glob("docs/*/*.md", root_dir=fleet.ROOT):
             if any(language == "sh" for language, _ in blocks_of(path)):
                 self.assertIn(os.path.basename(path).removesuffix(".md"), GUIDES + COVERED_ELSEWHERE)
 

@@ -1,4 +1,4 @@
-# test_recipes.py - follows docs/recipes.md from top to bottom on three nodes, and checks what each recipe achieves.
+# test_recipes.py - follows docs/guides/recipes.md from top to bottom on three nodes, and checks what each recipe achieves.
 import os
 import pathlib
 import re
@@ -14,7 +14,7 @@ import http_client
 import processes
 from web_receiver import Web
 
-PATH = "docs/recipes.md"
+PATH = "docs/guides/recipes.md"
 OF_SERVICES = ("One image for all devices", "Use sudo only once", "No root at all")  # run by real.enrolment and tools/check-services
 BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + f":/usr/sbin:{fleet.ROOT}/build/unpacked/usr/sbin")
 

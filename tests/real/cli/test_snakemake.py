@@ -1,4 +1,4 @@
-# test_snakemake.py - runs the workflow of docs/snakemake.md on three nodes.
+# test_snakemake.py - runs the workflow of docs/guides/snakemake.md on three nodes.
 import pathlib
 
 import fleet
@@ -14,7 +14,7 @@ class Snakemake(fleet_case.FleetCase):
         fleet.wait_each(nodes, lambda node: node.status()["members"]["alive"] == 3, 60, "all nodes are alive")
         self.fleet.environment["CI"] = "true"  # Snakemake then polls every second
         nodes[0].run("default-user", fleet.LOGIN)
-        follow("docs/snakemake.md", nodes[0])
+        follow("docs/guides/snakemake.md", nodes[0])
         self.assertEqual(pathlib.Path(self.fleet.path("scratch/squares.txt")).read_text(encoding="ascii").split(), ["1", "4", "9"])
         tasks = nodes[0].ask("batches", "flow")["tasks"]
         self.assertCountEqual([task["outcome"] for task in tasks], 4 * ["ok"] + ["failed"])

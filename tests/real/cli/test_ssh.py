@@ -38,7 +38,7 @@ class Laptop(fleet_case.FleetCase):
                      f'-oStrictHostKeyChecking=accept-new -oUserKnownHostsFile={key}.hosts "$@"')
         self.environment = {**self.fleet.environment, "HOME": str(self.home), "TMPDIR": str(self.home), "KATYDID_KEYS": "",
                             "PATH": f"{self.home}/bin:{os.path.dirname(fleet.BINARY)}:{os.environ['PATH']}"}
-        self.shell(blocks_of("docs/remote.md")[0][1])
+        self.shell(blocks_of("docs/guides/remote.md")[0][1])
         self.environment["KATYDID_URL"] = "ssh://nas"
 
     def serve(self, node, line='exec "$K" "$@"'):

@@ -1,4 +1,4 @@
-# test_voter_loss.py - at-most-once jobs without their voters: partitions, and the procedures of docs/at-most-once.md.
+# test_voter_loss.py - at-most-once jobs without their voters: partitions, and the procedures of docs/guides/at-most-once.md.
 import pathlib
 import shutil
 import subprocess

@@ -89,7 +89,7 @@ class Upgrade(fleet_case.FleetCase):
         self.await_fleet(one)
         folder = self.release(MIGRATES)
         with self.surviving_run(one):
-            self.assertRegex(guide.follow("docs/upgrades.md", one), "apt .*package manager")
+            self.assertRegex(guide.follow("docs/guides/upgrades.md", one), "apt .*package manager")
         self.assertEqual([version_of(node) for node in (one, worker, packaged)], [NEW, NEW, OLD])
         self.assertEqual(one.status()["problems"], [])
         self.assertFalse(os.path.exists(f"{one.directory}/net/katydid.db-old"))

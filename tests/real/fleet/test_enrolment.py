@@ -105,7 +105,7 @@ class Tokens(Peers):
 class Images(Peers):
     def setUp(self):
         super().setUp()
-        invite, install = guide.commands_of("docs/recipes.md", "One image for all devices")
+        invite, install = guide.commands_of("docs/guides/recipes.md", "One image for all devices")
         guide.run_line(invite, self.a, self.fleet.folder)
         self.token = pathlib.Path(self.fleet.path("token")).read_text().strip()
         self.image = self.fleet.path("image")

@@ -80,7 +80,7 @@ class Mqtt(fleet_case.FleetCase):
         self.assertEqual([line for line in self.lines_until(messages[-1]) if line != "spare"], messages)
 
     def test_the_guides_recipe_on_every_node(self):
-        guide = pathlib.Path(fleet.ROOT, "docs/streams.md").read_text()
+        guide = pathlib.Path(fleet.ROOT, "docs/guides/streams.md").read_text()
         stream = re.search("'(mosquitto_sub -h broker .*)'", guide)[1].replace("-h broker", f"--unix {self.socket}")
         two, messages = self.fleet.join("two", self.node), [f"m{number}" for number in range(20)]
         self.start_broker()

@@ -100,7 +100,7 @@ def cgroup_mount():
 def documented_command(beginning):
     """Returns the first command in the documentation that starts with `beginning`, without its comment."""
     guides = ("install", "jobs", "fleets", "alerts", "migrating", "troubleshooting")
-    for path in ("README.md", *(f"docs/{guide}.md" for guide in guides)):
+    for path in ("README.md", *(f"docs/guides/{guide}.md" for guide in guides)):
         with open(f"{fleet.ROOT}/{path}", encoding="utf-8") as file:
             for line in file:
                 if line.startswith(beginning):
@@ -238,7 +238,7 @@ class Systemd(Debian, fleet_case.FleetCase):
         fleet.wait_until(lambda: nas.run("members").stdout.count("alive") == 2, 60, "both peers are online")
         image = self.fleet.environment["IMAGE"] = Machine(self, "image", boots=False).root
         shutil.copy(fleet.BINARY, f"{image}/usr/local/bin/katydid")
-        for line in guide.commands_of("docs/recipes.md", "One image for all devices"):
+        for line in guide.commands_of("docs/guides/recipes.md", "One image for all devices"):
             print(guide.run_line(line.replace("chroot", "env -u KATYDID_DIR unshare --net chroot"), nas, self.fleet.folder))
         guide.run_line("echo v1 > model && katydid add app --ensure --workers --where role=kiosk --user root --attach model "
                        "--shell 'cp model /opt' && echo v2 > model && katydid set app --attach model", nas, self.fleet.folder)
@@ -272,7 +272,7 @@ class Systemd(Debian, fleet_case.FleetCase):
         anna("katydid init > /dev/null; katydid agent > log 2>&1 &")
         nas.wait("su - anna -c 'katydid jobs'")
         anna(documented_command("katydid leave --erase"))
-        for line in guide.commands_of("docs/recipes.md", "Use sudo only once"):
+        for line in guide.commands_of("docs/guides/recipes.md", "Use sudo only once"):
             anna(line)
         anna("katydid run hello --wait && sudo katydid set hello --every 1h && sudo katydid restart && katydid doctor")
         self.assertIn('"by": "anna"', anna("katydid --json show hello | grep -o '.by.: .[a-z]*.'"))
@@ -282,7 +282,7 @@ class Systemd(Debian, fleet_case.FleetCase):
 
     def test_user_service_starts_at_boot(self):
         nas, anna = self.with_user("nas")
-        for line in guide.commands_of("docs/recipes.md", "No root at all"):
+        for line in guide.commands_of("docs/guides/recipes.md", "No root at all"):
             anna(line)
         anna("katydid add up --boot --node nas --shell 'id -un > /tmp/up' > /dev/null && katydid service install && katydid doctor")
         nas.type("rm -f /tmp/up")

@@ -1,4 +1,4 @@
-# voter_case.py - base class for tests of at-most-once jobs: a fleet with the node names of docs/at-most-once.md, and a
+# voter_case.py - base class for tests of at-most-once jobs: a fleet with the node names of docs/guides/at-most-once.md, and a
 # file in which the jobs record their starts.
 import collections
 import pathlib
@@ -32,7 +32,7 @@ class VoterCase(fleet_case.FleetCase):
                          60, f"{node} is online")
 
     def follow(self, heading):
-        return guide.follow("docs/at-most-once.md", self.nas, heading)
+        return guide.follow("docs/guides/at-most-once.md", self.nas, heading)
 
     def set_voters(self):
         self.nas.run("voters", "set", "nas", "pi1", "pi2")

@@ -1,4 +1,4 @@
-# test_keys.py - runs the recovery procedures of docs/security.md verbatim: lost or stolen keys, tokens and nodes.
+# test_keys.py - runs the recovery procedures of docs/guides/security.md verbatim: lost or stolen keys, tokens and nodes.
 import os
 import re
 import stat

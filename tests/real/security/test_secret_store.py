@@ -1,4 +1,4 @@
-# test_secret_store.py - `katydid secret`: recipients, placement, revocation, and the procedures of docs/secrets.md.
+# test_secret_store.py - `katydid secret`: recipients, placement, revocation, and the procedures of docs/guides/secrets.md.
 import hashlib
 import os
 import pty

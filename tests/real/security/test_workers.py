@@ -1,4 +1,4 @@
-# test_workers.py - the worker role with real agents, by the commands of docs/workers.md.
+# test_workers.py - the worker role with real agents, by the commands of docs/guides/workers.md.
 import os
 import shlex
 
@@ -8,7 +8,7 @@ import fleet_case
 
 def documented(beginning):
     """Returns the arguments of the guide's command that begins so, for the user who runs the tests."""
-    with open(os.path.join(fleet.ROOT, "docs", "workers.md"), encoding="utf-8") as file:
+    with open(os.path.join(fleet.ROOT, "docs", "guides", "workers.md"), encoding="utf-8") as file:
         line = next(line for line in file if line.startswith(f"katydid {beginning}"))
     return shlex.split(line.split("|")[0].replace("--user nobody", shlex.join(fleet.USER)))[1:]
 

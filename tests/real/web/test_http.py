@@ -58,7 +58,7 @@ class Api(fleet_case.FleetCase):
     def test_documented_recipes_work(self):
         self.node.add("backup", "--every", "30d", "--shell", "echo no disk; exit 12")
         self.node.run("run", "backup", "--wait", status=fleet.FAILED)
-        with open(f"{fleet.ROOT}/docs/http-api.md", encoding="utf-8") as file:
+        with open(f"{fleet.ROOT}/docs/reference/http-api.md", encoding="utf-8") as file:
             lines = "".join(re.findall(r"```sh\n(.*?)```", file.read(), re.S)).replace("http://127.0.0.1:5280", self.http.url)
         start, recipes = lines.splitlines()[:2], lines.splitlines()[2:]
         wanted = ("job backup: failed", "one alive", "backup failed", '"exit_code":12', "no disk",

@@ -1,5 +1,5 @@
 # test_metrics.py - scrapes /metrics with a real Prometheus, and checks the alert rules, the dashboard and
-# docs/alerts.md.
+# docs/guides/alerts.md.
 import json
 import os
 import re
@@ -77,8 +77,8 @@ class Prometheus:
 
 class Metrics(fleet_case.FleetCase):
     def follow_guide(self, node, http):
-        """Runs the Prometheus commands of docs/alerts.md in a new directory and returns that directory."""
-        lines = re.search(r"\n## Prometheus\n.*?```sh\n(.*?)```", read(fleet.ROOT, "docs/alerts.md"), re.S)[1]
+        """Runs the Prometheus commands of docs/guides/alerts.md in a new directory and returns that directory."""
+        lines = re.search(r"\n## Prometheus\n.*?```sh\n(.*?)```", read(fleet.ROOT, "docs/guides/alerts.md"), re.S)[1]
         os.symlink(f"{fleet.ROOT}/tools", self.fleet.path("tools"))
         script = f'katydid() {{ {" ".join(node.command())} "$@"; }}\n' + lines.replace("127.0.0.1:5280", http.address)
         typed = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", script], cwd=self.fleet.folder, env=self.fleet.environment,

@@ -1,4 +1,4 @@
-// crossing_files.c - the runner's side of the first job's file trigger, as docs/protocol.md describes it.
+// crossing_files.c - the runner's side of the first job's file trigger (docs/design/protocol.md).
 //
 // Waiting changes go into a batch, unless one has not started yet. Every batch is offered once a second until
 // the network process settles it. A batch belongs to the round of its newest change. All of this is durable.

@@ -352,7 +352,7 @@ struct model_expectation model_expect(const struct crossing_history *history, st
     return expectation;
 }
 
-// --- which definition a task runs (docs/jobs.md, "Runs in progress") ---
+// --- which definition a task runs (docs/guides/jobs.md, "Runs in progress") ---
 
 // Returns true if the change may have had to wait until the run for an earlier change had started.
 static bool waits_for_batch(const struct crossing_history *history, struct model_task task, int64_t due_ms)
@@ -378,7 +378,7 @@ enum model_version model_version_of(const struct crossing_history *history, stru
     return may_begin_later || job->placement == PLACE_ROLLING ? MODEL_ONE_VERSION : MODEL_ORIGINAL;
 }
 
-// --- when a task is overdue (docs/alerts.md) ---
+// --- when a task is overdue (docs/guides/alerts.md) ---
 
 int64_t model_grace_ms(const struct crossing_history *history, size_t job)
 {

@@ -68,7 +68,7 @@ enum {
 
 struct plant {
     const char *name;
-    unsigned rule; // number of the rule it breaks in docs/protocol.md
+    unsigned rule; // number of the rule it breaks in docs/design/protocol.md
     const char *what;
     bool is_slow; // needs many seeds; skipped by --quick
     // If not 0, only this rule counts as finding the bug. This proves that the rule can fail.

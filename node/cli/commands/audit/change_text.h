@@ -5,7 +5,7 @@
 #include "node/cli/commands/audit/change_list.h"
 
 struct change_text {    // starts zeroed
-    const char *action; // a stable word, as listed in docs/history.md
+    const char *action; // a stable word, as listed in docs/guides/history.md
     char subject[NAME_JOB_SIZE];
     uint64_t version;     // of a job or secret, or 0
     uint64_t submission;  // equal for the records of one `submit` or `invite`, otherwise 0

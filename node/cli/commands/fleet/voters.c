@@ -1,7 +1,7 @@
 // the `voters` command: shows the voters of at-most-once jobs, or signs a new voter list with the root key.
 //
 // The checks here keep an operator from blocking the jobs by mistake. What makes a change safe is the seals
-// of the previous voters (docs/protocol.md, rule 10).
+// of the previous voters (docs/design/protocol.md, rule 10).
 #include <poll.h>
 #include <string.h>
 
