@@ -1,4 +1,4 @@
-# test_guides.py - runs the shell commands in README.md and the guides in docs/, and checks their links.
+# test_guides.py - runs the shell commands in README.md and docs/, and checks their links.
 #
 # Each guide gets a new fleet. guide.py describes how its code blocks are run.
 import glob
@@ -12,6 +12,7 @@ from guide import blocks_of, follow, read
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "batches", "fleets", "alerts", "migrating", "troubleshooting", "security",
           "secrets", "streams", "webhooks", "files")
+TUTORIALS = ("home-lab", "batch-lab", "device-fleet")
 # real.audit_log, real.ssh, real.ci, real.http, real.workers, real.snakemake, real.upgrade, real.at_most_once and real.voter_loss run the commands of these.
 COVERED_ELSEWHERE = ("recipes", "ci", "http-api", "workers", "at-most-once", "snakemake", "upgrades",
                      "history", "remote")
@@ -32,6 +33,18 @@ class Guides(fleet_case.FleetCase):
                              "all nodes are alive")
         follow(f"docs/guides/{name}.md", nas)
 
+    def test_tutorials(self):
+        nas = self.fleet.first_node("nas")
+        for peer in ("pi1", "pi2"):
+            self.fleet.join(peer, nas)
+        for worker, role in (("kiosk1", "kiosk"), ("kiosk2", "spare")):
+            self.fleet.join(worker, nas, "--worker", "--label", f"role={role}")
+        fleet.wait_until(lambda: [member["state"] for member in nas.ask("members")["items"]] == ["alive"] * 5, 60,
+                         "all nodes are alive")
+        output = "".join(follow(f"docs/tutorials/{name}.md", nas) for name in TUTORIALS)
+        for text in ("notes/today", "results/6/result:10", "Linux"):
+            self.assertIn(text, output)
+
     def test_readme(self):
         follow("README.md", self.fleet.node("one"))
 
@@ -44,7 +57,7 @@ class Documents(unittest.TestCase):
     def test_every_guide_with_commands_is_tested(self):
         for path in glob.glob("docs/*/*.md", root_dir=fleet.ROOT):
             if any(language == "sh" for language, _ in blocks_of(path)):
-                self.assertIn(os.path.basename(path).removesuffix(".md"), GUIDES + COVERED_ELSEWHERE)
+                self.assertIn(os.path.basename(path).removesuffix(".md"), TUTORIALS + GUIDES + COVERED_ELSEWHERE)
 
     def test_links_resolve(self):
         for path in documents():
@@ -55,6 +68,10 @@ class Documents(unittest.TestCase):
                     headings = re.findall(r"^#+ (.*)", read(target), re.M)
                     anchors = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings]
                     self.assertIn(anchor, anchors, f"{path}: {target}")
+
+    def test_index_lists_every_document(self):
+        listed = re.findall(r"\]\((\w+/[\w-]+\.md)\)", read("docs/README.md"))
+        self.assertEqual({"README.md", *listed}, set(glob.glob("**/*.md", root_dir=f"{fleet.ROOT}/docs", recursive=True)))
 
     def test_readme_is_short(self):
         self.assertLessEqual(len(read("README.md").splitlines()), 150)
