@@ -407,7 +407,7 @@ static void replace_worker(size_t peer_count, uint64_t idle_ms, uint64_t offline
     sim_node_kill_network(new);
     sim_run(sim, MINUTES(3));
     const bool has_expired = offline_ms > HOURS(1);
-    // An upstream result is passed on for an hour only (docs/reference/limits.md)
+    // An upstream result is passed on for an hour only (docs/reference/bounds.md)
     for (size_t i = has_expired; i < COUNT_OF(TRIGGERED); i++)
         expect_rows(sim, TRIGGERED[i], offline_ms && !has_expired ? 2 : 1, has_expired);
     expect_rows(sim, "once", 1, 0);
