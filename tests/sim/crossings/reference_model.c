@@ -352,7 +352,7 @@ struct model_expectation model_expect(const struct crossing_history *history, st
     return expectation;
 }
 
-// --- which definition a task runs (docs/guides/jobs.md, "Runs in progress") ---
+// --- which definition a task runs (docs/reference/job-rules.md, "Runs in progress") ---
 
 // Returns true if the change may have had to wait until the run for an earlier change had started.
 static bool waits_for_batch(const struct crossing_history *history, struct model_task task, int64_t due_ms)
