@@ -10,7 +10,7 @@
 //
 // The grace of an unclaimed, waiting or skipped run starts again whenever another run or task of the job
 // ends, so a backlog that is being worked off is not overdue. Nothing is overdue while the clock is not
-// trusted, or shortly after this node has started or woken up. docs/guides/alerts.md has the default grace.
+// trusted, or shortly after this node has started or woken up. See docs/reference/health-rules.md.
 #ifndef NODE_CORE_ALERTS_OVERDUE_H
 #define NODE_CORE_ALERTS_OVERDUE_H
 

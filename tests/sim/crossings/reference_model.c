@@ -378,7 +378,7 @@ enum model_version model_version_of(const struct crossing_history *history, stru
     return may_begin_later || job->placement == PLACE_ROLLING ? MODEL_ONE_VERSION : MODEL_ORIGINAL;
 }
 
-// --- when a task is overdue (docs/guides/alerts.md) ---
+// --- when a task is overdue (docs/reference/health-rules.md) ---
 
 int64_t model_grace_ms(const struct crossing_history *history, size_t job)
 {

@@ -98,7 +98,7 @@ static bool has_left_unheard(const struct sim_node *node)
 }
 
 // Returns whether the row waits for such a node. To the others it is merely offline, so what it claimed or
-// may have run stays open for 24 hours (docs/guides/fleets.md).
+// may have run stays open for 24 hours (docs/reference/fleet-rules.md).
 static bool awaits_departed_node(const struct sim *sim, const struct control_run *row)
 {
     if (row->status != LEDGER_OPEN)
