@@ -142,7 +142,7 @@ function Fields({ job, change, isNew }) {
             <fieldset><legend>Limits</legend>{LIMITS.map(labelled)}</fieldset>
             <p class="quiet other-keys">
                 {others.length > 0 && <Sentence text={`Also set in the YAML: ${others.map((key) => `\`${key}\``).join(" ")}. `} />}
-                <code>katydid help add</code> lists all settings.
+                <code>katydid help add --all</code> lists all settings.
             </p>
         </div>
     );

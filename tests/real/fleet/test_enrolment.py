@@ -22,6 +22,7 @@ mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root || exit 
 mount --rbind /dev root/dev
 rm -rf root/var/lib/katydid root/etc/systemd/system/katydid.service root/run/systemd
 install "$2" root/usr/local/bin/katydid
+mkdir root/proc/self; printf "ASAN_OPTIONS=%s:detect_leaks=0\\0" "$ASAN_OPTIONS" > root/proc/self/environ  # LeakSanitizer needs a real /proc
 cat > token
 {}
 test -L root/etc/systemd/system/multi-user.target.wants/katydid.service
