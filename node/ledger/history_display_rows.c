@@ -347,6 +347,19 @@ void history_sort(struct history *history)
     qsort(history->items, history->count, sizeof *history->items, newest_first);
 }
 
+// Returns true if a node has claimed the rerun of an attempt that it had finished itself. A copy of its disk
+// does that before it stands aside, and no node carries that claim out.
+static bool is_needless_rerun(const struct history_item *due, const struct history_run *run)
+{
+    if (!run->is_rerun || run->status != LEDGER_OPEN || run->is_live)
+        return false;
+    for (const struct history_run *other = due->runs; other < run; other++)
+        if (other->attempt + 1 == run->attempt && other->status > LEDGER_LOST &&
+            node_id_equal(&other->executor, &run->owner))
+            return true;
+    return false;
+}
+
 // Returns true if the job's owner first assigned the attempt to itself but then sent it to another node, so
 // that this run never started.
 static bool is_superseded(const struct history_item *due, const struct history_run *run)
@@ -362,10 +375,14 @@ static bool is_superseded(const struct history_item *due, const struct history_r
 
 bool history_has_open_attempt(const struct history_item *due)
 {
-    for (size_t i = due->run_count; i-- > 0 && due->runs[i].attempt == due->runs[due->run_count - 1].attempt;)
+    bool is_claimed = false;
+    for (size_t i = due->run_count;
+         i-- > 0 && due->runs[i].attempt == due->runs[due->run_count - 1].attempt;) {
         if (due->runs[i].status != LEDGER_OPEN)
             return false;
-    return due->run_count > 0;
+        is_claimed |= !is_needless_rerun(due, &due->runs[i]);
+    }
+    return is_claimed;
 }
 
 // Returns true if `run`, rather than `earlier`, determines the outcome of the due time. A retry replaces an
@@ -391,7 +408,8 @@ const struct history_run *history_deciding_run(const struct history_item *due)
     const struct history_run *deciding = NULL;
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
-        if (!is_superseded(due, run) && (!deciding || decides_over(due, run, deciding)))
+        if (!is_superseded(due, run) && !is_needless_rerun(due, run) &&
+            (!deciding || decides_over(due, run, deciding)))
             deciding = run;
     }
     return deciding;

@@ -168,6 +168,26 @@ static void the_latest_open_claim_of_an_attempt_decides(void **state)
     }
 }
 
+static void rerun_claimed_by_a_clone_does_not_reopen_a_run(void **state)
+{
+    (void)state;
+    for (int is_own = 0; is_own < 2; is_own++) {
+        struct history gather = {0};
+        struct event_row row = {.kind = EVENT_ROW_CLAIM, .signer = is_own ? anna : bert};
+        row.is.claim = (struct ledger_claim){.occurrence = occurrence_at(11000),
+                                             .run = {{9}},
+                                             .executor = row.signer,
+                                             .attempt = 2,
+                                             .count = 1,
+                                             .is_rerun = true};
+        history_row(&gather, &row, &row.signer);
+        run(&gather, &anna, LEDGER_TIMEOUT, 11000);
+        assert_int_equal(run_task_of_history(NULL, gather.items, 12000).status,
+                         is_own ? LEDGER_TIMEOUT : LEDGER_OPEN);
+        history_deinit(&gather);
+    }
+}
+
 static void overlapping_ranges_list_each_due_time_once(void **state)
 {
     (void)state;
@@ -542,6 +562,7 @@ int main(void)
         cmocka_unit_test(open_claim_takes_the_status_of_its_range),
         cmocka_unit_test(running_command_decides_over_claims_and_presumptions),
         cmocka_unit_test(the_latest_open_claim_of_an_attempt_decides),
+        cmocka_unit_test(rerun_claimed_by_a_clone_does_not_reopen_a_run),
         cmocka_unit_test(overlapping_ranges_list_each_due_time_once),
         cmocka_unit_test(known_trigger_determines_split_points),
         cmocka_unit_test(deciding_run_is_independent_of_row_order),
