@@ -227,7 +227,8 @@ static bool redial(struct tunnel *tunnel, int listener, const struct pin *pin)
                 return true;
             next_ms = clock_now_ms() + REDIAL_MS;
         }
-        CLEANUP(file_close_fd) int refused = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+        int refused = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+        file_close_fd(&refused);
     }
     return false;
 }
