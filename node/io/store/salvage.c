@@ -104,8 +104,7 @@ static int copy_table(struct salvage *salvage, const char *name, const char *val
     const bool is_derived = strcmp(name, "item") == 0 || strcmp(name, "segment") == 0;
     if (strcmp(name, "audit_share") == 0) // a trigger counts what is copied
         return 0;
-    if (salvage->skips_history &&
-        (is_derived || strcmp(name, "ledger") == 0 || strcmp(name, "event_log") == 0))
+    if (salvage->skips_history && (is_derived || name_is_listed(name, "ledger,event_log,audit")))
         return 0;
     CLEANUP(finalize) sqlite3_stmt *insert = prepare(&salvage->to, "INSERT OR IGNORE INTO", name, values);
     CLEANUP(finalize) sqlite3_stmt *drop_key = NULL;

@@ -241,8 +241,11 @@ class Damage(fleet_case.FleetCase):
         store_files.execute(node, enlarge)
         damage(file_of(node), b"\x04good")
         self.assertEqual(start_with_little_space(), jobs)
-        self.assertLess(file_of(node).stat().st_size, 100_000)
+        size = file_of(node).stat().st_size
         self.assertIn("finding_storage_lost_history", findings(node))
+        node.stop()
+        [(empty_size,)] = store_files.execute(node, "SELECT sum(1024 * (rootpage > 0) + ifnull(length(sql), 0)) FROM sqlite_schema")
+        self.assertLess(size - empty_size, 32_000)  # beyond the schema and the first page of each table
 
 
 if __name__ == "__main__":
