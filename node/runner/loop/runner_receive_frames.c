@@ -45,11 +45,15 @@ struct check_context runner_context(struct runner *runner)
                                   .starts = &runner->start_limiter};
 }
 
-static void try_start(struct runner *runner, const struct frame_start *start)
+static void try_start(struct runner *runner, const struct frame_start *start, bool was_parked)
 {
     struct check check;
     const struct check_context context = runner_context(runner);
     int outcome = check_start(&check, &context, start);
+    // A pause that has overtaken the START makes it stale. The network process then decides whether the run
+    // waits or is skipped.
+    if (was_parked && outcome == CHECK_DENIED && check.is_paused)
+        check.rule = 0;
     if (outcome == 0)
         outcome = start_files_check(runner, &check);
     if (outcome == 0)
@@ -71,7 +75,7 @@ static void try_parked(struct runner *runner)
     const size_t count =
         parked_release(&runner->parked, runner->answers, runner->answer_count, clock_boottime_ns(), starts);
     for (size_t i = 0; i < count; i++)
-        try_start(runner, &starts[i]);
+        try_start(runner, &starts[i], true);
 }
 
 // Syncs the received records to disk, acknowledges each one, and retries the STARTs that were waiting for
@@ -124,7 +128,7 @@ static void on_upstream(struct runner *runner, const struct frame *frame)
 static void on_start(struct runner *runner, const struct frame *frame)
 {
     flush_records(runner); // the records that authorize a start must be on disk first
-    try_start(runner, &frame->start);
+    try_start(runner, &frame->start, false);
     buffer_deinit(&runner->verified.proofs.payload);
 }
 

@@ -176,7 +176,7 @@ static const char *find_refusal(const struct sim_runner *runner, struct reason *
     return out->packed;
 }
 
-void sim_authorize_start(struct sim_runner *runner, const struct frame_start *start)
+static void try_start(struct sim_runner *runner, const struct frame_start *start, bool was_parked)
 {
     const struct sim_node *node = runner->node;
     struct policy no_policy = {0};
@@ -200,6 +200,8 @@ void sim_authorize_start(struct sim_runner *runner, const struct frame_start *st
                                           .starts = &runner->real->start_limiter};
     struct check check;
     int outcome = check_start(&check, &context, start);
+    if (was_parked && outcome == CHECK_DENIED && check.is_paused) // as in runner_receive_frames.c
+        check.rule = 0;
     if (outcome == 0 && runner->lacks_account && start->may_decline) {
         check.rule = FRAME_RULE_PENDING;
         outcome = check_deny(&check, REASON_USER_UNKNOWN, check.user.name);
@@ -215,11 +217,16 @@ void sim_authorize_start(struct sim_runner *runner, const struct frame_start *st
     check_deinit(&check);
 }
 
+void sim_authorize_start(struct sim_runner *runner, const struct frame_start *start)
+{
+    try_start(runner, start, false);
+}
+
 void sim_authorize_parked(struct sim_runner *runner, const struct verified_answer *answer)
 {
     struct frame_start starts[PARKED_COUNT_MAX];
     const size_t count = parked_release(&runner->real->parked, answer, answer ? 1 : 0,
                                         sim_node_boottime_ns(runner->node), starts);
     for (size_t i = 0; i < count; i++)
-        sim_authorize_start(runner, &starts[i]);
+        try_start(runner, &starts[i], true);
 }
