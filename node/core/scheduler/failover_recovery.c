@@ -556,8 +556,11 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         plan.open = task.next.open;
         plan.attempt = plan.open->number;
         plan.since_ms = has_time ? due->key.due_ms : plausible_ms(schedule, attempts_first_claimed_ms(due));
+        // A claim by a clock that was ahead must not hold due times back until they pile up.
         plan.start_ms = start_time_ms(schedule->jobs, job, &due->key,
-                                      plausible_ms(schedule, attempts_first_claimed_ms(due)));
+                                      has_time && attempts_first_claimed_ms(due) > schedule->self->wall_ms
+                                          ? schedule->self->wall_ms - 1
+                                          : plausible_ms(schedule, attempts_first_claimed_ms(due)));
         plan.first_ms =
             MIN_OF(plan.start_ms, start_time_first_ms(schedule->jobs, job, &due->key, plan.since_ms));
     } else {
