@@ -145,7 +145,9 @@ void audit_log_follow_role(struct audit_log *log)
         outbox_write_meta(&self->outbox, EFFECT_ERASE_META, bytes_of_text("1"));
     if (is_peer && (has_changed || !timer_is_running(&log->timer))) {
         log->partner = self->id;
-        plan(log, has_changed ? FIRST_ROUND_MS : RESTART_ROUND_MS);
+        // Many peers have many copies, and enough to do when they start together.
+        plan(log, MAX_OF((uint64_t)(has_changed ? FIRST_ROUND_MS : RESTART_ROUND_MS),
+                         (uint64_t)self->directory.peers.count * 1000));
     }
 }
 
