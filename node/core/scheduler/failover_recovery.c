@@ -531,6 +531,13 @@ static bool awaits_reboot(const struct schedule *schedule, const struct job *job
            !recovery_is_cancelled(schedule, job, due, plan->since_ms);
 }
 
+// A claim by a clock that was ahead counts as just made, or it would hold due times back until they pile up.
+static int64_t claim_time_ms(const struct schedule *schedule, const struct attempts_row *due, bool has_time)
+{
+    const int64_t at_ms = attempts_first_claimed_ms(due), now_ms = schedule->self->wall_ms;
+    return has_time && at_ms > now_ms ? now_ms - 1 : plausible_ms(schedule, at_ms);
+}
+
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
 {
     reopen_if_blocked_early(schedule, job, due);
@@ -556,11 +563,7 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         plan.open = task.next.open;
         plan.attempt = plan.open->number;
         plan.since_ms = has_time ? due->key.due_ms : plausible_ms(schedule, attempts_first_claimed_ms(due));
-        // A claim by a clock that was ahead must not hold due times back until they pile up.
-        plan.start_ms = start_time_ms(schedule->jobs, job, &due->key,
-                                      has_time && attempts_first_claimed_ms(due) > schedule->self->wall_ms
-                                          ? schedule->self->wall_ms - 1
-                                          : plausible_ms(schedule, attempts_first_claimed_ms(due)));
+        plan.start_ms = start_time_ms(schedule->jobs, job, &due->key, claim_time_ms(schedule, due, has_time));
         plan.first_ms =
             MIN_OF(plan.start_ms, start_time_first_ms(schedule->jobs, job, &due->key, plan.since_ms));
     } else {

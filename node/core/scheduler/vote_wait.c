@@ -289,10 +289,15 @@ bool vote_wait_expire(struct schedule *schedule, struct job *job, const struct j
 
 enum { HANDOVER_MS = 5000 }; // time in which the previous owner gives up its rounds
 
-// Returns true if a run that a takeover has found or resumed may still be collecting its votes. The new owner
-// learns only later whether it has started.
+// Returns true if a run has yet to be sent to its executor, or if one that a takeover has found or resumed
+// may still be collecting its votes. The new owner learns only later whether that has started.
 static bool may_be_voting_elsewhere(const struct schedule *schedule, const struct job *job)
 {
+    for (size_t i = 0; i < schedule->remote.count; i++) {
+        const struct remote_dispatch_item *item = &schedule->remote.items[i];
+        if (item->state == REMOTE_DISPATCH_CLAIMED && strcmp(item->claim.occurrence.job, job->name) == 0)
+            return true;
+    }
     return job->ownership.epoch.number > 1 &&
            schedule->self->now_ms <= job->evidence.takeover_ms + HANDOVER_MS;
 }

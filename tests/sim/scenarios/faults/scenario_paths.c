@@ -164,7 +164,7 @@ static void quiet_fleet_shows_its_current_paths(void **state)
     sim_net_star(sim, 3);
     sim_node_power_cut(sim->nodes[0]);
     sim_node_switch_on(sim->nodes[0]);
-    sim_run(sim, MINUTES(15));
+    sim_run(sim, MINUTES(10 + 15)); // the fleet is quiet once the restarted node has pulled the audit log
     for (size_t i = 0; i < 5 * 5; i++) {
         const size_t from = i / 5, to = i % 5;
         assert_int_equal(sim->nodes[from]->core->net.links.count, 0);
