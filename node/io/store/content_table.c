@@ -195,8 +195,12 @@ int content_table_reserve(struct database *database, const struct effect_write *
 
 int content_table_complete(struct database *database, const struct effect_write *write)
 {
-    static const char seal[] = "UPDATE content SET state = 2, used = ?6, chunks = (SELECT count(*) FROM "
-                               "chunk WHERE copy = content.row) WHERE row =" THIS_COPY;
+    // Collected files are as old as their run, however late they were fetched, so all replicas drop the same
+    // ones.
+    static const char seal[] =
+        "UPDATE content SET state = 2, used = min(?6, ifnull((SELECT max(last) FROM item WHERE need = 1 AND "
+        "files = content.hash AND job = ?1), ?6)), chunks = (SELECT count(*) FROM "
+        "chunk WHERE copy = content.row) WHERE row =" THIS_COPY;
     return RUN_ALL(database, VALUES_OF(write, 0), seal,
                    "UPDATE content_use SET is_complete = 1 WHERE copy =" THIS_COPY);
 }
