@@ -26,7 +26,7 @@ def stale_pages(generator):
         for page in pages:
             saved = REFERENCE / page.name
             if not saved.exists() or saved.read_text() != page.read_text():
-                yield f"docs/reference/{page.name}: out of date; run tools/generate-docs"
+                yield f"docs/reference/{page.name}: out of date; run tools/docs/generate"
 
 
 def undocumented(page, names):

@@ -1,5 +1,5 @@
 # golden.py - checks that every line of the golden files still holds for this build. Additions pass.
-# With `--write VERSION` it writes that version's files instead; see tools/write-golden.
+# With `--write VERSION` it writes that version's files instead; see tools/packaging/write-golden.
 import contextlib
 import os
 import pathlib

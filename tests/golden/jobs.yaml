@@ -1,4 +1,4 @@
-# Uses every key of the job file. tools/write-golden applies it to the node that it archives.
+# Uses every key of the job file. tools/packaging/write-golden applies it to the node that it archives.
 katydid: 1
 namespace: keys
 defaults: {user: nobody, where: {role: none}}

@@ -7,7 +7,7 @@ add_executable(manual tools/packaging/manual.c)
 target_compile_definitions(manual PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
 target_link_libraries(manual PRIVATE cli io)
 
-# Writes docs/reference/; see tools/generate-docs.
+# Writes docs/reference/; see tools/docs/generate.
 add_executable(reference tools/docs/reference.c)
 target_link_libraries(reference PRIVATE cli io)
 

@@ -20,7 +20,7 @@ TARGETS = {target.name: target for target in (
     # linking armel's libgcc, which does not require ARMv7.
     Target("armhf", "armv6kz-linux-musleabi", "-mfpu=vfpv2 -mfloat-abi=softfp", "arm", "armel", "arm"),
     Target("riscv64", "riscv64-linux-musl", "-march=rv64gc", "riscv", "riscv64", "riscv64"),
-    Target("s390x", "s390x-linux-musl", "", "s390", "s390x", "s390x"),  # big-endian, for tools/portability
+    Target("s390x", "s390x-linux-musl", "", "s390", "s390x", "s390x"),  # big-endian, for tools/checks/portability
 )}
 LIBRARIES = ("sqlite3", "libuv1", "libsodium", "protobuf-c", "libyaml", "jansson", "libzstd", "uthash", "node-undici")
 LLHTTP_GENERATOR = ("node-llhttp", "node-debug", "node-ms")  # the rest of llhttp is in node-undici

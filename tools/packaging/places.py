@@ -1,4 +1,4 @@
-# places.py - the platforms that tools/portability tests: Debian releases in chroots, and emulated architectures.
+# places.py - the platforms that tools/checks/portability tests: Debian releases in chroots, and emulated architectures.
 #
 # Each platform can build targets and has a `prefix`, the command prefix that runs a program on it. Mounts and
 # binfmt_misc handlers live in temporary namespaces, so the host is not changed.

@@ -1,4 +1,4 @@
-# shell.py - runs commands for tools/package and tools/portability, showing their output only on failure.
+# shell.py - runs commands for tools/package and tools/checks/portability, showing their output only on failure.
 import hashlib
 import os
 import re

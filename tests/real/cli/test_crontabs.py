@@ -2,7 +2,7 @@
 # listed as skipped.
 #
 # An independent parser classifies each line, and the test looks up the resulting job in the job file.
-# tools/check-crontabs compares against real cron daemons.
+# tools/checks/crontabs compares against real cron daemons.
 import json
 import os
 import pwd

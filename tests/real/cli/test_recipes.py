@@ -15,7 +15,7 @@ import processes
 from web_receiver import Web
 
 PATH = "docs/guides/recipes.md"
-OF_SERVICES = ("One image for all devices", "Use sudo only once", "No root at all")  # run by real.enrolment and tools/check-services
+OF_SERVICES = ("One image for all devices", "Use sudo only once", "No root at all")  # run by real.enrolment and tools/checks/services
 BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + f":/usr/sbin:{fleet.ROOT}/build/unpacked/usr/sbin")
 
 

@@ -1,5 +1,5 @@
 # test_timers.py - imports systemd timers, anacrontabs and Kubernetes CronJobs. The jobs must keep their schedule and
-# behavior, and unsupported settings must be listed. tools/check-timers tests more against a running systemd.
+# behavior, and unsupported settings must be listed. tools/checks/timers tests more against a running systemd.
 import datetime
 import os
 import pwd

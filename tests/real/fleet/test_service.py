@@ -1,6 +1,6 @@
 # test_service.py - `service install` and `service remove` on a private copy of this host's file system.
 #
-# No service manager runs there, as when building an image. tools/check-services tests systems that boot.
+# No service manager runs there, as when building an image. tools/checks/services tests systems that boot.
 import os
 import shutil
 import subprocess

@@ -1,4 +1,4 @@
-# booted.py - tests the service under real init systems in booted containers. Run by tools/check-services.
+# booted.py - tests the service under real init systems in booted containers. Run by tools/checks/services.
 import glob
 import json
 import os

@@ -4,7 +4,7 @@
 # A Node is one host: a directory, an address, and an agent that can be started, stopped and killed.
 #
 #   KATYDID_BINARY    the program under test (default: the dev preset's build)
-#   KATYDID_FULL      "1" selects the full-size runs behind the published figures (tools/measure)
+#   KATYDID_FULL      "1" selects the full-size runs behind the published figures (tools/checks/full-size)
 #   KATYDID_ROUNDS    overrides the number of rounds in every test that has rounds
 #   KATYDID_SEED      random seed (default: 1, or a random one with KATYDID_FULL)
 #   KATYDID_RESULTS   file to which measurements are appended, one JSON object per line
@@ -79,7 +79,7 @@ def wait_each(items, condition, seconds, what):
 
 
 def report(test, what, value, unit="", goal=""):
-    """Prints a measurement and records it for the summary table of tools/measure."""
+    """Prints a measurement and records it for the summary table of tools/checks/full-size."""
     shown = round(value, 2) if isinstance(value, float) else value
     print(f"    {what}: {shown} {unit}" + (f" (goal {goal})" if goal else ""), flush=True)
     if os.environ.get("KATYDID_RESULTS"):

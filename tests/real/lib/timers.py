@@ -1,5 +1,5 @@
 # timers.py - generates random calendar events and compares the due times of imported jobs with `systemd-analyze
-# calendar`. Shared by test_timers.py and tools/check-timers.
+# calendar`. Shared by test_timers.py and tools/checks/timers.
 import collections
 import datetime
 import os

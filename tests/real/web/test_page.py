@@ -323,11 +323,11 @@ class OneFleet(Page):
 
 
 class Performance(Page):
-    """Performance measurements for tools/measure."""
+    """Performance measurements for tools/checks/full-size."""
 
     def setUp(self):
         if not FULL:
-            self.skipTest("tools/measure page")
+            self.skipTest("tools/checks/full-size page")
         super().setUp()
         self.works = sample_fleets.Works(self.fleet)
         self.node, self.http = self.works.first, self.works.http

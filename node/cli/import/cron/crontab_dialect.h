@@ -11,7 +11,7 @@
 //   overlapping run    is started    is started    is not started         is not started
 //
 // Time fields are in crontab_times.h. Source: tests of Debian's cron 3.0pl1-162, cronie 1.7.2, busybox 1.35
-// and supercronic (tools/check-crontabs); for bsd, crontab(5) of FreeBSD and OpenBSD.
+// and supercronic (tools/checks/crontabs); for bsd, crontab(5) of FreeBSD and OpenBSD.
 #ifndef NODE_CLI_IMPORT_CRON_CRONTAB_DIALECT_H
 #define NODE_CLI_IMPORT_CRON_CRONTAB_DIALECT_H
 

@@ -6,7 +6,7 @@
 // systemd requires both weekday and date to match, hence the +. `~3`, the third-last day, becomes L-2. The
 // time zone, the years and a single instant do not fit in an expression and are returned separately. Input
 // that systemd rejects is also rejected here, since it never ran anything.
-// Source: systemd.time(7); tools/check-timers compares with `systemd-analyze calendar`.
+// Source: systemd.time(7); tools/checks/timers compares with `systemd-analyze calendar`.
 #ifndef NODE_CLI_IMPORT_SYSTEMD_ON_CALENDAR_H
 #define NODE_CLI_IMPORT_SYSTEMD_ON_CALENDAR_H
 

@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "tests", "real", "lib"))
+sys.path.insert(0, os.path.abspath(os.path.join(__file__, "../../../../tests/real/lib")))
 import booted  # noqa: E402
 import network  # noqa: E402
 import fleet_case  # noqa: E402

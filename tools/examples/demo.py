@@ -14,7 +14,7 @@ import tempfile
 import time
 
 NAMES = ["anna", "bert", "cleo"]
-EXAMPLE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "examples", "first.yaml")
+EXAMPLE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "first.yaml")
 
 
 class Failed(Exception):
