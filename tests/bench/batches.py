@@ -1,5 +1,5 @@
-"""Trivial tasks by `submit` and `wait` on one node, beside GNU parallel with a job log and the same number of slots;
-and very many of them, beside a scheduled job."""
+"""Trivial tasks by `submit` and `wait` on one node, beside GNU parallel with a job log and task-spooler, with the same
+number of slots; and very many of them, beside a scheduled job."""
 import os
 import shutil
 import statistics
@@ -29,9 +29,25 @@ def run_parallel(log, slots):
         assert len(file.readlines()) == TASK_COUNT + 1
 
 
+def run_spooler(folder, slots):
+    """task-spooler takes one task per call. It keeps each task's output in a file, and its queue only in memory."""
+    os.mkdir(folder)
+    environment = {**os.environ, "TMPDIR": folder, "TS_SOCKET": f"{folder}/socket", "TS_SLOTS": slots,
+                   "TS_MAXFINISHED": str(TASK_COUNT)}
+
+    def run(*words, stdin=""):
+        return subprocess.run(words, input=stdin, stdout=subprocess.PIPE, text=True, check=True, env=environment).stdout
+
+    try:
+        run("sh", "-c", "xargs -n 1 tsp /bin/true >/dev/null && tsp -w", stdin=LINES)
+        fleet.wait_until(lambda: run("tsp", "-l").count(" finished ") == TASK_COUNT, 60, "all tasks have ended")
+    finally:
+        run("tsp", "-K")
+
+
 def measure(table, rounds):
-    if not shutil.which("parallel"):
-        table.remark("submit: not measured, because GNU parallel is not installed")
+    if not shutil.which("parallel") or not shutil.which("tsp"):
+        table.remark("submit: not measured, because GNU parallel or task-spooler is not installed")
         return
     for slots in (str(os.cpu_count()), str(4 * os.cpu_count())):  # the defaults of parallel and of katydid
         with tables.Agents() as agents:
@@ -44,6 +60,8 @@ def measure(table, rounds):
                 time.sleep(1)  # the agent's last writes must not slow the baseline
                 theirs = tables.seconds_of(lambda: run_parallel(agents.path("joblog"), slots))
                 table.add(f"{TASK_COUNT} tasks on {slots} slots, beside GNU parallel", ours, theirs, "s", "<= 1.0")
+                theirs = tables.seconds_of(lambda: run_spooler(agents.path(f"spool-{number}"), slots))
+                table.add(f"{TASK_COUNT} tasks on {slots} slots, beside task-spooler", ours, theirs, "s")
 
 
 def cost_of(binary, count):
