@@ -107,6 +107,8 @@ katydid_test(sim.voting_blocked NICE PROGRAM sim_seeds --at-most-once --seed 701
 katydid_test(sim.voting_after_pause NICE PROGRAM sim_seeds --at-most-once --seed 7043 --count 1)
 # An event follows the end of a timed pause, which its owner's slow clock has not reached.
 katydid_test(sim.voting_event_after_pause NICE PROGRAM sim_seeds --at-most-once --seed 26007 --count 1)
+# The retry of a due time meets the run of the next one.
+katydid_test(sim.voting_retry_replaced NICE PROGRAM sim_seeds --at-most-once --seed 52301006 --count 1)
 # With a short history (crossings/aging.h): every trigger of a burst, and the calendar triggers of a crossing.
 katydid_test(sim.bursts_aging NICE PROGRAM sim_seeds --bursts --seed 6024 --count 16 --parallel 2)
 katydid_test(sim.crossings_aging NICE PROGRAM sim_seeds --crossings --seed 6010 --count 11 --parallel 2)

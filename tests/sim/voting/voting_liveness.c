@@ -219,6 +219,22 @@ static bool must_be_prompt(const struct voting_world *world, const struct voting
     return false;
 }
 
+// Returns true if the retry of a failed start met the run of a later due time, which then replaces it
+// (docs/reference/job-rules.md, "Retries and lost runs").
+static bool is_retry_replaced(const struct sim *sim, const struct voting_job *job,
+                              const struct sim_start *failed)
+{
+    const uint64_t retry_ms = failed->ended_ms + job->options.retry_delay_ms;
+    if (job->trigger > BY_ONE_TIME || job->options.busy == DEFINITION_BUSY_QUEUE)
+        return false;
+    for (const struct sim_start *other = failed; other < sim->check->starts + sim->check->start_count;
+         other++)
+        if (other->due_ms > failed->due_ms && strcmp(other->job, failed->job) == 0 &&
+            other->started_ms < retry_ms + BUSY_MARGIN_MS && other->ended_ms + BUSY_MARGIN_MS > retry_ms)
+            return true;
+    return false;
+}
+
 // Returns true if the run began in time, and each task was attempted until it succeeded or had no retry left.
 static bool was_prompt(const struct sim *sim, const struct voting_job *job,
                        const struct voting_occurrence *run)
@@ -226,7 +242,8 @@ static bool was_prompt(const struct sim *sim, const struct voting_job *job,
     for (size_t i = 0; i < MAX_OF(run->shard_count, 1U); i++) {
         const struct sim_start *last =
             run->last_starts[i] ? &sim->check->starts[run->last_starts[i] - 1] : NULL;
-        if (!last || (last->status == LEDGER_FAILED && last->attempt <= job->options.retry_times))
+        if (!last || (last->status == LEDGER_FAILED && last->attempt <= job->options.retry_times &&
+                      !is_retry_replaced(sim, job, last)))
             return false;
     }
     return run->started_ms <= run->ready_ms + PROMPT_MS;
