@@ -44,6 +44,7 @@ struct backlog_lane {
     bool has_set_aside;    // stored rows have left the head without an outcome
     bool is_rewound;       // the first page has yet to arrive after backlog_rewind()
     enum reason_code wait; // why the first row waits
+    int64_t turn_ms;       // Unix time since which rows have been waiting for their turn, or 0
     size_t budget;         // starts that the rate limit allowed when the lane was last examined
 };
 

@@ -10,6 +10,7 @@
 #include "node/core/scheduler/blackout_skip.h"
 #include "node/core/scheduler/concurrency_policy.h"
 #include "node/core/scheduler/failover_recovery.h"
+#include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/state/self.h"
@@ -63,6 +64,17 @@ static void restore(const struct pass *pass, const struct backlog_row *row)
         source_of(pass->schedule, row)->restore(pass->schedule, pass->job, row);
 }
 
+// Returns the Unix time since which the row has been waiting for its turn, or 0 if no limit of the job counts
+// that wait. An event that arrives late at an idle job has not waited.
+static int64_t in_line_ms(const struct pass *pass, const struct backlog_row *row)
+{
+    if (!pass->state || !pass->lane->turn_ms ||
+        !admission_wait_ms(jobs_definition(pass->schedule->jobs, pass->job)))
+        return 0;
+    const int64_t due_ms = MAX_OF(stamp_wall_ms(row->stamp), row->not_before_ms);
+    return MIN_OF(MAX_OF(due_ms, pass->lane->turn_ms), pass->schedule->self->wall_ms);
+}
+
 // --- outcomes ---
 
 static struct decision close_row(const struct pass *pass, const struct backlog_row *row,
@@ -102,6 +114,14 @@ static struct decision claim(struct pass *pass, const struct backlog_row *row)
         source->claim(pass->schedule, pass->job, row);
     else
         schedule_fire(pass->schedule, pass->job, &row->key);
+    const struct jobs_pending *claimed = jobs_find_pending(pass->job, &row->key);
+    const int64_t since_ms = in_line_ms(pass, row);
+    if (claimed && since_ms) { // the limit goes on counting
+        struct jobs_pending pending = jobs_remove_pending(pass->schedule->jobs, pass->job,
+                                                          (size_t)(claimed - pass->job->pending.items));
+        pending.start_ms = since_ms;
+        jobs_add_pending(pass->job, &pending);
+    }
     assert(pass->lane->budget > 0);
     pass->lane->budget--;
     pass->started_ms = stamp_wall_ms(row->stamp);
@@ -249,6 +269,12 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
         return close_row(pass, row, LEDGER_MISSED, REASON_CONST(TRIGGERS_EDITED));
     if (has_expired(pass, item, wait))
         return expire(pass, row, wait);
+    const int64_t since_ms = wait && wait != REASON_WAITS_FOR_TURN ? 0 : in_line_ms(pass, row);
+    const struct definition *definition = since_ms ? jobs_definition(schedule->jobs, job) : NULL;
+    if (definition && schedule->self->wall_ms > since_ms + admission_wait_ms(definition))
+        return job->suspension
+                   ? expire(pass, row, wait)
+                   : close_row(pass, row, LEDGER_MISSED, admission_explain_turn(definition).packed);
     if (wait)
         return waits(wait);
     if (job->suspension) // paused, by an operator or by the circuit breaker, or drained
@@ -328,6 +354,11 @@ static void admit_lane(struct schedule *schedule, struct job *job, struct backlo
         else if (at++ == 0)
             wait = lane->wait = decision.wait;
     }
+    if (wait == REASON_WAITS_FOR_TURN && !lane->turn_ms)
+        lane->turn_ms = wall_ms;
+    else if (wait == REASON_WAITS_FOR_RATE || wait == REASON_WAITS_FOR_RESUME ||
+             wait == REASON_WAITS_FOR_NODE)
+        lane->turn_ms = 0;
     if (wait == REASON_WAITS_FOR_TIME)
         backlog_wake(&schedule->backlogs, job,
                      (uint64_t)MAX_OF(

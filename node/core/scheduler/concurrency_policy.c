@@ -205,8 +205,7 @@ bool concurrency_has_room(const struct schedule *schedule, const struct job *job
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     size_t ahead_count = 0, unvoted_count = 0;
-    if (definition->busy == DEFINITION_BUSY_SKIP || definition->busy == DEFINITION_BUSY_REPLACE ||
-        definition->wait_limit_ms || definition->total_limit_ms)
+    if (definition->busy == DEFINITION_BUSY_SKIP || definition->busy == DEFINITION_BUSY_REPLACE)
         return true;
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
@@ -218,7 +217,9 @@ bool concurrency_has_room(const struct schedule *schedule, const struct job *job
     // Once a claim is being written, a parallel job adds some more, which share its signature and its sync.
     const uint32_t parallel_count = definition_parallel_count(definition);
     const uint32_t extra_count = schedule->ledger->writer.claim_count ? MIN_OF(parallel_count - 1, 16U) : 0;
+    // The total limit of a running command counts from its claim, so such a job claims further ahead.
+    const uint32_t ahead_max = definition->total_limit_ms ? SCHEDULE_QUEUE_MAX : extra_count;
     // A run without votes gives way to the next, but a lost majority must not turn the whole backlog into
     // claims.
-    return ahead_count <= parallel_count + extra_count && unvoted_count < UNVOTED_COUNT_MAX;
+    return ahead_count <= parallel_count + ahead_max && unvoted_count < UNVOTED_COUNT_MAX;
 }

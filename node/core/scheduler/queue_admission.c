@@ -98,6 +98,26 @@ static int64_t request_expiry_ms(const struct schedule *schedule, const struct j
                : INT64_MAX;
 }
 
+static bool is_total_limit_shorter(const struct definition *definition)
+{
+    const uint64_t wait_ms =
+        definition->wait_limit_ms ? definition->wait_limit_ms : DEFINITION_WAIT_LIMIT_MS_MAX;
+    return definition->total_limit_ms && definition->total_limit_ms < wait_ms;
+}
+
+int64_t admission_wait_ms(const struct definition *definition)
+{
+    return (int64_t)(is_total_limit_shorter(definition) ? definition->total_limit_ms
+                                                        : definition->wait_limit_ms);
+}
+
+struct reason admission_explain_turn(const struct definition *definition)
+{
+    return is_total_limit_shorter(definition)
+               ? reason_make(REASON_TOTAL_LIMIT_BEFORE_START)
+               : reason_make(REASON_WAIT_LIMIT_PREVIOUS_RUN, definition->wait_limit_ms);
+}
+
 // Returns the wall time at which the attempt gives up waiting. For backfill runs only the time in the run
 // queue is limited, because they may wait for each other for days.
 int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
@@ -105,7 +125,7 @@ int64_t admission_limit_ms(const struct schedule *schedule, const struct job *jo
 {
     if (!pending->entry && pending->cause != FRAME_QUEUED)
         return INT64_MAX;
-    int64_t limit_ms = (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
+    int64_t limit_ms = admission_wait_ms(jobs_definition(schedule->jobs, job));
     const struct event_set_item *event = event_set_find(&schedule->self->events, &pending->key.cause);
     if (!limit_ms && event && event->is_pinned) // like the deliveries behind it, which have no claim yet
         return MAX_OF(event->expires_ms, pending->start_ms + DEFINITION_WAIT_LIMIT_MS_MAX);
@@ -137,6 +157,8 @@ static struct reason explain_wait_limit(const struct schedule *schedule, const s
         definition->wait_limit_ms ? definition->wait_limit_ms : (uint64_t)DEFINITION_WAIT_LIMIT_MS_MAX;
     if (schedule->self->wall_ms > request_expiry_ms(schedule, pending))
         return reason_make(REASON_REQUEST_EXPIRED_IN_QUEUE);
+    if (is_total_limit_shorter(definition))
+        return admission_explain_turn(definition);
     if (pending->entry && pending->entry->is_gated)
         return reason_make(REASON_WAIT_LIMIT_GROUP, limit_ms, permits_group_name(permits_of(pending->entry)));
     // An edit takes the job's attempts out of the queue for a moment.

@@ -10,6 +10,7 @@
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 
+struct definition;
 struct job;
 struct jobs_pending;
 struct run;
@@ -29,6 +30,10 @@ void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pen
 // resources count as used.
 void admission_adopt(struct schedule *schedule, struct job *job, struct run *run);
 
+// Returns how long a run may wait by the job's wait limit and total limit, or 0 if it has neither.
+int64_t admission_wait_ms(const struct definition *definition);
+// Returns the reason for giving up a run that has waited for that long behind the job's earlier runs.
+struct reason admission_explain_turn(const struct definition *definition);
 // Returns the wall time at which the attempt stops waiting for a slot or a previous run, or INT64_MAX if
 // there is no limit.
 int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,

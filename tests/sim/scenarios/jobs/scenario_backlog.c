@@ -502,6 +502,33 @@ static void total_limit_includes_the_wait_for_a_turn(void **state)
     end(&trial);
 }
 
+// Every claimed run is examined whenever one ends, so claiming a whole backlog takes quadratic time.
+static void limits_apply_to_a_long_backlog_without_claiming_it(void **state)
+{
+    (void)state;
+    enum { CAUSE_COUNT = SCHEDULE_QUEUE_MAX + COUNT };
+    const struct sim_job jobs[] = {{.wait_limit_ms = MINUTES(5)}, {.total_limit_ms = MINUTES(5)}};
+    for (size_t i = 0; i < COUNT_OF(jobs); i++) {
+        struct trial trial = begin(EVENT, 1, jobs[i]);
+        struct core *core = trial.sim->nodes[0]->core;
+        cause_runs(&trial, CAUSE_COUNT);
+        const size_t claimed_count = jobs_find(&core->jobs, "main/job")->pending.count;
+        assert_in_range(claimed_count, 1, jobs[i].wait_limit_ms ? 2 : SCHEDULE_QUEUE_MAX + 2);
+        sim_run(trial.sim, MINUTES(5) - SECONDS(3));
+        const size_t count = scenario_starts(trial.sim, "job");
+        // One starts every 10 s, up to 5 minutes after the last event. The total limit cuts runs short.
+        assert_in_range(count, 35, jobs[i].wait_limit_ms ? 40 : CAUSE_COUNT - 1);
+        sim_run(trial.sim, MINUTES(10));
+        assert_int_equal(scenario_starts(trial.sim, "job"), count);
+        const struct reason reason = jobs[i].wait_limit_ms
+                                         ? reason_make(REASON_WAIT_LIMIT_PREVIOUS_RUN, MINUTES(5))
+                                         : reason_make(REASON_TOTAL_LIMIT_BEFORE_START);
+        assert_int_equal(*metrics_outcome(&core->self.metrics, LEDGER_MISSED, reason.packed),
+                         CAUSE_COUNT - count);
+        end(&trial);
+    }
+}
+
 static void versions_do_not_go_back_after_many_edits(void **state)
 {
     (void)state;
@@ -563,6 +590,7 @@ int main(void)
         cmocka_unit_test(backlog_survives_an_edit_while_its_node_is_offline),
         cmocka_unit_test(later_causes_wait_for_an_old_backlog_after_a_restart),
         cmocka_unit_test(total_limit_includes_the_wait_for_a_turn),
+        cmocka_unit_test(limits_apply_to_a_long_backlog_without_claiming_it),
         cmocka_unit_test(versions_do_not_go_back_after_many_edits),
         cmocka_unit_test(later_run_replaces_a_retry_if_the_job_asks_for_that),
         cmocka_unit_test(cancellation_covers_all_earlier_causes_and_no_later_one),
