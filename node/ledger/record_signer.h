@@ -1,5 +1,5 @@
 // record_signer.h - decides whether the signer of a claim, result, skip record or summary has a say on the
-// job (rule 7 in docs/protocol.md). The core and the runner both use this rule.
+// job (rule 7 in docs/design/protocol.md). The core and the runner both use this rule.
 //
 // - A record counts if the job's definition selects its signer, by name, labels and role. Any such peer
 //   may own the job, so it may also claim, skip and summarize.

@@ -125,7 +125,7 @@ enum {
     FRAME_TRIGGER_MANUAL = 0xffff, // trigger index of a manual run; equals OCCURRENCE_RUN_REQUEST
 };
 
-// Numbers of the runner rules (docs/protocol.md) that deny a start because of the job's conditions
+// Numbers of the runner rules (docs/design/protocol.md) that deny a start because of the job's conditions
 // (proto/record/conditions_format.h).
 enum {
     FRAME_RULE_NOT_NOW = 9, // a condition is not met; the reason includes the measured value

@@ -1,4 +1,5 @@
-# check_words.py - rejects leftover to-do markers, machine-specific paths and tool attributions.
+# check_words.py - rejects leftover to-do markers, machine-specific paths and tool attributions, and comments that
+# name a file which does not exist.
 import re
 
 import tree
@@ -13,6 +14,10 @@ FORBIDDEN = [
 ]
 TEXT = (".c", ".h", ".py", ".md", ".txt", ".cmake", ".json", ".proto", ".yaml", ".yml", ".sh",
         ".js", ".jsx", ".mjs", ".css", ".html")
+COMMENT = re.compile(r"(?:^|\s)(?://|/\*|#) (.*)")
+# A path may leave out its first folders. Upper case marks a placeholder, as in proto/X.h.
+PATH = re.compile(r"(?<![\w./*-])(?:[a-z_]+/)+[a-z0-9_-]+\.(?:md|c|h|py|proto|pml|jsx?|cmake)\b")
+FILE_ENDS = {path.split("/", depth)[-1] for path in tree.files() for depth in range(path.count("/"))}
 
 
 def violations_of(path, lines):
@@ -21,6 +26,9 @@ def violations_of(path, lines):
             match = pattern.search(line)
             if match:
                 yield f"{path}:{number}: {match.group(0)}: {advice}"
+        for named in PATH.findall("".join(COMMENT.findall(line))):
+            if named not in FILE_ENDS:
+                yield f"{path}:{number}: {named}: there is no such file"
 
 
 def is_text(path):
@@ -28,9 +36,9 @@ def is_text(path):
 
 
 def main():
-    for planted in ("// " + "TO" + "DO: later", "see /wo" + "rk/main", "/ro" + "ot/x", "an A" + "I wrote"):
+    for planted in ("// " + "TO" + "DO: later", "see /wo" + "rk/main", "/ro" + "ot/x", "an A" + "I wrote", "// docs/gone.md"):
         assert list(violations_of("a.c", [planted])), planted
-    assert not list(violations_of("a.c", ['mkstemp("a.' + "X" * 6 + '")', "tests/work/x", "hacking on it"]))
+    assert not list(violations_of("a.c", ['mkstemp("a.' + "X" * 6 + '")', "tests/work/x", "hacking on it", "// base/ids.h"]))
     paths = [path for path in tree.files() if is_text(path)]
     tree.end("words", [violation for path in paths for violation in violations_of(path, tree.lines_of(path))], len(paths))
 

@@ -1,5 +1,5 @@
 # protobuf.cmake - runs the protobuf compiler and builds the generated code as one library.
-# <build>/generated mirrors the source tree: the header for proto/x.proto is included as "proto/x.pb-c.h".
+# <build>/generated mirrors the source tree: the header for proto/X.proto is included as "proto/X.pb-c.h".
 # protobuf-c 1.5 deprecates protoc-c in favour of the plugin protoc-gen-c, which protoc runs.
 find_program(PROTOC_C NAMES protoc protoc-c REQUIRED)
 if(NOT PROTOC_C MATCHES "protoc-c$")

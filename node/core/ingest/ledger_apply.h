@@ -2,8 +2,8 @@
 // of jobs.
 //
 // Records from the disk and from peers take the same path, and the outcome does not depend on their order.
-// Under rule 7 (docs/protocol.md), an implausible record is stored as history but does not affect scheduling.
-// These records are implausible:
+// Under rule 7 (docs/design/protocol.md), an implausible record is stored as history but does not affect
+// scheduling. These records are implausible:
 // - records whose signer has no say on the job (ledger/record_signer.h);
 // - an expelled node's records about future due times;
 // - records whose due time (or last due time, if they cover several) is too far ahead of the local clock;

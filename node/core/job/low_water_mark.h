@@ -1,5 +1,5 @@
 // low_water_mark.h - the time up to which a job's history may have been deleted (rule 14 in
-// docs/protocol.md).
+// docs/design/protocol.md).
 //
 // Up to the mark, a missing record does not show that a run never happened, so nothing is due, open or missed
 // there. The store raises the mark in the transaction that deletes the records (ledger/history_end.h). The

@@ -1,5 +1,5 @@
 // run_version.h - decides under which version of a job's definition a run starts (rule 4 in
-// docs/protocol.md).
+// docs/design/protocol.md).
 //
 // A run is claimed with the version that was current when it became due, even if no node could claim it until
 // after an edit. It finishes under that version: its queued attempt, its retries and its remaining tasks.

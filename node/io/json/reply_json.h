@@ -1,8 +1,8 @@
 // reply_json.h - the public JSON objects: one for each kind of reply in proto/local/control_protocol.h.
 //
 // `katydid X --json`, the HTTP API, its event streams and its OpenAPI document all come from here. Scripts
-// rely on the keys: add new ones, but never rename or remove one or change its type. docs/http-api.md states
-// the conventions. Functions that return a json_t return a new reference.
+// rely on the keys: add new ones, but never rename or remove one or change its type.
+// docs/reference/http-api.md states the conventions. Functions that return a json_t return a new reference.
 #ifndef NODE_IO_JSON_REPLY_JSON_H
 #define NODE_IO_JSON_REPLY_JSON_H
 

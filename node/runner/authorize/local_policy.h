@@ -1,8 +1,8 @@
 // local_policy.h - local execution policy (/etc/katydid/policy), with which a machine's owner restricts
 // signed jobs.
 //
-// Each line is `allow|deny SUBJECT PATTERN`; docs/security.md describes the subjects and patterns. For each
-// subject, the first matching line decides, and a job starts only if no subject is denied. A condition
+// Each line is `allow|deny SUBJECT PATTERN`; docs/guides/security.md describes the subjects and patterns. For
+// each subject, the first matching line decides, and a job starts only if no subject is denied. A condition
 // command is checked as a separate shell job, and must be allowed too.
 //
 // A policy can only restrict. `agent --policy FILE` adds a second one, and both must allow the job. No job

@@ -147,10 +147,10 @@ void runner_update_streams(struct runner *runner, uint64_t now_ms);
 void run_revocation_tick(struct runner *runner);
 
 // Records an authorized start in the journal, then spawns its command (start.c; runner rule 8 in
-// docs/protocol.md).
+// docs/design/protocol.md).
 void start_run(struct runner *runner, const struct check *check);
 // Tells the network process that the runner refused a start. `rule` is the number of the runner rule
-// (docs/protocol.md) that forbids it.
+// (docs/design/protocol.md) that forbids it.
 void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason);
 // The owner of every run's child (children.h). `context` is the runner.
 void start_on_change(void *context, const struct children_entry *child);

@@ -1,9 +1,9 @@
 // burst_model.h - the reference model of the backlog: what users are promised when causes arrive faster than
 // their job runs.
 //
-// The model follows "The backlog" in docs/queues.md, and docs/jobs.md, streams.md and webhooks.md. It uses no
-// code of the scheduler, and sees only what a witness outside katydid saw. Times are the simulator's true
-// time.
+// The model follows "The backlog" in docs/guides/queues.md, and docs/guides/jobs.md, streams.md and
+// webhooks.md. It uses no code of the scheduler, and sees only what a witness outside katydid saw. Times are
+// the simulator's true time.
 #ifndef TESTS_SIM_CROSSINGS_BURST_MODEL_H
 #define TESTS_SIM_CROSSINGS_BURST_MODEL_H
 

@@ -1,6 +1,6 @@
 // reference_model.h - what the documentation promises for each task of a crossing run.
 //
-// The model follows docs/jobs.md, dependencies.md, fleets.md and queues.md, and uses no code of the
+// The model follows docs/guides/jobs.md, dependencies.md, fleets.md and queues.md, and uses no code of the
 // scheduler. It judges one task at a time, given what really happened before. Where the result depends on a
 // race, such as a pause in the second of a due time, it permits both results. burst_model.h has the rules of
 // the backlog.

@@ -70,7 +70,8 @@ enum sim_exemption { // described in sim_exemption.c
     EXEMPT_COUNT
 };
 
-// True with tiny bounds. A simulation then reaches two limits of docs/limits.md, which EXEMPT_TINY_* excuse.
+// True with tiny bounds. A simulation then reaches two limits of docs/reference/bounds.md, which
+// EXEMPT_TINY_* excuse.
 #define SIM_IS_TINY BOUND(false, true)
 
 static inline enum sim_exemption sim_exempt_if(bool applies, enum sim_exemption exemption)

@@ -1,7 +1,7 @@
 // sim_rule.h - the invariants that the simulator checks, with a count of how often each was exercised.
 //
 // An invariant that is never exercised proves nothing, so sim_seeds fails in that case. Rule numbers refer to
-// docs/protocol.md; sim_rule_text describes each invariant.
+// docs/design/protocol.md; sim_rule_text describes each invariant.
 #ifndef TESTS_SIM_INVARIANTS_SIM_RULE_H
 #define TESTS_SIM_INVARIANTS_SIM_RULE_H
 
