@@ -25,7 +25,7 @@ include(protobuf) # protobuf_c_library(): compiles generated code without our wa
 # One static library per layer, lowest first. A layer may use only the libraries it links; tests/check/ verifies this
 # with nm.
 file(GLOB_RECURSE proto_sources CONFIGURE_DEPENDS proto/*.c)
-file(GLOB_RECURSE proto_messages CONFIGURE_DEPENDS proto/*.proto)
+file(GLOB_RECURSE proto_messages CONFIGURE_DEPENDS proto/*.proto proto/*.proto.in)
 add_library(proto STATIC ${proto_sources})
 protobuf_c_library(proto_generated ${proto_messages})
 target_link_libraries(proto PUBLIC build_flags PkgConfig::sodium

@@ -7,6 +7,8 @@
 //
 //     CODEC_SPAN(57, struct definition, retry_delay_ms),
 //
+// The control protocol gets all three from one row of proto/local/control_fields.h.
+//
 // Anything that a row cannot express, mainly constraints between fields, goes in the record's hooks: `read`
 // is called after all rows have passed, and `write` after all rows are written.
 //

@@ -12,7 +12,7 @@ FORBIDDEN = [
     (re.compile(r"(?<![\w.*])/(work|root|tmp/wt|home/\w+)(?![\w-])"), "machine-specific path"),
     (re.compile(rf"(?i)\b({MAKERS})\b"), "remove this attribution"),
 ]
-TEXT = (".c", ".h", ".py", ".md", ".txt", ".cmake", ".json", ".proto", ".yaml", ".yml", ".sh",
+TEXT = (".c", ".h", ".py", ".md", ".txt", ".cmake", ".json", ".proto", ".in", ".yaml", ".yml", ".sh",
         ".js", ".jsx", ".mjs", ".css", ".html")
 COMMENT = re.compile(r"(?:^|\s)(?://|/\*|#) (.*)")
 # A path may leave out its first folders. Upper case marks a placeholder, as in proto/X.h.

@@ -2,12 +2,22 @@
 # check.reference ensures that the reference matches the program.
 import pathlib
 import re
+import subprocess
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The headers whose named enums are stored or sent, and the exceptions among those enums.
 ENUM_HEADERS = ("proto/record/*.h", "proto/peer/*.h", "proto/transport/*.h", "proto/local/control_protocol.h",
                 "proto/local/metrics_counters.h", "crdt/reconcile_wire.h", "gossip/rumor_queue.h", "node/core/transport/table_sync.h")
 INTERNAL_ENUMS = {"datagram_state", "datagram_direction", "stream_state", "stream_event_kind"}
+# The fields of the control protocol are named after their struct members. These had other names in 1.0.
+FIELDS_OF_1_0 = {
+    "Problem.topic": "matter", "Status.accepts_work": "takes_work", "Status.is_clone": "is_copy",
+    "Member.accepts_work": "takes_work", "Member.clone_address": "copy_address", "Member.is_tcp_only": "only_streams",
+    "Job.conflict_total": "conflict_count", "Job.next_times_ms": "next_times", "Owner.is_per_node": "is_each",
+    "Run.task_count": "part_count", "Run.is_task": "is_part", "Run.task_number": "part_number", "Run.task_text": "part_text",
+    "Run.is_per_node": "per_node", "Run.is_retrying": "retrying", "Log.is_gap": "gap", "Watch.dropped_count": "left_out_count",
+    "Why.is_due": "due", "Why.is_retrying": "retrying", "Why.is_manual_retry": "manual_retry",
+    "Metrics.accepts_work": "takes_work", "JobHealth.is_reported": "known", "JobHealth.is_per_node": "per_node"}
 
 
 def source(*patterns):
@@ -32,10 +42,13 @@ def enums():
 def numbers():
     for members in enums().values():
         yield from (f"enum {member} {value}" for member, value in members.items())
-    for path in ROOT.glob("proto/*/*.proto"):
-        for message, body in re.findall(r"^message (\w+)(.*?)(?=^message|\Z)", source(f"proto/*/{path.name}"), re.M | re.S):
+    for path in ROOT.glob("proto/*/*.proto*"):
+        stem = path.name.split(".")[0]
+        text = subprocess.check_output(["cc", "-E", "-P", "-undef", "-x", "c", f"-I{ROOT}", path], encoding="utf-8")
+        names = FIELDS_OF_1_0 if stem == "control_protocol" else {}
+        for message, body in re.findall(r"^message (\w+)(.*?)(?=^message|\Z)", text, re.M | re.S):
             for kind, field, number in re.findall(r"((?:repeated )?[\w.]+) (\w+) = (\d+)", body):
-                yield f"field {path.stem}.{message}.{field} {number} {kind}"
+                yield f"field {stem}.{message}.{names.get(f'{message}.{field}', field)} {number} {kind}"
     for code, template in re.findall(r"ROW\((\w+),(.*?)(?=ROW\(|\Z)", source("proto/reason/reason_table_*.h"), re.S):
         yield f"reason {code}"
         arguments = dict.fromkeys(re.findall(r"\{([\w:]+)\}", re.sub(r'"\s*\\\s*"', "", template)))

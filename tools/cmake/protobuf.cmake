@@ -13,10 +13,20 @@ function(protobuf_c_library name)
     foreach(message ${ARGN})
         file(RELATIVE_PATH stem "${CMAKE_SOURCE_DIR}" "${message}")
         cmake_path(REMOVE_EXTENSION stem)
+        set(root "${CMAKE_SOURCE_DIR}")
+        if(message MATCHES "\\.in$") # goes through the C preprocessor first
+            cmake_path(GET stem PARENT_PATH folder)
+            file(MAKE_DIRECTORY "${out}/${folder}")
+            add_custom_command(OUTPUT "${out}/${stem}.proto"
+                COMMAND "${CMAKE_C_COMPILER}" -E -P -undef -x c "-I${root}" -MMD -MT "${out}/${stem}.proto"
+                    -MF "${out}/${stem}.d" -o "${out}/${stem}.proto" "${message}"
+                DEPENDS "${message}" DEPFILE "${out}/${stem}.d" VERBATIM)
+            set(root "${out}")
+        endif()
         add_custom_command(
             OUTPUT "${out}/${stem}.pb-c.c" "${out}/${stem}.pb-c.h"
-            COMMAND "${PROTOC_C}" ${PROTOC_PLUGIN} "--c_out=${out}" "--proto_path=${CMAKE_SOURCE_DIR}" "${message}"
-            DEPENDS "${message}" VERBATIM)
+            COMMAND "${PROTOC_C}" ${PROTOC_PLUGIN} "--c_out=${out}" "--proto_path=${root}" "${root}/${stem}.proto"
+            DEPENDS "${root}/${stem}.proto" VERBATIM)
         list(APPEND sources "${out}/${stem}.pb-c.c")
     endforeach()
     add_library(${name} STATIC ${sources})

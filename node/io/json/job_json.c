@@ -2,6 +2,7 @@
 
 #include "node/calendar/join_window.h"
 #include "node/calendar/text/job_text.h"
+#include "node/io/json/field_json.h"
 #include "proto/local/control_protocol.h"
 #include "proto/record/signed_envelope.h"
 
@@ -94,57 +95,43 @@ static void describe_definition(struct object out, const struct definition *defi
     object_count(rolling, "max_failures_percent", spread->failed_percent);
 }
 
-static void describe_stream(struct object out, const void *item)
+static void describe_control_stream(struct object out, const void *item)
 {
-    const struct control_stream *stream = item;
-    object_text(out, "node", stream->node);
-    object_count(out, "line_count", stream->line_count);
-    object_time(out, "since", stream->since_ms);
-    object_time(out, "last_line_at", stream->last_line_ms);
-    object_text_or_null(out, "last_error", stream->last_error);
-    object_time(out, "last_error_at", stream->last_error_ms);
+    const struct control_stream *it = item;
+    CONTROL_STREAM_FIELDS(KEY)
 }
 
-static void describe_state(struct object out, const struct control_job *job)
+static void describe_state(struct object out, const struct control_job *it)
 {
-    static const char *const STATES[] = {
+    static const char *const health_state_words[] = {
         [HEALTH_UNKNOWN] = "unknown", [HEALTH_OK] = "ok",          [HEALTH_RETRYING] = "retrying",
         [HEALTH_PAUSED] = "paused",   [HEALTH_ASLEEP] = "asleep",  [HEALTH_OVERDUE] = "overdue",
         [HEALTH_FAILED] = "failed",   [HEALTH_PROBLEM] = "problem"};
-    object_text(out, "when_text", job->when);
-    object_text(out, "where_text", job->where);
-    object_bool(out, "running", job->running);
-    object_text_or_null(out, "owner", job->owner);
-    object_texts(out, "replicas", job->replicas, job->replica_count);
-    object_time(out, "next", job->paused ? 0 : job->next_ms);
-    if (object_has(out, job->next_time_count))
-        object_times(out, "next_times", job->next_times_ms, job->next_time_count);
-    const struct object last = object_child_if(out, "last", job->last_due_ms);
-    object_time(last, "due", job->last_due_ms);
-    object_outcome(last, "outcome", job->last_status);
-    if (object_has(last, job->is_last_incomplete))
+    CONTROL_JOB_FIELDS(KEY)
+    object_time(out, "next", it->paused ? 0 : it->next_ms);
+    if (object_has(out, it->next_time_count))
+        object_times(out, "next_times", it->next_times_ms, it->next_time_count);
+    const struct object last = object_child_if(out, "last", it->last_due_ms);
+    object_time(last, "due", it->last_due_ms);
+    object_outcome(last, "outcome", it->last_status);
+    if (object_has(last, it->is_last_incomplete))
         object_bool(last, "incomplete", true);
-    if (object_has(last, job->last_task_count)) {
-        object_reason(last, "reason", job->last_reason);
-        object_count(last, "task_count", job->last_task_count);
-        object_count(last, "tasks_ok", job->last_ok_count);
-        object_count(last, "tasks_failed", job->last_failed_count);
-        object_count(last, "tasks_offline", job->last_offline_count);
+    if (object_has(last, it->last_task_count)) {
+        object_reason(last, "reason", it->last_reason);
+        object_count(last, "task_count", it->last_task_count);
+        object_count(last, "tasks_ok", it->last_ok_count);
+        object_count(last, "tasks_failed", it->last_failed_count);
+        object_count(last, "tasks_offline", it->last_offline_count);
     }
-    if (object_has(out, job->stream_count))
-        object_list(out, "streams", OBJECT_ARRAY(job->streams, job->stream_count), describe_stream);
-    object_reason(out, "problem", job->problem);
-    object_enum(out, "health", OBJECT_WORDS(STATES), job->health);
-    object_bool(out, "needs_attention", health_is_bad(job->health));
-    object_time(out, "retry", job->retry_ms);
-    object_bool(out, "state_unknown", job->is_unknown);
-    object_count(out, "conflict_count", job->conflict_total);
+    if (object_has(out, it->stream_count))
+        object_list(out, "streams", OBJECT_ARRAY(it->streams, it->stream_count), describe_control_stream);
+    object_bool(out, "needs_attention", health_is_bad(it->health));
     if (object_is_requested(out, "signed_definition"))
-        object_base64(out, "signed_definition", job->definition);
+        object_base64(out, "signed_definition", it->definition);
     if (object_is_requested(out, "signed_pauses"))
-        object_blobs(out, "signed_pauses", job->pauses, job->pause_count);
+        object_blobs(out, "signed_pauses", it->pauses, it->pause_count);
     if (object_is_requested(out, "signed_conflicts"))
-        object_blobs(out, "signed_conflicts", job->conflicts, job->conflict_count);
+        object_blobs(out, "signed_conflicts", it->conflicts, it->conflict_count);
 }
 
 void job_json_describe(struct object out, const void *item)

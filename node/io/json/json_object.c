@@ -25,7 +25,7 @@
 
 static bool is_wanted(struct object out, const char *key)
 {
-    return out.json && (!out.only || name_is_listed(key, out.only));
+    return out.json && key && (!out.only || name_is_listed(key, out.only));
 }
 
 json_t *object_build(object_description *describe, const void *item, const char *only)
@@ -134,6 +134,8 @@ static json_t *clauses_value(const char *packed)
 void object_reason(struct object out, const char *key, const char *packed)
 {
     char code_key[32], clauses_key[32];
+    if (!key)
+        return;
     snprintf(code_key, sizeof code_key, "%s_code", key);
     snprintf(clauses_key, sizeof clauses_key, "%s_clauses", key);
     PUT(out, key, NULLABLE("string"), english_value(&packed));

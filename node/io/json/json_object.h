@@ -4,6 +4,7 @@
 // it produces that struct's JSON. In schema mode it is given a zeroed struct, and each call records the type
 // of its key instead, so the OpenAPI document cannot disagree with the responses. A description must
 // therefore not dereference the struct's pointers, and must guard optional keys with object_has().
+// A call with a NULL key writes nothing.
 #ifndef NODE_IO_JSON_JSON_OBJECT_H
 #define NODE_IO_JSON_JSON_OBJECT_H
 

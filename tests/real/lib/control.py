@@ -1,6 +1,6 @@
 # control.py - direct client for an agent's control socket, for tests where the command line is too slow.
 #
-# Uses the protobuf frames of proto/local/control_protocol.proto, but only the few fields that the tests need.
+# Uses the protobuf frames of proto/local/control_fields.h, but only the few fields that the tests need.
 import os
 import socket
 import struct
