@@ -2,6 +2,7 @@
 
 #include "node/io/store/database.h"
 #include "node/io/store/delivery_table.h"
+#include "node/io/store/schema.h"
 #include "node/ledger/backlog_row.h"
 
 #define PLACE(job, row)                                                                                      \
@@ -19,7 +20,7 @@ int backlog_table_write(struct database *database, const struct effect_write *wr
     static const char add[] =
         "INSERT OR IGNORE INTO backlog SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9 WHERE NOT EXISTS (SELECT 1 "
         "FROM item INDEXED BY item_cause WHERE cause = ?4 AND job = ?1 AND version = ?5 AND trigger = ?6 AND "
-        "target = ?7 AND (run IS NOT NULL OR at > ?3 >> 16) AND status > 0)";
+        "target = ?7 AND (run IS NOT NULL OR at > ?3 >> 16) AND " SCHEMA_HAS_ENDED ")";
     struct backlog_row row;
     const char *job = backlog_row_decode(write->value, &row);
     if (!job)

@@ -285,7 +285,7 @@ static int find_omitted(struct database *database, const char *job, struct messa
 {
     static const char sql[] =
         "SELECT MAX(last) FROM (SELECT MAX(last) AS last FROM item WHERE job = ?1 AND "
-        "last < ?2 AND kind <> 64 UNION ALL SELECT last FROM history_end WHERE job = ?1)";
+        "last < ?2 AND " SCHEMA_IS_NO_CLAIM " UNION ALL SELECT last FROM history_end WHERE job = ?1)";
     return database_number(database, sql, SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(windows->from_ms)),
                            &windows->omitted_ms);
 }

@@ -23,15 +23,16 @@ enum {
     "e.first <= i.last AND e.last > i.last + " SERIES_LONG_MS " AND e.last - e.first > " SERIES_LONG_MS      \
     " AND " SERIES_SAME(e, i)
 #define ENDED                                                                                                \
-    "(kind <> 64 OR EXISTS (" SERIES_MEETING(                                                                \
-        "1", e, "e.kind <> 64") ") OR EXISTS (SELECT 1 FROM item e INDEXED BY item_long WHERE e.kind <> 64 " \
-                                "AND " FAR_END "))"
+    "(" SCHEMA_IS_NO_CLAIM " OR EXISTS (" SERIES_MEETING(                                                    \
+        "1", e, "e." SCHEMA_IS_NO_CLAIM) ") OR EXISTS (SELECT 1 FROM item e INDEXED BY item_long WHERE "     \
+                                         "e." SCHEMA_IS_NO_CLAIM " AND " FAR_END "))"
 
 // True if item `i` belongs to a block of claims whose last due time the job has not reached.
 #define IN_OPEN_BLOCK                                                                                        \
     "EXISTS (" SERIES_MEETING("1", c,                                                                        \
-                              "c.kind = 64 AND c.count > 1 AND NOT EXISTS (SELECT 1 FROM item e WHERE "      \
-                              "e.job = c.job AND e.last >= c.last AND e.kind <> 64)") ")"
+                              "c." SCHEMA_IS_CLAIM                                                           \
+                              " AND c.count > 1 AND NOT EXISTS (SELECT 1 FROM item e WHERE "                 \
+                              "e.job = c.job AND e.last >= c.last AND e." SCHEMA_IS_NO_CLAIM ")") ")"
 
 // True if item `i` shows that a stored event or run request has been handled. A numbered task does not,
 // because the record of its whole run does; its target is zero but for the last four bytes.
@@ -57,7 +58,7 @@ enum {
 // True for a claim of a triggered run. It is filed with the run's first, but a retry, a takeover or the cause
 // of a node's task may have come much later. Deleting it therefore raises the low-water mark to its own time.
 #define IS_LATER_CLAIM                                                                                       \
-    "(kind = 64 AND cause IS NOT NULL AND at > last AND substr(target, 1, 8) IS NOT zeroblob(8))"
+    "(" SCHEMA_IS_CLAIM " AND cause IS NOT NULL AND at > last AND substr(target, 1, 8) IS NOT zeroblob(8))"
 
 // True if item `i` of job ?1, due in [?2, ?3), belongs to a run with a cause that has records from time ?4
 // on. A backfill is filed under the dates that it is for, but ages from when it ran.
@@ -393,8 +394,8 @@ static int drop_oldest_tasks(struct database *database, size_t *ret_count)
 {
     static const char oldest[] =
         "SELECT job, cause, (SELECT COUNT(*) FROM item WHERE job = i.job AND cause = i.cause "
-        "AND " IS_NUMBERED_TASK ") AS tasks FROM item i WHERE target = x'' AND kind <> 64 AND " IS_ONE_OFF
-        " AND tasks > 0 ORDER BY ledger, position LIMIT 1";
+        "AND " IS_NUMBERED_TASK ") AS tasks FROM item i WHERE target = x'' AND " SCHEMA_IS_NO_CLAIM
+        " AND " IS_ONE_OFF " AND tasks > 0 ORDER BY ledger, position LIMIT 1";
     static const char tasks[] =
         "SELECT ledger, position, run FROM item WHERE job = ?1 AND cause = ?2 AND " IS_NUMBERED_TASK;
     char job[NAME_JOB_SIZE] = "";
@@ -521,8 +522,6 @@ static int shrink(struct database *database)
 
 static int drop_obsolete(struct database *database, uint64_t size_max_bytes)
 {
-    static const char cursors[] =
-        "DELETE FROM ledger WHERE kind = 68 AND row NOT IN (SELECT ledger FROM cursor)";
     static const char event_log[] =
         "DELETE FROM event_log WHERE row <= (SELECT MAX(row) FROM event_log) - ?1 OR "
         "stamp < (SELECT MIN(stamp) FROM (SELECT stamp FROM event_log ORDER BY row DESC LIMIT 100)) - ?2";
@@ -539,7 +538,7 @@ static int drop_obsolete(struct database *database, uint64_t size_max_bytes)
     if (!outcome)
         outcome = database_run(database, backlog, NULL);
     if (!outcome)
-        outcome = database_run(database, cursors, NULL);
+        outcome = database_run(database, SCHEMA_DROP_OLD_CURSORS, NULL);
     if (!outcome)
         outcome = database_run(database, "DELETE FROM pruned" OF_FORGOTTEN_JOBS, NULL);
     if (!outcome)

@@ -79,19 +79,21 @@ static int emit_meta(struct result_set *set, const char *sql, const char *prefix
 // SQL fragments that find runs which were assigned to a node (claimed) but have no result yet. Both a claim
 // and a result can cover several due times, so a claim is finished only when results cover all of its due
 // times.
-#define LACKS_OWN_RESULT SCHEMA_FROM_SAME_RUN("1", "i", "kind = 66") " IS NULL"
-#define RANGE_RESULTS    SERIES_MEETING("1", r, "r.kind = 66 AND r.count > 1")
+#define LACKS_OWN_RESULT SCHEMA_FROM_SAME_RUN("1", "i", SCHEMA_IS_RESULT) " IS NULL"
+#define RANGE_RESULTS    SERIES_MEETING("1", r, "r." SCHEMA_IS_RESULT " AND r.count > 1")
 #define BLOCK_RESULTS                                                                                        \
-    SERIES_MEETING("DISTINCT r.first, r.last", r, "r.kind = 66 AND (r.first - i.first) % i.step = 0")
+    SERIES_MEETING("DISTINCT r.first, r.last", r,                                                            \
+                   "r." SCHEMA_IS_RESULT " AND (r.first - i.first) % i.step = 0")
 #define LACKS_RESULT                                                                                         \
-    "kind = 64 AND (count = 1 AND " LACKS_OWN_RESULT " AND NOT EXISTS (" RANGE_RESULTS                       \
+    SCHEMA_IS_CLAIM                                                                                          \
+    " AND (count = 1 AND " LACKS_OWN_RESULT " AND NOT EXISTS (" RANGE_RESULTS                                \
     ") OR count > 1 AND count > (SELECT COALESCE(SUM((MIN(d.last, i.last) - MAX(d.first, i.first)) / "       \
     "i.step + 1), 0) FROM (" BLOCK_RESULTS ") d))"
 // True for a numbered task of a batch's chunk that has succeeded. The record of the whole chunk stands for
 // it.
 #define IS_DONE_TASK                                                                                         \
     "(substr(target, 1, 8) IS zeroblob(8) AND cause IS NOT NULL AND (job, cause) IN (SELECT job, cause "     \
-    "FROM item WHERE target = x'' AND status = 9 AND cause IS NOT NULL AND job GLOB '*.tmp[0-9]*'))"
+    "FROM item WHERE target = x'' AND " SCHEMA_IS_OK " AND cause IS NOT NULL AND job GLOB '*.tmp[0-9]*'))"
 #define IS_LOADED_BY_CAUSE                                                                                   \
     "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR " SCHEMA_ANSWERS_DELIVERY                       \
     " OR job GLOB '*.tmp*'))"
@@ -105,7 +107,7 @@ static const char RECENT_OR_OPEN[] =
     "SELECT ledger, position FROM found UNION SELECT b.ledger, b.position FROM (SELECT job, last, cause, "
     "MIN(target) AS low, MAX(target) AS high FROM found WHERE is_old GROUP BY 1, 2, 3) f CROSS JOIN item b "
     "INDEXED BY item_job ON b.job = f.job AND b.last = f.last WHERE b.cause IS f.cause AND "
-    "b.count = 1 AND (b.kind IN (64, 66) OR b.target != low OR b.target != high) "
+    "b.count = 1 AND (b." SCHEMA_IS_OF_RUN " OR b.target != low OR b.target != high) "
     "UNION SELECT b.ledger, b.position FROM (SELECT DISTINCT e.job, e.last FROM hold h CROSS JOIN item e ON "
     "e.job = h.job WHERE " SCHEMA_IS_AWAITED ") f CROSS JOIN item b ON b.job = f.job AND b.last = f.last";
 
@@ -194,11 +196,12 @@ static int answer_open(struct result_set *set, const struct effect_query *query)
     SERIES_SAME(r, i)                                                                                        \
     " AND r.last - r.first > " SERIES_LONG_MS " AND r.last >= i.first AND r.first <= "                       \
     "i.last"
-#define COVERS_CLAIM "r.first <= i.first AND r.last >= i.last AND (r.kind = 67 OR r.status = 9)"
-#define COVERING     SERIES_MEETING("1", r, COVERS_CLAIM)
+#define COVERS_CLAIM                                                                                         \
+    "r.first <= i.first AND r.last >= i.last AND (r." SCHEMA_IS_SKIP " OR r." SCHEMA_IS_OK ")"
+#define COVERING SERIES_MEETING("1", r, COVERS_CLAIM)
 #define ENDS_IN(index)                                                                                       \
-    " UNION SELECT r.ledger, r.position, iif(r.kind = 66, 0, 2) FROM found i CROSS JOIN item r INDEXED "     \
-    "BY " index " ON r.kind <> 64 AND "
+    " UNION SELECT r.ledger, r.position, iif(r." SCHEMA_IS_RESULT                                            \
+    ", 0, 2) FROM found i CROSS JOIN item r INDEXED BY " index " ON r." SCHEMA_IS_NO_CLAIM " AND "
 #define NEAR_CLAIM " AND " SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
 #define PLAIN_ENDS ENDS_IN("item_job") "i.target < " SERIES_FIRST_NODE NEAR_CLAIM
 #define TASK_ENDS  ENDS_IN("item_task") "+r.target >= " SERIES_FIRST_NODE NEAR_CLAIM
@@ -241,8 +244,8 @@ static int is_ok(struct result_set *set, const struct series *series, bool *ret_
         SERIES_SELECT("1", e, "?5",
                       SERIES_IS
                       "AND" SERIES_NEAR
-                      "AND status = 9") "UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS
-                                        "AND" SERIES_FAR "AND status = 9 LIMIT 1";
+                      "AND " SCHEMA_IS_OK) "UNION ALL SELECT 1 FROM item INDEXED BY item_long WHERE" SERIES_IS
+                                           "AND" SERIES_FAR "AND " SCHEMA_IS_OK " LIMIT 1";
     sqlite3_stmt *statement = prepare_series(set, sql, series);
     int outcome;
     *ret_ok = database_next(set->database, statement, &outcome);
@@ -367,10 +370,8 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
 
 static const char *newest_statement(const struct effect_query *query)
 {
-    static const char failed[] =
-        "SELECT" SERIES_COLUMNS
-        "FROM item WHERE status BETWEEN 1 AND 8 AND (?1 = '' OR job = ?1) AND " SERIES_IN_PERIOD
-            SERIES_NEWEST_FIRST;
+    static const char failed[] = "SELECT" SERIES_COLUMNS "FROM item WHERE " SCHEMA_IS_UNSUCCESSFUL
+                                 " AND (?1 = '' OR job = ?1) AND " SERIES_IN_PERIOD SERIES_NEWEST_FIRST;
     return query->failed ? failed : query->job[0] ? NEWEST_OF("job = ?1 AND ") : NEWEST_OF("");
 }
 
@@ -402,8 +403,8 @@ static int answer_results(struct result_set *set, const struct effect_query *que
 #define NEWEST(status)                                                                                       \
     SERIES_SELECT("ledger, position, last", e, "?3", "job = ?1 AND last <= ?2 AND target = ?3 AND " status)  \
     "ORDER BY last DESC "
-    static const char ok[] = NEWEST("status = 9") "LIMIT MIN(?4, 1)";
-    static const char failed[] = NEWEST("status IN (1, 2, 3, 5, 7, 8)") "LIMIT ?4";
+    static const char ok[] = NEWEST(SCHEMA_IS_OK) "LIMIT MIN(?4, 1)";
+    static const char failed[] = NEWEST(SCHEMA_IS_PROBLEM) "LIMIT ?4";
     const struct sql_value *values = SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(until_of(query)),
                                                 SQL_NODE(query->target), SQL_NUMBER(query->limit));
     int outcome = gather(set, ok, values);
@@ -443,8 +444,9 @@ static bool search_row(void *context, const struct event_row *row, struct decode
 // indexed, so the other ids are recomputed from the due times. That is slow, but such queries are rare.
 static int search_ranges(struct database *database, struct search *search)
 {
-    static const char sql[] = "SELECT ledger, position FROM item INDEXED BY item_range WHERE count > 1 AND "
-                              "kind IN (64, 66) ORDER BY last DESC LIMIT ?1";
+    static const char sql[] =
+        "SELECT ledger, position FROM item INDEXED BY item_range WHERE count > 1 AND " SCHEMA_IS_OF_RUN
+        " ORDER BY last DESC LIMIT ?1";
     struct result_set set = {.database = database, .sink = &(struct result_set_sink){search_row, search}};
     int outcome = gather(&set, sql, SQL_VALUES(SQL_NUMBER(LOOKUP_RANGE_COUNT_MAX)));
     return result_set_finish(&set, outcome);
@@ -612,7 +614,8 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
     case EFFECT_QUERY_ROOT:
         return gather(set,
                       "SELECT ledger, position FROM item WHERE job = ?1 AND last >= ?2 - 60000 AND target = "
-                      "?3 AND status > 0 AND (first = ?2 OR cause IS NOT NULL AND ifnull(root, ?2) = ?2)",
+                      "?3 AND " SCHEMA_HAS_ENDED
+                      " AND (first = ?2 OR cause IS NOT NULL AND ifnull(root, ?2) = ?2)",
                       SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms), SQL_NODE(query->target)));
     case EFFECT_QUERY_JOBS:
         return job_records_names(set, query, ret_more);

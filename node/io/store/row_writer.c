@@ -353,7 +353,8 @@ static int run_all(struct database *database, const char *const *statements, siz
 // because owners claim early and clocks differ; a skip record written by a clock that is ahead gets none. The
 // first comparison allows an index scan.
 #define IN_FUTURE                                                                                            \
-    " i.last > ?2 AND i.last > ?2 + iif(i.kind = 67 AND i.at > ?2 + 120000, 0, 120000) AND i.cause IS NULL "
+    " i.last > ?2 AND i.last > ?2 + iif(i." SCHEMA_IS_SKIP                                                   \
+    " AND i.at > ?2 + 120000, 0, 120000) AND i.cause IS NULL "
 
 static int undo(struct database *database, const struct effect_write *write)
 {

@@ -8,6 +8,7 @@
 #include "node/io/store/content_table.h"
 #include "node/io/store/decoded_record.h"
 #include "node/io/store/row_writer.h"
+#include "node/io/store/schema.h"
 
 struct signers {
     struct authority_log authority; // zeroed without a valid genesis
@@ -126,8 +127,6 @@ int salvage_verify(struct salvage *salvage)
     static const char drop_halves[] = "DELETE FROM item WHERE ledger NOT IN (SELECT row FROM ledger);"
                                       "DELETE FROM segment WHERE ledger NOT IN (SELECT row FROM ledger);"
                                       "DELETE FROM cursor WHERE ledger NOT IN (SELECT row FROM ledger);";
-    static const char drop_cursors[] =
-        "DELETE FROM ledger WHERE kind = 68 AND row NOT IN (SELECT ledger FROM cursor)";
     static const int kinds[][2] = {{ENVELOPE_GENESIS, ENVELOPE_AUTHORITY}, // signers before what they sign
                                    {ENVELOPE_NODE, ENVELOPE_NODE},
                                    {ENVELOPE_INVITE, ENVELOPE_KEYS},
@@ -145,5 +144,5 @@ int salvage_verify(struct salvage *salvage)
         outcome = database_execute(&salvage->to, drop_halves);
     if (!outcome)
         outcome = content_table_mend(&salvage->to);
-    return outcome || !salvage->has_lost ? outcome : database_execute(&salvage->to, drop_cursors);
+    return outcome || !salvage->has_lost ? outcome : database_execute(&salvage->to, SCHEMA_DROP_OLD_CURSORS);
 }

@@ -13,6 +13,9 @@
 //     ledger      signed ledger records (0x40-0x45)
 //     item        searchable columns of each claim, result or skip record in a ledger record
 //     incomplete  ledger records that lost items here after a clock jump; other nodes may still have them
+//     pruned      for each job, how far its history has been deleted
+//     omitted     for each job, how far a peer left its history out
+//     tombstone   the keys for which joins have run
 //     cursor      how far each trigger has been scheduled, according to each signer's latest records
 //     segment     index from a run's output segments to ledger records
 //     event_log   the event log, shown by `katydid why`
@@ -21,7 +24,9 @@
 //     settled     the ranges of deliveries that have left that table
 //     delivery_id the ids by which senders name their recent requests
 //     hold        how much of a job's history its waiting retries need
-//     audit       copies of the operators' records, for `katydid history`
+//     chunk       pieces of payloads and files, with loose_pack
+//     content     attached and collected files, with content_use and content_share
+//     audit       copies of the operators' records for `katydid history`, with audit_share and audit_gap
 //     meta        small key-value pairs
 //     state       one row: what the redo log needs, deletions for lack of space, and the last repair
 #ifndef NODE_IO_STORE_SCHEMA_H
@@ -74,8 +79,24 @@ int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
     "INSERT OR REPLACE INTO meta SELECT 'unpinned', CAST(last AS BLOB) FROM pruned ORDER BY last DESC "      \
     "LIMIT 1;"
 
+// Conditions on an item, whose `kind` is an enum envelope_kind and whose `status` is an enum ledger_status.
+// The numbers are literals, because SQLite uses a partial index only if a query repeats its condition.
+#define SCHEMA_IS_CLAIM        "kind = 64"
+#define SCHEMA_IS_NO_CLAIM     "kind <> 64"
+#define SCHEMA_IS_RESULT       "kind = 66"
+#define SCHEMA_IS_SKIP         "kind = 67"
+#define SCHEMA_IS_OF_RUN       "kind IN (64, 66)" // a claim or a result
+#define SCHEMA_IS_OK           "status = 9"
+#define SCHEMA_HAS_ENDED       "status > 0"
+#define SCHEMA_IS_UNSUCCESSFUL "status BETWEEN 1 AND 8"       // as in the index item_failed
+#define SCHEMA_IS_PROBLEM      "status IN (1, 2, 3, 5, 7, 8)" // LEDGER_IS_PROBLEM
+
 // Selects the ids of the stored run requests and events.
 #define SCHEMA_CAUSES "SELECT id FROM record WHERE kind IN (35, 80)"
+
+// Deletes the cursor records that have been superseded. The kind is tested as in the index ledger_cursor.
+#define SCHEMA_DROP_OLD_CURSORS                                                                              \
+    "DELETE FROM ledger WHERE kind = 68 AND row NOT IN (SELECT ledger FROM cursor)"
 
 // True if item `i` shows that a stored delivery has been handled.
 #define SCHEMA_ANSWERS_DELIVERY "EXISTS (SELECT 1 FROM delivery d WHERE d.cause = i.cause AND NOT d.is_done)"
@@ -83,7 +104,7 @@ int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
 // True if waiting work depends on item `e` of the job with the hold `h`: as a failure that may be retried, or
 // as the result that an unfinished downstream run has to show.
 #define SCHEMA_IS_AWAITED                                                                                    \
-    "(e.last >= h.since AND e.status BETWEEN 1 AND 8 OR "                                                    \
+    "(e.last >= h.since AND e." SCHEMA_IS_UNSUCCESSFUL " OR "                                                \
     "instr(h.records, (SELECT id FROM ledger WHERE row = e.ledger)))"
 
 #endif
