@@ -386,7 +386,6 @@ static int drop_oldest_items(struct database *database, const struct prune_progr
     return outcome;
 }
 
-#define IS_ONE_OFF       "job GLOB '*.tmp[0-9]*'"
 #define IS_NUMBERED_TASK "substr(target, 1, 8) = zeroblob(8)"
 
 // Deletes the tasks of the oldest finished chunk of a batch. The record of its whole run stays.
@@ -395,7 +394,7 @@ static int drop_oldest_tasks(struct database *database, size_t *ret_count)
     static const char oldest[] =
         "SELECT job, cause, (SELECT COUNT(*) FROM item WHERE job = i.job AND cause = i.cause "
         "AND " IS_NUMBERED_TASK ") AS tasks FROM item i WHERE target = x'' AND " SCHEMA_IS_NO_CLAIM
-        " AND " IS_ONE_OFF " AND tasks > 0 ORDER BY ledger, position LIMIT 1";
+        " AND " SCHEMA_IS_TRANSIENT " AND tasks > 0 ORDER BY ledger, position LIMIT 1";
     static const char tasks[] =
         "SELECT ledger, position, run FROM item WHERE job = ?1 AND cause = ?2 AND " IS_NUMBERED_TASK;
     char job[NAME_JOB_SIZE] = "";
@@ -472,7 +471,7 @@ static int measure_shared(struct database *database, const struct prune_progress
 static int enforce_size_limit(struct database *database, struct prune_progress *progress,
                               uint64_t size_max_bytes, uint64_t *dropped)
 {
-    static const char many_tasks[] = "SELECT 4 * SUM(" IS_ONE_OFF ") > COUNT(*) FROM item";
+    static const char many_tasks[] = "SELECT 4 * SUM(" SCHEMA_IS_TRANSIENT ") > COUNT(*) FROM item";
     uint64_t used = 0, unused = 0;
     int outcome = used_bytes(database, &used, &unused);
     uint64_t shared = 0;

@@ -93,10 +93,10 @@ static int emit_meta(struct result_set *set, const char *sql, const char *prefix
 // it.
 #define IS_DONE_TASK                                                                                         \
     "(substr(target, 1, 8) IS zeroblob(8) AND cause IS NOT NULL AND (job, cause) IN (SELECT job, cause "     \
-    "FROM item WHERE target = x'' AND " SCHEMA_IS_OK " AND cause IS NOT NULL AND job GLOB '*.tmp[0-9]*'))"
+    "FROM item WHERE target = x'' AND " SCHEMA_IS_OK " AND cause IS NOT NULL AND " SCHEMA_IS_TRANSIENT "))"
 #define IS_LOADED_BY_CAUSE                                                                                   \
     "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR " SCHEMA_ANSWERS_DELIVERY                       \
-    " OR job GLOB '*.tmp*'))"
+    " OR " SCHEMA_IS_TRANSIENT "))"
 // Selects the recent items, those of unexpired events, run requests and transient jobs, and the claims that
 // have no result. For an old claim without a result, also selects the other runs and the tasks of its due
 // time. Also selects the runs that waiting work depends on.

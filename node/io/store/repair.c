@@ -8,6 +8,7 @@
 
 #include "node/io/store/row_writer.h"
 #include "node/io/store/salvage.h"
+#include "node/io/store/schema.h"
 #include "node/os/clock.h"
 #include "node/os/disk_reserve_file.h"
 #include "node/os/file.h"
@@ -78,7 +79,7 @@ static int name_lost_jobs(struct database *database)
         "UNION SELECT job FROM cursor UNION SELECT DISTINCT job FROM event_log";
     static const char store[] =
         "UPDATE state SET lost_jobs = COALESCE((SELECT group_concat(job, ', ') FROM (SELECT job FROM traced "
-        "WHERE job GLOB '*/*' AND job NOT GLOB '*.tmp*' LIMIT 32)), lost_jobs); DROP TABLE traced";
+        "WHERE job GLOB '*/*' AND NOT " SCHEMA_IS_TRANSIENT " LIMIT 32)), lost_jobs); DROP TABLE traced";
     char job[NAME_JOB_SIZE];
     int outcome = database_execute(database, traced);
     sqlite3_stmt *rows =

@@ -91,6 +91,9 @@ int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
 #define SCHEMA_IS_UNSUCCESSFUL "status BETWEEN 1 AND 8"       // as in the index item_failed
 #define SCHEMA_IS_PROBLEM      "status IN (1, 2, 3, 5, 7, 8)" // LEDGER_IS_PROBLEM
 
+// True if the column `job` has the name of a transient job (proto/record/transient_job.h).
+#define SCHEMA_IS_TRANSIENT "substr(job, -19) GLOB '.????????.tmp[0-9][0-9][0-9][0-9][0-9][0-9]'"
+
 // Selects the ids of the stored run requests and events.
 #define SCHEMA_CAUSES "SELECT id FROM record WHERE kind IN (35, 80)"
 

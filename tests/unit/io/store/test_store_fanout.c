@@ -64,10 +64,8 @@ static void tasks_of_a_run_count_as_one_due_time(void **state)
 
 enum { CHUNK_TASK_COUNT = 100 };
 
-static void put_chunk(uint8_t number, bool is_finished)
+static void put_shards(const char *name, uint8_t number, bool is_finished)
 {
-    char name[32];
-    snprintf(name, sizeof name, "b.%08x.tmp999999", number);
     struct ledger_occurrence request = support_due(name, 0);
     request.cause = (struct hash){.b = {number}};
     for (uint16_t task = is_finished ? 0 : 1; task <= CHUNK_TASK_COUNT; task++) {
@@ -77,6 +75,13 @@ static void put_chunk(uint8_t number, bool is_finished)
         support_store_result(fixture, &result);
     }
     support_store_settle(fixture);
+}
+
+static void put_chunk(uint8_t number, bool is_finished)
+{
+    char name[32];
+    snprintf(name, sizeof name, "b.%08x.tmp999999", number);
+    put_shards(name, number, is_finished);
 }
 
 static size_t count_of(const char *job)
@@ -110,6 +115,16 @@ static void tasks_of_a_successful_chunk_are_not_loaded(void **state)
     struct support_rows rows;
     put_chunk(1, true);
     put_chunk(2, false);
+    support_store_reload(fixture, &rows);
+    assert_int_equal(support_rows_count(&rows, EVENT_ROW_RESULT), 1 + CHUNK_TASK_COUNT);
+    support_rows_deinit(&rows);
+}
+
+static void a_job_with_tmp_in_its_name_is_no_chunk(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    put_shards("cache.tmp1", 1, true);
     support_store_reload(fixture, &rows);
     assert_int_equal(support_rows_count(&rows, EVENT_ROW_RESULT), 1 + CHUNK_TASK_COUNT);
     support_rows_deinit(&rows);
@@ -265,6 +280,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_query_can_select_the_tasks_of_one_node, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(one_task_is_found_without_reading_the_others, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(a_job_with_tmp_in_its_name_is_no_chunk, support_store_set_up,
                                         support_store_tear_down),
         cmocka_unit_test_setup_teardown(tasks_of_a_successful_chunk_are_not_loaded, support_store_set_up,
                                         support_store_tear_down),
