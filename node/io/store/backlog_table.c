@@ -46,11 +46,6 @@ int backlog_table_settle(struct database *database, const struct series *outcome
                         SQL_VALUES(SERIES_VALUES(outcome)));
 }
 
-static void emit(struct result_set *set, struct bytes list)
-{
-    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
-}
-
 int backlog_table_read(struct result_set *set, const struct effect_query *query)
 {
     CLEANUP(buffer_deinit) struct buffer rest = {0};
@@ -65,9 +60,9 @@ int backlog_table_read(struct result_set *set, const struct effect_query *query)
     int outcome = database_number(set->database, sql[0], values, &count);
     sqlite3_stmt *rows = database_prepare(set->database, sql[1], values);
     for (; !outcome && database_next(set->database, rows, &outcome); count--)
-        emit(set, database_column_bytes(rows, 0));
+        result_set_emit_list(set, database_column_bytes(rows, 0));
     buffer_add_u64(&rest, (uint64_t)count);
     if (!outcome)
-        emit(set, buffer_view(&rest));
+        result_set_emit_list(set, buffer_view(&rest));
     return outcome;
 }

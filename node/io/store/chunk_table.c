@@ -69,8 +69,7 @@ int chunk_table_read(struct result_set *set, const struct effect_query *query)
                              SQL_NUMBER(query->is_collected)),
                   &copy, &extent);
     if (!outcome)
-        result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&copy)},
-                        NULL);
+        result_set_emit_list(set, buffer_view(&copy));
     return outcome;
 }
 

@@ -118,9 +118,9 @@ int delivery_table_read(struct result_set *set, const struct effect_query *query
                   "SELECT encoded FROM delivery INDEXED BY delivery_cause WHERE cause = ?1 AND job = ?2",
                   SQL_VALUES(SQL_ID(query->cause), SQL_TEXT(query->job)));
     for (size_t size = 0; size <= query->limit && database_next(set->database, rows, &outcome);) {
-        const struct event_row row = {.kind = EVENT_ROW_LIST, .is.list = database_column_bytes(rows, 0)};
-        size += row.is.list.size;
-        result_set_emit(set, &row, NULL);
+        const struct bytes row = database_column_bytes(rows, 0);
+        size += row.size;
+        result_set_emit_list(set, row);
     }
     sqlite3_reset(rows);
     return outcome;
@@ -148,9 +148,6 @@ int delivery_table_find_id(struct result_set *set, const struct effect_query *qu
                    SQL_NUMBER(query->until_ms - DELIVERY_ID_KEEP_MS), SQL_NUMBER(query->until_ms + SKEW_MS),
                    SQL_NODE(query->target), SQL_NUMBER(query->failed), SQL_NUMBER(FAILURES)),
         &verdict);
-    result_set_emit(
-        set,
-        &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = bytes_of(&(uint8_t){(uint8_t)verdict}, 1)},
-        NULL);
+    result_set_emit_list(set, bytes_of(&(uint8_t){(uint8_t)verdict}, 1));
     return outcome;
 }

@@ -6,11 +6,6 @@
 
 #include "node/io/store/schema.h"
 
-static void emit_list(struct result_set *set, struct bytes list)
-{
-    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
-}
-
 static int select_active(struct result_set *set, const struct effect_query *query)
 {
     static const char sql[] = "SELECT EXISTS (SELECT 1 FROM item WHERE job = ?1 AND last >= ?2) OR "
@@ -26,7 +21,7 @@ static int select_active(struct result_set *set, const struct effect_query *quer
             buffer_add(&active, name, strlen(name) + 1);
     }
     if (!outcome)
-        emit_list(set, buffer_view(&active));
+        result_set_emit_list(set, buffer_view(&active));
     return outcome;
 }
 
@@ -63,7 +58,7 @@ int job_records_names(struct result_set *set, const struct effect_query *query, 
         count++;
     }
     if (!outcome)
-        emit_list(set, buffer_view(&names));
+        result_set_emit_list(set, buffer_view(&names));
     return outcome;
 }
 
@@ -257,7 +252,7 @@ int job_records_ids(struct result_set *set, const struct effect_query *query)
         outcome = find_records(set->database, query, from_ms, &records);
     add_ids(&records, 0, query->windows, &ids);
     if (!outcome)
-        emit_list(set, buffer_view(&ids));
+        result_set_emit_list(set, buffer_view(&ids));
     free(records.items);
     return outcome;
 }
@@ -304,7 +299,7 @@ int job_records_digests(struct result_set *set, const struct effect_query *query
     if (!outcome && !query->recent_ms) // after a comparison of recent history, the rest is still to come
         outcome = find_omitted(database, query->job, &item.windows);
     if (!outcome)
-        emit_list(set, bytes_of(&item.windows, sizeof item.windows));
+        result_set_emit_list(set, bytes_of(&item.windows, sizeof item.windows));
     return outcome;
 }
 
@@ -342,6 +337,6 @@ int job_records_missing(struct result_set *set, const struct effect_query *query
             buffer_add(&missing, id.data, id.size);
     }
     if (!outcome)
-        emit_list(set, buffer_view(&missing));
+        result_set_emit_list(set, buffer_view(&missing));
     return outcome;
 }

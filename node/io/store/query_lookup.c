@@ -136,8 +136,7 @@ static int emit_ends(struct result_set *set, const char *sql, const char *job)
                                   .limit = (enum history_limit)sqlite3_column_int(statement, 2)};
         snprintf(end.job, sizeof end.job, "%s", (const char *)sqlite3_column_text(statement, 0));
         history_end_encode(&end, &encoded);
-        result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&encoded)},
-                        NULL);
+        result_set_emit_list(set, buffer_view(&encoded));
     }
     sqlite3_reset(statement);
     return outcome;

@@ -66,6 +66,11 @@ void result_set_emit(struct result_set *set, const struct event_row *row, struct
         set->stopped = !set->sink->on_row(set->sink->context, row, record);
 }
 
+void result_set_emit_list(struct result_set *set, struct bytes list)
+{
+    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
+}
+
 int result_set_finish(struct result_set *set, int outcome)
 {
     struct decoded_record *record = NULL;

@@ -33,6 +33,7 @@ int result_set_gather(struct result_set *set, sqlite3_stmt *statement) WARN_UNUS
 // Adds the row_digest() of each collected item to `*digest`, without decoding any. Sorts the items.
 int result_set_digest(struct result_set *set, uint64_t *digest) WARN_UNUSED;
 void result_set_emit(struct result_set *set, const struct event_row *row, struct decoded_record *record);
+void result_set_emit_list(struct result_set *set, struct bytes list); // a row of kind EVENT_ROW_LIST
 // If `outcome` is 0, emits each collected item once, decoding each record once. Always frees the references.
 // Returns the final outcome.
 int result_set_finish(struct result_set *set, int outcome) WARN_UNUSED;

@@ -35,8 +35,7 @@ int tombstone_table_read(struct result_set *set, const struct effect_query *quer
         const struct tombstone_answer answer = {sqlite3_column_int(row, 0), sqlite3_column_int64(row, 1),
                                                 sqlite3_column_int64(row, 2), sqlite3_column_int64(row, 3)};
         tombstone_answer_encode(&answer, &list);
-        result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&list)},
-                        NULL);
+        result_set_emit_list(set, buffer_view(&list));
     }
     return outcome;
 }
