@@ -239,19 +239,31 @@ static void list_admissions(const struct directory *directory, const struct node
     }
 }
 
+// Returns how many admissions a revocation can list. An invite is a much smaller record than a node record.
+static size_t kept_count_max(const struct invite *invite)
+{
+    enum { REST_SIZE = 32 }; // the list's header, `is_final` and the authority number
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    if (!invite)
+        return LIMIT_KEPT_COUNT_MAX;
+    invite_encode(invite, &body);
+    const size_t size_max = envelope_body_max(ENVELOPE_INVITE);
+    return (size_max - MIN_OF(body.size + REST_SIZE, size_max)) / AUTHORITY_KEPT_SIZE;
+}
+
 bool nodes_list_kept(const struct directory *directory, const struct node_id *inviter,
                      const struct invite *invite, struct buffer *out)
 {
-    const size_t size_max = (size_t)LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE;
+    const size_t count_max = kept_count_max(invite), size_max = count_max * AUTHORITY_KEPT_SIZE;
     list_admissions(directory, inviter, invite, true, out);
     if (out->size <= size_max)
         return true;
     // A stolen node must not prevent its expulsion by planting more nodes than the list can hold
     list_admissions(directory, inviter, invite, false, out);
     if (out->size <= size_max)
-        print_notice("more than %d nodes were admitted, so those that share one use of an invite lose their "
+        print_notice("more than %zu nodes were admitted, so those that share one use of an invite lose their "
                      "membership; run `katydid join --new-identity` on each one that is yours",
-                     LIMIT_KEPT_COUNT_MAX);
+                     count_max);
     return out->size <= size_max;
 }
 

@@ -50,7 +50,7 @@ struct record_id nodes_sign(const struct session *session, const struct node_rec
                             struct buffer *out);
 // Replaces the contents of `out` with the id prefixes of the admissions that stay valid when the node
 // `inviter` is expelled, or, if that is NULL, when the token of `invite` is revoked. Returns false if they
-// are too many.
+// are too many for the record. `invite` must not have a list yet.
 bool nodes_list_kept(const struct directory *directory, const struct node_id *inviter,
                      const struct invite *invite, struct buffer *out) WARN_UNUSED;
 

@@ -1,5 +1,6 @@
-// test_secret_nodes.c - the choice of a secret's recipients in fleets that are too large or too odd for real
-// agents.
+// test_secret_nodes.c - the choice of a secret's recipients, and of the nodes that outlast their token, in
+// fleets that are too large or too odd for real agents.
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands/secrets/secret.h"
 
 #include <setjmp.h>
@@ -72,12 +73,37 @@ static void an_unusable_runner_key_does_not_block_the_other_nodes(void **state)
     assert_true(found.count == 1 && found.items[0].node == &nodes[1]);
 }
 
+static void a_final_revocation_fits_into_its_record(void **state)
+{
+    (void)state;
+    static const struct directory_record token, admission = {.invite = &token};
+    CLEANUP(buffer_deinit) struct buffer kept = {0};
+    size_t final_count = 0;
+    for (size_t count = 1; count <= COUNT_OF(nodes); count++) {
+        CLEANUP(buffer_deinit) struct buffer body = {0};
+        struct invite invite = {.labels = {&(struct label){"site", "lab"}, 1}, .name_pattern = "*"};
+        make_fleet(count);
+        for (size_t i = 0; i < count; i++)
+            nodes[i].admission = &admission;
+        if (!nodes_list_kept(&command.session.directory, NULL, &invite, &kept))
+            continue;
+        invite.is_final = true;
+        invite.kept = buffer_view(&kept);
+        invite.authority_number = UINT32_MAX;
+        invite_encode(&invite, &body);
+        assert_true(body.size <= envelope_body_max(ENVELOPE_INVITE));
+        final_count = count;
+    }
+    assert_true(final_count >= 500);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_secret_is_split_unless_an_old_node_must_read_it),
         cmocka_unit_test(a_contested_name_is_doubtful_and_selects_only_its_holder),
         cmocka_unit_test(an_unusable_runner_key_does_not_block_the_other_nodes),
+        cmocka_unit_test(a_final_revocation_fits_into_its_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

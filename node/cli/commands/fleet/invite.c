@@ -352,13 +352,13 @@ static void revoke_invite(struct listing *listing, struct invite *invite)
     CLEANUP(buffer_deinit) struct buffer kept = {0};
     invite->uses = 0;
     invite->made_ms = listing->now_ms;
-    invite->expels = (struct bytes){0};
+    invite->expels = invite->kept = (struct bytes){0};
     invite->is_final =
         listing->is_unrestricted && nodes_list_kept(&listing->session.directory, NULL, invite, &kept);
     invite->kept = invite->is_final ? buffer_view(&kept) : (struct bytes){0};
     if (listing->is_unrestricted && !invite->is_final)
-        print_notice("a token admitted more than %d nodes, so only its inviting node enforces the revocation",
-                     LIMIT_KEPT_COUNT_MAX);
+        print_notice("a token admitted too many nodes to list them, so only the peers that accept it enforce "
+                     "the revocation");
     sign_invite(&listing->session, invite);
 }
 
