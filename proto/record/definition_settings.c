@@ -2,10 +2,6 @@
 #include "proto/base/text.h"
 #include "proto/record/definition.h"
 #include "proto/record/features.h"
-#include "proto/record/job_outline.h"
-#include "proto/record/shebang.h"
-#include "proto/record/step_values.h"
-#include "proto/record/transient_job.h"
 #include <string.h>
 
 const char *definition_find_unmet_need(const struct definition *definition)
