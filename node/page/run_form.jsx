@@ -13,7 +13,8 @@ export const needsRunForm = (job) => takesData(job) || job.spread !== "one";
 
 // Mirrors definition_selects(). The signer's scope or a resource demand may rule out further nodes.
 const selects = (job, { name, role, state, labels }) => state !== "left" && (job.workers || role !== "worker") &&
-    (job.node ?? name) === name && !job.not_node.includes(name) && Object.entries(job.where).every(([key, value]) => labels[key] === value);
+    (job.node ?? name) === name && !job.not_node.includes(name) &&
+    Object.entries(job.where).every(([key, value]) => (value === "*" ? Object.hasOwn(labels, key) : labels[key] === value));
 
 // Describes where a run goes if no node is chosen. `spread` is "one", "all", "N" or "shards N".
 function reachOf({ spread }, nodes) {
