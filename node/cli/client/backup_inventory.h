@@ -4,8 +4,8 @@
 #define NODE_CLI_CLIENT_BACKUP_INVENTORY_H
 
 #include "crdt/job_table.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 
 struct inventory {
     size_t jobs, paused, secrets, operators, nodes;

@@ -5,8 +5,8 @@
 #include "node/cli/client/trust_verification.h"
 #include "node/cli/jobfile/job_change.h"
 #include "node/cli/jobfile/zone_file.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 
 struct job_view {
     char job[NAME_JOB_SIZE];         // "namespace/name"

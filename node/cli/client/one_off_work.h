@@ -4,7 +4,7 @@
 #define NODE_CLI_CLIENT_ONE_OFF_WORK_H
 
 #include "node/cli/client/client.h"
-#include "node/cli/output/json_output.h"
+#include "node/cli/output/result.h"
 
 struct one_off_item {
     char name[NAME_JOB_SIZE];

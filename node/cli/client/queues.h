@@ -5,7 +5,7 @@
 #define NODE_CLI_CLIENT_QUEUES_H
 
 #include "node/cli/client/client.h"
-#include "node/cli/output/json_output.h"
+#include "node/cli/output/result.h"
 
 enum { QUEUES_LIMIT_MAX = 1000 }; // maximum number of queue entries per node in a reply
 

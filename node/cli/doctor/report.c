@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "node/cli/output/arena_text.h"
-#include "node/cli/output/json_output.h"
+#include "node/cli/output/result.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/output/wrap.h"
 #include "proto/base/text.h"

@@ -9,8 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
 

@@ -3,7 +3,7 @@
 #ifndef NODE_CLI_OUTPUT_TASK_ROWS_H
 #define NODE_CLI_OUTPUT_TASK_ROWS_H
 
-#include "node/cli/output/json_output.h"
+#include "node/cli/output/result.h"
 #include "proto/local/control_protocol.h"
 
 struct grid;

@@ -9,7 +9,7 @@
 #define NODE_CLI_OUTPUT_TIMELINE_H
 
 #include "node/calendar/time_zone_tzif.h"
-#include "node/cli/output/json_output.h"
+#include "node/cli/output/result.h"
 #include "node/cli/output/text_page.h"
 #include "proto/local/control_protocol.h"
 

@@ -5,8 +5,8 @@
 #include "node/cli/commands/audit/change_text.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/options/option.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
+#include "node/cli/output/result.h"
 #include "node/cli/output/table_grid.h"
 #include "node/os/clock.h"
 

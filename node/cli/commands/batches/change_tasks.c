@@ -8,7 +8,7 @@
 #include "node/cli/commands/jobs/transient_run.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/output/arena_text.h"
-#include "node/cli/output/json_output.h"
+#include "node/cli/output/result.h"
 #include "proto/record/transient_job.h"
 
 static const struct {

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/io/json/reply_json.h"
 #include "node/ledger/run_outcome.h"

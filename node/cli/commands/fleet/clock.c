@@ -7,9 +7,9 @@
 #include "node/cli/client/client.h"
 #include "node/cli/commands.h"
 #include "node/cli/jobfile/zone_file.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 
 static json_t *clock_document(const struct control_status *status)
 {

@@ -2,8 +2,8 @@
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/fleet/key.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 
 int commands_default_user(const struct command_line *line)
 {

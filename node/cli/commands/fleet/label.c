@@ -5,8 +5,8 @@
 
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/cli/validate/voter_advice.h"
 
 struct labelling {

@@ -12,8 +12,8 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/history/web_signing.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/io/http/router.h"
 
 enum { IDLE_CHECK_MS = 60 * 1000, IDLE_MAX_MS = 60 * 60 * 1000 };

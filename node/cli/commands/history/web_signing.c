@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "node/cli/commands/history/web_child.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/io/http/route_table.h"
 #include "proto/base/text.h"
 

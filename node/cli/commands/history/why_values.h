@@ -3,7 +3,7 @@
 #define NODE_CLI_COMMANDS_HISTORY_WHY_VALUES_H
 
 #include "node/cli/client/client.h"
-#include "node/cli/output/json_output.h"
+#include "node/cli/output/result.h"
 
 struct definition;
 

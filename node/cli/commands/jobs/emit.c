@@ -9,8 +9,8 @@
 #include "node/cli/jobfile/job_set_loader.h"
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/options/option.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/os/clock.h"
 
 #define EXPIRES_MS_DEFAULT (3600LL * 1000)

@@ -18,9 +18,9 @@
 #include "node/cli/jobfile/due_time_preview.h"
 #include "node/cli/jobfile/job_time.h"
 #include "node/cli/options/option.h"
-#include "node/cli/output/json_output.h"
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/cli/output/table_grid.h"
 #include "node/os/clock.h"
 

@@ -1,5 +1,5 @@
 // test_json_document.c - tests that --json output is valid JSON and uses null for absent values.
-#include "node/cli/output/json_output.h"
+#include "node/cli/output/result.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

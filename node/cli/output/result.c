@@ -1,4 +1,4 @@
-#include "node/cli/output/json_output.h"
+#include "node/cli/output/result.h"
 
 static void print(json_t *value, size_t flags)
 {

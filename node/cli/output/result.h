@@ -1,8 +1,8 @@
-// json_output.h - prints the output of `--json`: one document, or one line per item of a stream.
+// result.h - prints the output of `--json`: one document, or one line per item of a stream.
 //
 // Key names are a public interface: scripts rely on them. node/io/json builds the values.
-#ifndef NODE_CLI_OUTPUT_JSON_OUTPUT_H
-#define NODE_CLI_OUTPUT_JSON_OUTPUT_H
+#ifndef NODE_CLI_OUTPUT_RESULT_H
+#define NODE_CLI_OUTPUT_RESULT_H
 
 #include "node/io/json/json_document.h"
 
