@@ -45,7 +45,8 @@ struct command {
         size_t count_min, count_max;
     } arguments;
     enum { COMMAND_SSH, COMMAND_SSH_OR_HTTP, COMMAND_LOCAL } reach; // what --url may be
-    bool takes_rest; // true if the words after `--` go to command_line.rest
+    bool takes_rest;   // true if the words after `--` go to command_line.rest
+    bool ignores_json; // its output has only one form
     const char *help;
     const char *example; // example command line without the leading "katydid "
     const struct command_option *options;

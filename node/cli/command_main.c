@@ -12,6 +12,7 @@
 #include "node/cli/files/destination.h"
 #include "node/cli/files/files_process.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/io/daemon.h"
 #include "node/os/agent_program.h"
 #include "node/runner/exec/supervisor.h"
@@ -68,6 +69,8 @@ static int serve_tunnel(const char *given)
 static int run(const struct command_line *line)
 {
     RETURN_IF_ERROR(location_check(line));
+    if (command_line_has(line, "json") && !line->command->ignores_json)
+        RETURN_IF_ERROR(result_select_json());
     const int status = line->command->run(line);
     if (status != COMMAND_DONE)
         client_notice_changes();

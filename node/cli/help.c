@@ -218,9 +218,8 @@ int commands_help(const struct command_line *line)
 
 int commands_version(const struct command_line *line)
 {
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s}", "version", KATYDID_VERSION));
-    else
-        printf("katydid %s\n", KATYDID_VERSION);
+    (void)line;
+    RESULT_PRINT(json_pack("{s:s}", "version", KATYDID_VERSION));
+    printf("katydid %s\n", KATYDID_VERSION);
     return COMMAND_DONE;
 }

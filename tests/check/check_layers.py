@@ -1,5 +1,5 @@
 # check_layers.py - checks that includes respect the layers, are relative to the root, and that only codecs include
-# generated code.
+# generated code. Also checks that commands leave the choice between text and JSON to node/cli/output/result.h.
 import os
 import re
 
@@ -18,6 +18,13 @@ LAYERS = [
     ("node/runner/", ("node/runner/", "node/os/", *PURE)),
     ("node/io/", ("node/io/", "node/runner/", "node/os/", *PURE)),
     ("node/cli/", ("node/cli/", "node/io/", "node/runner/", "node/os/", *PURE)),
+]
+# Code under node/cli that only some files may have, besides result.c and result.h.
+RESULT_RULES = [
+    (r'"json"', "command.c command_main.c"),
+    # Their text needs other requests, another time zone or other handling of a run's output than their JSON.
+    (r"\bresult_is_json\b", "check.c exec.c jobs.c logs.c members.c status.c why.c"),
+    (r"\b(result_write\w*|json_dumpfd?)\(", "json_schema.c logs.c sign.c"),
 ]
 INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"')
 
@@ -47,7 +54,16 @@ def violations_of(path, lines, generated):
             yield f"{where}: this layer may not include from that layer"
 
 
+def result_violations_of(path, lines):
+    for pattern, allowed in RESULT_RULES if path.startswith("node/cli/") else []:
+        if os.path.basename(path) not in ("result.c", "result.h", *allowed.split()):
+            yield from (f"{path}:{number}: print the text, and give the document to RESULT_PRINT()"
+                        for number, line in enumerate(lines, 1) if re.search(pattern, line))
+
+
 def self_test():
+    for line in ('if (command_line_has(line, "json"))', "if (result_is_json())", "result_write(document);"):
+        assert list(result_violations_of("node/cli/commands/jobs/add.c", [line])), line
     planted = [
         ("gossip/a.c", '#include "crdt/job_table.h"'),
         ("proto/a.c", '#include "base.h"'),
@@ -64,6 +80,7 @@ def main():
     generated = {}
     paths = tree.files(".c", ".h")
     violations = [violation for path in paths for violation in violations_of(path, tree.lines_of(path), generated)]
+    violations += [violation for path in paths for violation in result_violations_of(path, tree.lines_of(path))]
     for header, users in sorted(generated.items()):
         if len(users) > 1:
             violations.append(f"{header}: included by {', '.join(users)}; only one codec may include it")

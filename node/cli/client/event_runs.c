@@ -60,18 +60,12 @@ static int report(const struct waiting *waiting, const struct control_run *row, 
                   const char *job)
 {
     const char *name = name_short_job(job);
-    if (waiting->items) {
-        json_t *item = reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
-                                  "run,outcome,reason,reason_code,reason_clauses,node,exit_code");
-        json_object_set_new(item, "name", json_string(name));
-        if (tasks->count)
-            json_object_set_new(item, "tasks", task_rows_document(tasks));
-        json_array_append_new(waiting->items, item);
-    } else {
-        print_line("%s: %s%s%s%s%s", name, ledger_status_text(row->status), row->reason[0] ? ": " : "",
-                   reason_text(row->reason).text, row->node[0] ? ", on " : "", row->node);
-        task_rows_print(tasks);
-    }
+    json_t *item = task_rows_result_document(row, tasks);
+    json_object_set_new(item, "name", json_string(name));
+    json_array_append_new(waiting->items, item);
+    print_line("%s: %s%s%s%s%s", name, ledger_status_text(row->status), row->reason[0] ? ": " : "",
+               reason_text(row->reason).text, row->node[0] ? ", on " : "", row->node);
+    task_rows_print(tasks);
     return row->status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
 }
 

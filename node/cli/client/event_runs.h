@@ -5,9 +5,8 @@
 #include "node/cli/client/session.h"
 #include "proto/record/change_records.h"
 
-// Waits until the event has an outcome in each job that listens for it. Appends the outcomes to the array
-// `items`, or prints them if that is NULL. Returns COMMAND_DONE only if there is such a job and all
-// succeeded.
+// Waits until the event has an outcome in each job that listens for it. Prints the outcomes, and
+// appends them to the array `items`. Returns COMMAND_DONE only if there is such a job and all succeeded.
 int event_runs_wait(struct session *session, const struct event_record *event, const struct record_id *id,
                     json_t *items) WARN_UNUSED;
 // Prints a notice if no job listens for the operator's event.

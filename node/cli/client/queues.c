@@ -142,7 +142,5 @@ json_t *queues_document(const struct queues *queues, const struct control_reply 
     json_t *items = json_array();
     for (size_t i = 0; i < queues->node_count; i++)
         json_array_append_new(items, node_document(queues, &queues->nodes[i]));
-    return json_pack("{s:o, s:b, s:o}", "items", items, "complete",
-                     end->exit_status == COMMAND_DONE && !end->unasked_count, "unreachable",
-                     document_texts(end->unreachable, end->unreachable_count));
+    return result_list(items, end->exit_status == COMMAND_DONE && !end->unasked_count, end);
 }

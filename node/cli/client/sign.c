@@ -325,7 +325,7 @@ void sign_print(const struct bytes *records, size_t count)
         sodium_bin2base64(text, size, records[i].data, records[i].size, sodium_base64_VARIANT_ORIGINAL);
         json_array_append_new(list, json_string(text));
     }
-    document_print(json_pack("{s:o}", "records", list));
+    result_write(json_pack("{s:o}", "records", list));
 }
 
 size_t sign_target_count_max(void)

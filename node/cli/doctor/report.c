@@ -164,15 +164,14 @@ static json_t *entry_document(const struct report_entry *entry)
                      document_text(entry->command), "on", document_text_or_null(entry->on));
 }
 
-void report_print_document(const struct report *report, int64_t since_ms)
+json_t *report_document(const struct report *report, int64_t since_ms)
 {
     json_t *findings = json_array();
     for (size_t i = 0; i < report->count; i++)
         json_array_append_new(findings, entry_document(&report->entries[i]));
-    document_print(json_pack("{s:b, s:o, s:o, s:o, s:o}", "needs_person",
-                             report_count_urgent(report, NULL) > 0, "since", document_time(since_ms),
-                             "findings", findings, "well", texts_document(&report->passed), "not_looked_at",
-                             texts_document(&report->skipped)));
+    return json_pack("{s:b, s:o, s:o, s:o, s:o}", "needs_person", report_count_urgent(report, NULL) > 0,
+                     "since", document_time(since_ms), "findings", findings, "well",
+                     texts_document(&report->passed), "not_looked_at", texts_document(&report->skipped));
 }
 
 void report_deinit(struct report *report)

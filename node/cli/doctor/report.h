@@ -7,6 +7,7 @@
 #define NODE_CLI_DOCTOR_REPORT_H
 
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "proto/base/arena.h"
 
 struct report_finding {
@@ -48,7 +49,7 @@ size_t report_count_urgent(const struct report *report, const char *job);
 
 // Prints the report as text. `subject` names the fleet or job that was examined.
 void report_print(const struct report *report, const char *subject, const char *since);
-void report_print_document(const struct report *report, int64_t since_ms);
+json_t *report_document(const struct report *report, int64_t since_ms);
 void report_deinit(struct report *report);
 
 #endif

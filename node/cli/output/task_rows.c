@@ -64,3 +64,12 @@ json_t *task_rows_document(const struct task_rows *tasks)
         json_array_append_new(list, reply_json_run(&tasks->rows[i]));
     return list;
 }
+
+json_t *task_rows_result_document(const struct control_run *run, const struct task_rows *tasks)
+{
+    json_t *object = reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *run},
+                                "run,outcome,reason,reason_code,reason_clauses,node,exit_code");
+    if (tasks->count)
+        json_object_set_new(object, "tasks", task_rows_document(tasks));
+    return object;
+}

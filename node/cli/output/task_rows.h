@@ -23,5 +23,7 @@ void task_rows_add_outcome(struct grid *grid, const struct control_run *row);
 // Prints the tasks as a table, or nothing if there are none.
 void task_rows_print(const struct task_rows *tasks);
 json_t *task_rows_document(const struct task_rows *tasks);
+// Returns the outcome of a run that a command has waited for, with its tasks if it has any.
+json_t *task_rows_result_document(const struct control_run *run, const struct task_rows *tasks);
 
 #endif

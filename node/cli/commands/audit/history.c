@@ -159,7 +159,6 @@ int commands_history(const struct command_line *line)
 {
     static const char *const HEADINGS[] = {"WHEN", "WHO", "ACTION", "~OF", "DETAIL"};
     const struct typed_time_context context = {zone_file_local().zone, clock_wall_ms(), TYPED_TIME_PAST};
-    const bool is_json = command_line_has(line, "json");
     char job[NAME_JOB_SIZE] = "";
     CLEANUP(session_close) struct session session = {0};
     CLEANUP(listing_deinit)
@@ -167,7 +166,7 @@ int commands_history(const struct command_line *line)
                               .by = command_line_find(line, "by"),
                               .limit = command_line_has(line, "since") ? UINT32_MAX : LIMIT_DEFAULT,
                               .rows = json_array(),
-                              .prints_diffs = command_line_has(line, "diff") && !is_json};
+                              .prints_diffs = command_line_has(line, "diff")};
     grid_init(&listing.grid, HEADINGS, COUNT_OF(HEADINGS));
     if (line->argument_count)
         RETURN_IF_ERROR(job_view_name(line->arguments[0], job));
@@ -182,14 +181,13 @@ int commands_history(const struct command_line *line)
         return print_status(COMMAND_NOT_FOUND,
                             "the history has no job %s; `katydid history` lists all changes",
                             name_short_job(job));
-    if (is_json)
-        document_print(
-            json_pack("{s:O, s:b, s:O}", "changes", listing.rows, "more", listing.has_more, "gaps", gaps));
-    else if (!json_array_size(listing.rows))
+    RESULT_PRINT(
+        json_pack("{s:O, s:b, s:O}", "changes", listing.rows, "more", listing.has_more, "gaps", gaps));
+    if (!json_array_size(listing.rows))
         print_line("no changes match");
     else if (!listing.prints_diffs)
         grid_print(&listing.grid, stdout);
-    if (listing.has_more && !is_json)
-        print_notice("there are older changes; see them with --since or --limit");
+    if (listing.has_more)
+        result_notice("there are older changes; see them with --since or --limit");
     return COMMAND_DONE;
 }

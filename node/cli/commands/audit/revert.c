@@ -100,6 +100,7 @@ int commands_revert(const struct command_line *line)
     RETURN_IF_ERROR(
         print_version(&session, change, wanted && strlen(wanted) >= RECORD_DIGIT_COUNT_MIN, &text));
     if (command_line_has(line, "print")) {
+        result_show_text(true);
         print_lines(buffer_view(&text));
         return COMMAND_DONE;
     }

@@ -83,34 +83,34 @@ static json_t *document_of(const struct control_batch *batch)
     return reply_json(&(struct control_reply){.kind = CONTROL_REPLY_BATCH, .is.batch = *batch}, NULL);
 }
 
-static void show_batch(const struct command_line *line, const struct batch_ref *ref, struct batch_view *view)
+static json_t *batch_document(const struct batch_ref *ref, const struct batch_view *view)
 {
-    const struct control_batch *batch = view->batches;
-    const struct print_text named = batch_ref_text(ref);
-    const char *name = named.text;
-    if (!command_line_has(line, "json")) {
-        print_tasks(view);
-        print_submissions(ref, view);
-        print_line("%s: %s%s", name, batch_view_describe(batch).text, describe_end(batch).text);
-        if (batch->failed_count)
-            print_line("log:   katydid logs %s --failed", name);
-        if (batch->failed_count || batch->unrun_count)
-            print_line("retry: katydid retry %s --failed", name);
-        return;
-    }
-    json_t *document = document_of(batch), *tasks = json_array();
+    json_t *document = document_of(view->batches), *tasks = json_array();
     for (size_t i = 0; i < view->task_count; i++)
         json_array_append_new(tasks, reply_json(&(struct control_reply){.kind = CONTROL_REPLY_BATCH_TASK,
                                                                         .is.batch_task = view->tasks[i]},
                                                 NULL));
     json_object_set_new(document, "tasks", tasks);
     if (ref->submission)
-        json_object_set_new(document, "id", document_text(name));
-    document_print(document);
+        json_object_set_new(document, "id", document_text(batch_ref_text(ref).text));
+    return document;
 }
 
-static void show_list(const struct command_line *line, const struct control_reply *end,
-                      const struct batch_view *view)
+static void show_batch(const struct batch_ref *ref, struct batch_view *view)
+{
+    const struct control_batch *batch = view->batches;
+    const struct print_text name = batch_ref_text(ref);
+    RESULT_PRINT(batch_document(ref, view));
+    print_tasks(view);
+    print_submissions(ref, view);
+    print_line("%s: %s%s", name.text, batch_view_describe(batch).text, describe_end(batch).text);
+    if (batch->failed_count)
+        print_line("log:   katydid logs %s --failed", name.text);
+    if (batch->failed_count || batch->unrun_count)
+        print_line("retry: katydid retry %s --failed", name.text);
+}
+
+static void show_list(const struct control_reply *end, const struct batch_view *view)
 {
     static const char *const HEADINGS[] = {"BATCH", "?SUBMITTED", ">TASKS", "~COMMAND", "PROGRESS"};
     json_auto_t *items = json_array();
@@ -118,20 +118,18 @@ static void show_list(const struct command_line *line, const struct control_repl
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (size_t i = 0; i < view->batch_count; i++) {
         const struct control_batch *batch = &view->batches[i];
-        json_array_append_new(items, document_of(batch));
+        RESULT_APPEND(items, document_of(batch));
         grid_add(&grid, name_short_job(batch->batch));
         grid_add(&grid, print_relative(batch->submitted_ms, clock_wall_ms()).text);
         grid_add_format(&grid, "%u", batch->task_count);
         grid_add(&grid, batch->command);
         grid_add_format(&grid, "%s%s", batch_view_describe(batch).text, describe_end(batch).text);
     }
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:O, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
-                                 document_texts(end->unreachable, end->unreachable_count)));
-    else if (view->batch_count)
+    RESULT_PRINT(result_list(json_incref(items), end->complete, end));
+    if (view->batch_count)
         grid_print(&grid, stdout);
     else
-        print_notice("no batches; `katydid submit` creates one");
+        result_notice("no batches; `katydid submit` creates one");
     grid_deinit(&grid);
 }
 
@@ -147,9 +145,9 @@ int commands_batches(const struct command_line *line)
     const struct control_request request = {.failed = is_failed, .tasks = ref.batch[0] && !is_failed};
     RETURN_IF_ERROR(batch_view_fetch(&client, batch_ref_select(&ref, request), &view));
     if (ref.batch[0])
-        show_batch(line, &ref, &view);
+        show_batch(&ref, &view);
     else
-        show_list(line, &client.end, &view);
+        show_list(&client.end, &view);
     if (client.end.unreachable_count)
         client_notice_unreachable(&client.end);
     return COMMAND_DONE;
@@ -217,7 +215,7 @@ static int await_end(struct client *client, const struct batch_ref *ref)
     }
 }
 
-int batches_wait(const struct command_line *line, struct client *client, const struct batch_ref *ref)
+int batches_wait(struct client *client, const struct batch_ref *ref)
 {
     CLEANUP(batch_view_deinit) struct batch_view view = {0};
     fflush(stdout);
@@ -227,7 +225,7 @@ int batches_wait(const struct command_line *line, struct client *client, const s
         RETURN_IF_ERROR(
             batch_view_fetch(client, batch_ref_select(ref, (struct control_request){.failed = true}), &view));
     } while (view.batches->running_count || view.batches->waiting_count);
-    show_batch(line, ref, &view);
+    show_batch(ref, &view);
     if (view.batches->missing_count)
         return print_status(COMMAND_PARTIAL,
                             "%s never reached this node: `submit` was interrupted, or its node is offline",
@@ -245,5 +243,5 @@ int commands_wait(const struct command_line *line)
     struct batch_ref ref = {0};
     RETURN_IF_ERROR(batch_ref_read(line, 0, &ref));
     RETURN_IF_ERROR(client_open(line, &client));
-    return batches_wait(line, &client, &ref);
+    return batches_wait(&client, &ref);
 }

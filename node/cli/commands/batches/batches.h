@@ -6,7 +6,7 @@
 #include "node/cli/client/client.h"
 
 // Shows the progress of the tasks until they have ended, and then the unsuccessful ones.
-int batches_wait(const struct command_line *line, struct client *client, const struct batch_ref *ref);
+int batches_wait(struct client *client, const struct batch_ref *ref);
 int batches_retry(const struct command_line *line); // `retry BATCH --failed`
 // Implements `pause`, `resume`, `cancel` and `set` for batches. `until_ms` is the end of a pause, or 0.
 int batches_change(const struct command_line *line, enum task_change_kind kind, int64_t until_ms);

@@ -92,10 +92,9 @@ static void print_result(const struct change *change, const struct batch_ref *re
     const uint32_t count = change->kind == TASK_CHANGE_RESUME
                                ? batch->paused_count
                                : batch->waiting_count + (is_cancel ? batch->running_count : 0);
-    if (command_line_has(change->line, "json"))
-        document_print(json_pack("{s:s, s:o}", "batch", name_short_job(ref->batch), "task_count",
-                                 document_number(count)));
-    else if (is_cancel && !count)
+    RESULT_PRINT(
+        json_pack("{s:s, s:o}", "batch", name_short_job(ref->batch), "task_count", document_number(count)));
+    if (is_cancel && !count)
         print_line("%s has ended%s", name.text,
                    ref->submission || ref->last ? "" : "; `katydid status` no longer lists it");
     else

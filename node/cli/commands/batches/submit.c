@@ -125,19 +125,16 @@ static int print_submitted(struct submission *submission, size_t task_count, uin
         print_line("%s", id.text);
         return COMMAND_DONE;
     }
-    if (!command_line_has(line, "json"))
-        print_line("submitted %s to batch %s%s%s, to start within %s", print_count(task_count, "task").text,
-                   name, first ? " as " : "", first ? batch_ref_text(&tasks).text : "",
-                   print_duration((int64_t)submission->within_ms).text);
+    print_line("submitted %s to batch %s%s%s, to start within %s", print_count(task_count, "task").text, name,
+               first ? " as " : "", first ? batch_ref_text(&tasks).text : "",
+               print_duration((int64_t)submission->within_ms).text);
     if (command_line_has(line, "wait"))
-        return batches_wait(line, &submission->session.client, &submission->ref);
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o, s:s, s:o*, s:o*}", "batch", name, "task_count",
-                                 document_number(task_count), "id", id.text, "first_task",
-                                 first ? document_number(first) : NULL, "last_task",
-                                 first ? document_number(tasks.last) : NULL));
-    else
-        print_line("wait: katydid wait %s", id.text);
+        return batches_wait(&submission->session.client, &submission->ref);
+    RESULT_PRINT(json_pack("{s:s, s:o, s:s, s:o*, s:o*}", "batch", name, "task_count",
+                           document_number(task_count), "id", id.text, "first_task",
+                           first ? document_number(first) : NULL, "last_task",
+                           first ? document_number(tasks.last) : NULL));
+    print_line("wait: katydid wait %s", id.text);
     return COMMAND_DONE;
 }
 
@@ -343,6 +340,7 @@ static int append_tasks(struct submission *submission, const struct definition *
 
 int commands_submit(const struct command_line *line)
 {
+    static const char CONFLICT[] = "--print-id cannot be combined with --wait or --json";
     CLEANUP(submission_deinit) struct submission submission = {0};
     struct definition common = {0};
     struct input_tasks tasks = {0};
@@ -351,9 +349,9 @@ int commands_submit(const struct command_line *line)
     const struct print_text generated =
         print_format(TRANSIENT_BATCH "%s", print_hex(random, sizeof random).text);
     const char *name = command_line_find(line, "batch");
-    if (command_line_has(line, "print-id") &&
-        (command_line_has(line, "wait") || command_line_has(line, "json")))
-        return print_usage("--print-id cannot be combined with --wait or --json");
+    if (command_line_has(line, "print-id"))
+        RETURN_IF_ERROR(command_line_has(line, "wait") ? print_usage("%s", CONFLICT)
+                                                       : result_refuse_json(CONFLICT));
     RETURN_IF_ERROR(submission_init(&submission, line, name ? name : generated.text));
     RETURN_IF_ERROR(read_definition(&submission, &common));
     RETURN_IF_ERROR(task_input_read(line, &common, &submission.arena, &tasks));

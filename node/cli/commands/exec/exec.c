@@ -13,6 +13,7 @@
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/progress_bar.h"
+#include "node/cli/output/result.h"
 #include "node/cli/output/terminal_escaping.h"
 #include "node/cli/validate/node_selection.h"
 #include "node/cli/validate/secret_warnings.h"
@@ -249,7 +250,7 @@ static int select_nodes(const struct command_line *line, struct session *session
     } else {
         definition->selector_count = 0;
     }
-    nodes->style = command_line_has(line, "json")                ? EXEC_JSON
+    nodes->style = result_is_json()                              ? EXEC_JSON
                    : nodes->count == 1 && !isatty(STDOUT_FILENO) ? EXEC_PLAIN
                                                                  : EXEC_FOLDED;
     // A pipe must not get the output of a failed attempt in front of that of the successful one.

@@ -251,13 +251,13 @@ static json_t *node_document(const struct exec_node *node)
     return object;
 }
 
-static void print_document(const struct exec_nodes *nodes)
+static json_t *nodes_document(const struct exec_nodes *nodes)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < nodes->count; i++)
         json_array_append_new(list, node_document(&nodes->items[i]));
-    document_print(json_pack("{s:s, s:o, s:o}", "name", name_short_job(nodes->job), "expires",
-                             document_time(transient_expires_ms(nodes->job)), "nodes", list));
+    return json_pack("{s:s, s:o, s:o}", "name", name_short_job(nodes->job), "expires",
+                     document_time(transient_expires_ms(nodes->job)), "nodes", list);
 }
 
 static void print_totals(const struct exec_nodes *nodes)
@@ -295,14 +295,11 @@ void exec_report_selection(const struct exec_report *report)
         }
         const char *offline =
             report->awaits_offline ? "  offline; would run it on return" : "  offline; would be left out";
-        if (nodes->style == EXEC_JSON)
-            json_array_append_new(list, json_pack("{s:o, s:b}", "node", document_text(node->name), "offline",
-                                                  node->is_offline));
-        else
-            print_line("%s%s", node->name, node->is_offline ? offline : "");
+        RESULT_APPEND(
+            list, json_pack("{s:o, s:b}", "node", document_text(node->name), "offline", node->is_offline));
+        print_line("%s%s", node->name, node->is_offline ? offline : "");
     }
-    if (nodes->style == EXEC_JSON)
-        document_print(json_pack("{s:b, s:O}", "dry_run", true, "nodes", list));
+    RESULT_PRINT(json_pack("{s:b, s:O}", "dry_run", true, "nodes", list));
     fflush(stdout);
     print_notice("dry run: %s selected; nothing was run",
                  print_count(nodes->count - exec_nodes_count(nodes, EXEC_LEFT_ALONE), "node").text);
@@ -340,10 +337,11 @@ int exec_report_finish(const struct exec_report *report)
         is_unknown |=
             nodes->items[i].state == EXEC_OFFLINE && (report->awaits_offline || nodes->items[i].task.has_run);
     }
+    RESULT_PRINT(nodes_document(nodes));
     if (nodes->style == EXEC_PLAIN)
         print_remark(report);
     else
-        (nodes->style == EXEC_JSON ? print_document : print_totals)(nodes);
+        print_totals(nodes);
     fflush(stdout);
     if (reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED))
         print_notice("%s", reason_text(nodes->reason.packed).text);

@@ -284,17 +284,25 @@ static void print_key_notes(const struct backup *backup)
 {
     AUTO_FREE char *root = keystore_path(backup->session.trust.keys, KEYSTORE_ROOT_FILE);
     if (backup->key_name[0])
-        print_notice(
+        result_notice(
             "the backup includes the key of operator %s: anyone with the file and passphrase can act as %s",
             backup->key_name, backup->key_name);
     else
-        print_notice(
+        result_notice(
             "the backup includes no operator key, and `init --from` needs one: store one separately");
     if (access(root, F_OK) == 0)
-        print_notice("root keys are never backed up; %s is still on this machine: move it somewhere safe",
-                     root);
+        result_notice("root keys are never backed up; %s is still on this machine: move it somewhere safe",
+                      root);
     else
-        print_notice("root keys are never backed up");
+        result_notice("root keys are never backed up");
+}
+
+static json_t *summary_document(const struct backup *backup)
+{
+    json_t *document = inventory_document(&backup->inventory);
+    json_object_set_new(document, "key", document_text_or_null(backup->key_name));
+    json_object_set_new(document, "complete", json_boolean(!backup->unreachable[0]));
+    return document;
 }
 
 static void print_summary(struct backup *backup)
@@ -302,29 +310,24 @@ static void print_summary(struct backup *backup)
     inventory_count(&backup->inventory, &backup->session.trust.log, &backup->table);
     if (backup->unreachable[0])
         print_notice("%s is unreachable; the history may be incomplete", backup->unreachable);
-    if (command_line_has(backup->line, "json")) {
-        json_t *document = inventory_document(&backup->inventory);
-        json_object_set_new(document, "key", document_text_or_null(backup->key_name));
-        json_object_set_new(document, "complete", json_boolean(!backup->unreachable[0]));
-        document_print(document);
-        return;
-    }
-    print_notice("backed up fleet %s: %s", backup->session.trust.log.genesis.name,
-                 inventory_print(&backup->inventory).text);
+    RESULT_PRINT(summary_document(backup));
+    result_notice("backed up fleet %s: %s", backup->session.trust.log.genesis.name,
+                  inventory_print(&backup->inventory).text);
     if (backup->inventory.attaching)
-        print_notice("the files attached to %s are not backed up: keep their originals",
-                     print_count(backup->inventory.attaching, "job").text);
+        result_notice("the files attached to %s are not backed up: keep their originals",
+                      print_count(backup->inventory.attaching, "job").text);
     print_key_notes(backup);
 }
 
 int commands_backup(const struct command_line *line)
 {
+    static const char NO_FILE[] = "specify an output file: katydid backup home.katydid";
     const char *path = command_line_argument(line, 0);
     struct backup backup = {.line = line};
     char *passphrase = NULL;
     path = path && strcmp(path, "-") != 0 ? path : NULL;
-    if (!path && (isatty(STDOUT_FILENO) || command_line_has(line, "json")))
-        return print_usage("specify an output file: katydid backup home.katydid");
+    if (!path)
+        RETURN_IF_ERROR(isatty(STDOUT_FILENO) ? print_usage("%s", NO_FILE) : result_refuse_json(NO_FILE));
     table_init(&backup.table);
     int status = session_open(line, &backup.session);
     if (status == COMMAND_DONE && path)

@@ -57,14 +57,12 @@ static void print_clock(const struct control_status *status)
     print_others(status->clock_peers, status->clock_offset_ms);
 }
 
-static int show_clock(const struct command_line *line, struct client *client)
+static int show_clock(struct client *client)
 {
     struct control_reply reply;
     RETURN_IF_ERROR(client_query_self(client, &reply));
-    if (command_line_has(line, "json"))
-        document_print(clock_document(&reply.is.status));
-    else
-        print_clock(&reply.is.status);
+    RESULT_PRINT(clock_document(&reply.is.status));
+    print_clock(&reply.is.status);
     return COMMAND_DONE; // the command succeeds even if it reports that the clock is not trusted
 }
 
@@ -77,11 +75,9 @@ static int trust(const struct command_line *line, struct client *client)
         snprintf(node, sizeof node, "%s", reply.is.status.node_name);
     if (client_execute(client, &request) != COMMAND_DONE)
         return client_end(client);
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:o, s:b, s:s}", "node", document_text(node), "vouched", !request.undo,
-                                 "text", client->end.text));
-    else
-        print_line("%s", client->end.text);
+    RESULT_PRINT(json_pack("{s:o, s:b, s:s}", "node", document_text(node), "vouched", !request.undo, "text",
+                           client->end.text));
+    print_line("%s", client->end.text);
     return COMMAND_DONE;
 }
 
@@ -94,5 +90,5 @@ int commands_clock(const struct command_line *line)
     if (!action && command_line_has(line, "undo"))
         return print_usage("--undo applies only to `clock trust`");
     RETURN_IF_ERROR(client_open(line, &client));
-    return action ? trust(line, &client) : show_clock(line, &client);
+    return action ? trust(line, &client) : show_clock(&client);
 }

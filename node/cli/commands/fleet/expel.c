@@ -96,14 +96,14 @@ static int wait_for_owners(struct session *session, struct expelling *expelling)
     return status;
 }
 
-static void print_document(const struct expelling *expelling)
+static json_t *expelled_document(const struct expelling *expelling)
 {
     json_t *jobs = json_array();
     for (size_t i = 0; i < expelling->count; i++)
         json_array_append_new(jobs, json_pack("{s:s, s:o}", "job", name_short_job(expelling->jobs[i].name),
                                               "owner", document_text_or_null(expelling->jobs[i].owner)));
-    document_print(
-        json_pack("{s:s, s:o, s:O}", "expelled", expelling->node, "jobs", jobs, "rotate", expelling->rotate));
+    return json_pack("{s:s, s:o, s:O}", "expelled", expelling->node, "jobs", jobs, "rotate",
+                     expelling->rotate);
 }
 
 static void print_screen(const struct expelling *expelling)
@@ -125,9 +125,9 @@ static void print_screen(const struct expelling *expelling)
         print_line("rotate the secrets that %s could read, each with `katydid secret set NAME`: %s",
                    expelling->node, secrets);
     if (pinned)
-        print_notice("jobs pinned to %s will wait until a node with that name joins: add one with `katydid "
-                     "invite --replace %s`, or move a job with `katydid edit JOB`",
-                     expelling->node, expelling->node);
+        result_notice("jobs pinned to %s will wait until a node with that name joins: add one with `katydid "
+                      "invite --replace %s`, or move a job with `katydid edit JOB`",
+                      expelling->node, expelling->node);
 }
 
 int commands_expel(const struct command_line *line)
@@ -158,10 +158,8 @@ int commands_expel(const struct command_line *line)
     if (!is_listed || !has_secrets || wait_for_owners(&session, &expelling) != COMMAND_DONE)
         print_notice("the lists of the node's jobs and secrets may be incomplete; see `katydid jobs` and "
                      "`katydid secret list`");
-    if (command_line_has(line, "json"))
-        print_document(&expelling);
-    else
-        print_screen(&expelling);
+    RESULT_PRINT(expelled_document(&expelling));
+    print_screen(&expelling);
     voter_advice_notice_removal(&session, &node->id, node->name);
     return COMMAND_DONE;
 }

@@ -195,15 +195,11 @@ static int save_node(const struct agent_dir *dir, struct setup *setup)
 static void print_created(const struct command_line *line, const struct setup *setup, const char *directory)
 {
     struct print_text fleet = print_hex(&setup->fleet, HASH_SIZE);
-    if (command_line_has(line, "json")) {
-        struct public_key key = agent_keys_node_key(&setup->node);
-        struct node_id id = node_id_of(&key);
-        document_print(json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
-                                 setup->fleet_name, "node", setup->node_name, "id",
-                                 document_hex(&id, sizeof id), "dir", document_text(directory), "keys",
-                                 document_text(setup->keys)));
-        return;
-    }
+    const struct public_key key = agent_keys_node_key(&setup->node);
+    const struct node_id id = node_id_of(&key);
+    RESULT_PRINT(json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
+                           setup->fleet_name, "node", setup->node_name, "id", document_hex(&id, sizeof id),
+                           "dir", document_text(directory), "keys", document_text(setup->keys)));
     print_line("created fleet %s (%.16s) with this machine as node %s", setup->fleet_name, fleet.text,
                setup->node_name);
     print_line("your keys  %s/%s, %s and %s", setup->keys, KEYSTORE_OPERATOR_FILE, KEYSTORE_ROOT_FILE,
@@ -250,7 +246,7 @@ int commands_init(const struct command_line *line)
             "a backup has its own default user; change it afterwards with `katydid default-user`");
     RETURN_IF_ERROR(restores ? restore_fleet(line) : make_fleet(line));
     RETURN_IF_ERROR(service_finish(line));
-    if (!restores && !command_line_has(line, "json"))
+    if (!restores)
         print_line("%s       katydid add hello --every 1m%s --shell \"echo hello\"",
                    command_line_has(line, "service") ? "next" : "    ",
                    location_user() || command_line_has(line, "default-user") ? "" : " --user root");

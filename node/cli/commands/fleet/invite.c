@@ -247,29 +247,26 @@ static void print_token(const struct command_line *line, const struct inviting *
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     token_encode(&inviting->token, &text);
-    if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:o, s:o, s:I}", "token", document_bytes(buffer_view(&text)), "expires",
-                                 document_time(inviting->invite.expires_ms), "uses",
-                                 (json_int_t)inviting->invite.uses));
-    } else {
-        print_line("%.*s", (int)text.size, (const char *)text.data);
-        print_notice("pass this token on stdin to `katydid join -` on the new machine; it admits %u "
-                     "%s%s and expires %s",
-                     inviting->invite.uses, inviting->invite.is_worker ? "worker" : "machine",
-                     inviting->invite.uses == 1 ? "" : "s",
-                     print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
-        CLEANUP(buffer_deinit) struct buffer others = {0};
-        for (size_t i = 0; i < inviting->other_count; i++)
-            buffer_add_format(&others, ", %s", inviting->others[i].node->name);
-        buffer_add_u8(&others, 0);
-        if (inviting->invite.uses > 1)
-            print_notice("peers that accept it: %s%s",
-                         directory_find(&inviting->session.directory, &inviting->invite.inviter)->name,
-                         (const char *)others.data);
-        if (inviting->expels.size)
-            print_notice("once the token is used, the current %s will be expelled",
-                         command_line_find(line, "replace"));
-    }
+    RESULT_PRINT(json_pack("{s:o, s:o, s:I}", "token", document_bytes(buffer_view(&text)), "expires",
+                           document_time(inviting->invite.expires_ms), "uses",
+                           (json_int_t)inviting->invite.uses));
+    print_line("%.*s", (int)text.size, (const char *)text.data);
+    result_notice("pass this token on stdin to `katydid join -` on the new machine; it admits %u "
+                  "%s%s and expires %s",
+                  inviting->invite.uses, inviting->invite.is_worker ? "worker" : "machine",
+                  inviting->invite.uses == 1 ? "" : "s",
+                  print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
+    CLEANUP(buffer_deinit) struct buffer others = {0};
+    for (size_t i = 0; i < inviting->other_count; i++)
+        buffer_add_format(&others, ", %s", inviting->others[i].node->name);
+    buffer_add_u8(&others, 0);
+    if (inviting->invite.uses > 1)
+        result_notice("peers that accept it: %s%s",
+                      directory_find(&inviting->session.directory, &inviting->invite.inviter)->name,
+                      (const char *)others.data);
+    if (inviting->expels.size)
+        result_notice("once the token is used, the current %s will be expelled",
+                      command_line_find(line, "replace"));
     sodium_memzero(text.data, text.size);
 }
 
@@ -432,25 +429,22 @@ static int fetch_invites(const struct command_line *line, struct listing *listin
     return session_put(session);
 }
 
-static void print_invites(const struct command_line *line, struct listing *listing)
+static void print_invites(struct listing *listing)
 {
     size_t count = json_array_size(listing->documents);
-    if (command_line_has(line, "json")) {
-        document_print(json_incref(listing->documents));
-        return;
-    }
+    RESULT_PRINT(json_incref(listing->documents));
     if (count)
         grid_print(&listing->grid, stdout);
     if (listing->foreign_count)
-        print_notice("your own invite tokens are now invalid (%zu revoked); other keys issued %zu more, "
-                     "which only a key without restrictions may revoke",
-                     count, listing->foreign_count);
+        result_notice("your own invite tokens are now invalid (%zu revoked); other keys issued %zu more, "
+                      "which only a key without restrictions may revoke",
+                      count, listing->foreign_count);
     else if (listing->revokes)
-        print_notice("all invite tokens are now invalid (%zu revoked); `katydid members` shows the nodes "
-                     "that already joined",
-                     count);
+        result_notice("all invite tokens are now invalid (%zu revoked); `katydid members` shows the nodes "
+                      "that already joined",
+                      count);
     else if (!count)
-        print_notice("no valid invite tokens");
+        result_notice("no valid invite tokens");
 }
 
 static int list_or_revoke(const struct command_line *line)
@@ -463,7 +457,7 @@ static int list_or_revoke(const struct command_line *line)
     grid_init(&listing.grid, HEADINGS, COUNT_OF(HEADINGS));
     int status = fetch_invites(line, &listing);
     if (status == COMMAND_DONE)
-        print_invites(line, &listing);
+        print_invites(&listing);
     json_decref(listing.documents);
     free(listing.seen);
     grid_deinit(&listing.grid);

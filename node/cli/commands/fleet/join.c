@@ -346,13 +346,10 @@ static void print_joined(const struct command_line *line, const struct joining *
     struct print_text fleet = print_hex(&joining->token.fleet, HASH_SIZE);
     if (strcmp(joining->name, self->name) != 0)
         print_notice("this machine was admitted to the fleet under the name %s", self->name);
-    if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
-                                 document_text(new_node->log.genesis.name), "node", document_text(self->name),
-                                 "id", document_hex(&self->id, sizeof self->id), "labels",
-                                 document_labels(&self->labels), "dir", document_text(joining->dir.path)));
-        return;
-    }
+    RESULT_PRINT(json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
+                           document_text(new_node->log.genesis.name), "node", document_text(self->name), "id",
+                           document_hex(&self->id, sizeof self->id), "labels", document_labels(&self->labels),
+                           "dir", document_text(joining->dir.path)));
     print_line("joined fleet %s (%.16s) as node %s", new_node->log.genesis.name, fleet.text, self->name);
     for (size_t i = 0; i < self->labels.count; i++)
         print_line("%s %s=%s", i ? "      " : "labels", self->labels.items[i].key,
@@ -460,7 +457,7 @@ int commands_join(const struct command_line *line)
 
 // ---- rejoin: gives the agent a peer's address after all known addresses have changed ----
 
-static int rejoin(const struct command_line *line, struct client *client, const struct socket_lookup *host)
+static int rejoin(struct client *client, const struct socket_lookup *host)
 {
     char texts[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_SIZE];
     const char *names[LIMIT_ADDRESS_COUNT_MAX];
@@ -473,10 +470,8 @@ static int rejoin(const struct command_line *line, struct client *client, const 
     client->awaited = "a node to answer at that address";
     if (client_execute(client, &request) != COMMAND_DONE)
         return client_end(client);
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s}", "text", client->end.text));
-    else
-        print_line("%s", client->end.text);
+    RESULT_PRINT(json_pack("{s:s}", "text", client->end.text));
+    print_line("%s", client->end.text);
     return COMMAND_DONE;
 }
 
@@ -486,5 +481,5 @@ int commands_rejoin(const struct command_line *line)
     struct socket_lookup host;
     RETURN_IF_ERROR(option_find_host("rejoin", command_line_argument(line, 0), SOCKET_PORT_DEFAULT, &host));
     RETURN_IF_ERROR(client_open(line, &client));
-    return rejoin(line, &client, &host);
+    return rejoin(&client, &host);
 }

@@ -152,10 +152,8 @@ static int list(const struct command_line *line)
         add_operator(&grid, &zone, &session.trust.log.operators[i]);
         json_array_append_new(documents, operator_document(&session.trust.log.operators[i]));
     }
-    if (command_line_has(line, "json"))
-        document_print(json_incref(documents));
-    else
-        grid_print(&grid, stdout);
+    RESULT_PRINT(json_incref(documents));
+    grid_print(&grid, stdout);
     return COMMAND_DONE;
 }
 

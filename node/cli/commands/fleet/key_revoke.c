@@ -431,18 +431,14 @@ static bool has_others(const struct revoking *revoking)
     return false;
 }
 
-static void print_revoked(const struct command_line *line, const struct revoking *revoking)
+static void print_revoked(const struct revoking *revoking)
 {
     json_t *nodes = revoking->revocation.nodes;
     const struct print_text id = print_hex(&revoking->id, sizeof revoking->id);
-    if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:s, s:s, s:O, s:b, s:O, s:O, s:O, s:O, s:O, s:O}", "name", revoking->name,
-                                 "id", id.text, "jobs", revoking->jobs, "adopted", revoking->adopts,
-                                 "not_adopted", revoking->not_adopted, "secrets", revoking->secrets, "rotate",
-                                 revoking->rotate, "nodes", nodes, "batches", revoking->batches, "execs",
-                                 revoking->execs));
-        return;
-    }
+    RESULT_PRINT(json_pack("{s:s, s:s, s:O, s:b, s:O, s:O, s:O, s:O, s:O, s:O}", "name", revoking->name, "id",
+                           id.text, "jobs", revoking->jobs, "adopted", revoking->adopts, "not_adopted",
+                           revoking->not_adopted, "secrets", revoking->secrets, "rotate", revoking->rotate,
+                           "nodes", nodes, "batches", revoking->batches, "execs", revoking->execs));
     print_line("the key of %s (%.8s) is revoked: its signatures are no longer accepted, whatever their date",
                revoking->name, id.text);
     if (revoking->adopts)
@@ -477,8 +473,8 @@ static void print_revoked(const struct command_line *line, const struct revoking
     if (revoking->revocation.stop_count)
         print_line("kept      its existing pauses, resumes and deletions");
     if (!has_others(revoking))
-        print_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "
-                     "authorize it with `katydid key grant`, and sign with `--operator FILE`");
+        result_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "
+                      "authorize it with `katydid key grant`, and sign with `--operator FILE`");
 }
 
 static int revoke(const struct command_line *line, struct revoking *revoking)
@@ -504,7 +500,7 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
         put_adopted(revoking);
     }
     is_complete &= collect_one_off(line, revoking);
-    print_revoked(line, revoking);
+    print_revoked(revoking);
     if (is_complete)
         return COMMAND_DONE;
     print_notice("the key is revoked, but not all of its jobs and secrets could be listed%s",

@@ -67,11 +67,8 @@ static void print_moved(const struct command_line *line, const char *text, json_
 {
     json_t *item;
     size_t index;
-    if (command_line_has(line, "json")) {
-        document_print(json_pack("{s:b, s:O, s:s}", "drained", !command_line_has(line, "undo"), "moved",
-                                 moved, "text", text));
-        return;
-    }
+    RESULT_PRINT(json_pack("{s:b, s:O, s:s}", "drained", !command_line_has(line, "undo"), "moved", moved,
+                           "text", text));
     json_array_foreach(moved, index, item)
     {
         print_line("%s moved to %s", json_string_value(json_object_get(item, "job")),
@@ -327,10 +324,8 @@ int commands_leave(const struct command_line *line)
     AUTO_FREE char *directory = location_dir(line);
     RETURN_IF_ERROR(leave(line, directory, is_erased));
     service_retire(directory);
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:b, s:b}", "left", true, "erased", is_erased));
-    else
-        print_line("left the fleet; this node's agent has stopped%s",
-                   is_erased ? "; its directory is erased" : "");
+    RESULT_PRINT(json_pack("{s:b, s:b}", "left", true, "erased", is_erased));
+    print_line("left the fleet; this node's agent has stopped%s",
+               is_erased ? "; its directory is erased" : "");
     return COMMAND_DONE;
 }

@@ -85,36 +85,30 @@ static bool is_selected(const struct command_line *line, const struct labels *wa
     return labels_cover(&member->labels, wanted);
 }
 
-static int print_documents(struct client *client, const struct command_line *line,
-                           const struct labels *wanted)
-{
-    struct control_reply reply;
-    json_auto_t *items = json_array();
-    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
-    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
-        if (is_selected(line, wanted, &reply.is.member))
-            json_array_append_new(items, reply_json(&reply, NULL));
-    RETURN_IF_ERROR(client_end(client));
-    document_print(json_pack("{s:O}", "items", items));
-    return COMMAND_DONE;
-}
-
-static int print_table(struct client *client, const struct command_line *line, const struct labels *wanted)
+static int print_members(struct client *client, const struct command_line *line, const struct labels *wanted)
 {
     static const char *const HEADINGS[] = {"NAME",    "STATE",  "ROLE",     "ADDRESS",   "PATH", "PROFILE",
                                            "~LABELS", "?CLOCK", "?VERSION", "?CONFINED", ""};
     struct control_reply reply;
     CLEANUP(grid_deinit) struct grid grid = {0};
-    RETURN_IF_ERROR(client_query_self(client, &reply));
-    const uint64_t up_ms = reply.is.status.up_ms;
+    json_auto_t *items = json_array();
+    uint64_t up_ms = 0;
+    if (!result_is_json()) {
+        RETURN_IF_ERROR(client_query_self(client, &reply));
+        up_ms = reply.is.status.up_ms;
+    }
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
-    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
-        if ((command_line_has(line, "all") || reply.is.member.state != CONTROL_LEFT) &&
-            is_selected(line, wanted, &reply.is.member))
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply)) {
+        if (!is_selected(line, wanted, &reply.is.member))
+            continue;
+        RESULT_APPEND(items, reply_json(&reply, NULL));
+        if (command_line_has(line, "all") || reply.is.member.state != CONTROL_LEFT)
             add_member(&grid, &reply.is.member, up_ms);
+    }
     grid_sort(&grid);
     RETURN_IF_ERROR(client_end(client));
+    RESULT_PRINT(json_pack("{s:O}", "items", items));
     grid_print(&grid, stdout);
     return COMMAND_DONE;
 }
@@ -127,7 +121,7 @@ int commands_members(const struct command_line *line)
     struct labels wanted = {0};
     RETURN_IF_ERROR(option_labels_of(&positive, "where", &arena, &wanted));
     RETURN_IF_ERROR(client_open(line, &client));
-    return (command_line_has(line, "json") ? print_documents : print_table)(&client, line, &wanted);
+    return print_members(&client, line, &wanted);
 }
 
 // ---- owner ----
@@ -156,9 +150,7 @@ int commands_owner(const struct command_line *line)
         request.name_count++;
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_OWNER, &reply));
-    if (command_line_has(line, "json"))
-        document_print(reply_json(&reply, NULL));
-    else
-        print_owner(&reply.is.owner);
+    RESULT_PRINT(reply_json(&reply, NULL));
+    print_owner(&reply.is.owner);
     return COMMAND_DONE;
 }

@@ -437,24 +437,25 @@ static void print_screen(const struct restoring *restoring, json_t *missing, con
         print_line("next       %s", advice);
 }
 
+static json_t *restored_document(const struct restoring *restoring, json_t *missing, const char *directory)
+{
+    json_t *document = inventory_document(&restoring->inventory);
+    json_object_update_new(
+        document,
+        json_pack("{s:o, s:s, s:o, s:o, s:O, s:o, s:o}", "fleet", document_hex(&restoring->fleet, HASH_SIZE),
+                  "node", restoring->name, "id", document_hex(&restoring->self, sizeof restoring->self),
+                  "made", document_time(restoring->made_ms), "missing", missing, "dir",
+                  document_text(directory), "keys", document_text(restoring->session.trust.keys)));
+    return document;
+}
+
 static void print_restored(struct restoring *restoring, const char *directory)
 {
     json_auto_t *missing = list_missing(restoring);
     inventory_count(&restoring->inventory, &restoring->session.trust.log, &restoring->table);
     restoring->inventory.nodes = json_array_size(missing) + 1;
-    if (command_line_has(restoring->line, "json")) {
-        json_t *document = inventory_document(&restoring->inventory);
-        json_object_update_new(document,
-                               json_pack("{s:o, s:s, s:o, s:o, s:O, s:o, s:o}", "fleet",
-                                         document_hex(&restoring->fleet, HASH_SIZE), "node", restoring->name,
-                                         "id", document_hex(&restoring->self, sizeof restoring->self), "made",
-                                         document_time(restoring->made_ms), "missing", missing, "dir",
-                                         document_text(directory), "keys",
-                                         document_text(restoring->session.trust.keys)));
-        document_print(document);
-    } else {
-        print_screen(restoring, missing, directory);
-    }
+    RESULT_PRINT(restored_document(restoring, missing, directory));
+    print_screen(restoring, missing, directory);
 }
 
 static int create_node(struct restoring *restoring)

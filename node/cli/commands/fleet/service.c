@@ -54,17 +54,8 @@ struct service {
     const struct manager *manager;
     char directory[PATH_MAX];
     char program[PATH_MAX]; // executable that the service manager starts
-    bool is_quiet;
     bool runs;
 };
-
-PRINTF_LIKE(2, 3) static void report(const struct service *service, const char *format, ...)
-{
-    char text[2 * PATH_MAX];
-    FORMAT_TEXT(text, format);
-    if (!service->is_quiet)
-        print_line("%s", text);
-}
 
 // ---- running shell commands ----
 
@@ -196,7 +187,7 @@ static int use_own_manager(struct service *service, bool installs)
 static int open_service(const struct command_line *line, const char *manager, bool installs,
                         struct service *ret_service)
 {
-    *ret_service = (struct service){.line = line, .is_quiet = command_line_has(line, "json")};
+    *ret_service = (struct service){.line = line};
     RETURN_IF_ERROR(find_manager(ret_service, manager));
     RETURN_IF_ERROR(find_directory(ret_service));
     if (geteuid() != 0)
@@ -248,12 +239,12 @@ static int check_no_manual_agent(const struct service *service)
     return COMMAND_DONE;
 }
 
-static int make_user(const struct service *service)
+static int make_user(void)
 {
     if (geteuid() != 0 || getpwnam(AGENT_DIR_NETWORK_USER))
         return COMMAND_DONE;
     RETURN_IF_ERROR(run_shell(MAKE_USER, "cannot create the system user katydid"));
-    report(service, "created the system user katydid");
+    print_line("created the system user katydid");
     return COMMAND_DONE;
 }
 
@@ -279,7 +270,7 @@ static int put_program(const struct service *service)
         return print_failure("cannot read this executable: %s", strerror(-error));
     if (!is_installed(service->program, buffer_view(&own))) {
         RETURN_IF_ERROR(put_file(service->program, buffer_view(&own), 0755));
-        report(service, "copied this program to %s", service->program);
+        print_line("copied this program to %s", service->program);
     }
     return COMMAND_DONE;
 }
@@ -342,7 +333,7 @@ static int upgrade_agent(const struct service *service)
     if (!try_shell(command, &captured))
         return print_failure("the service is installed, but the old agent is still running; %s",
                              (const char *)captured.data);
-    report(service, "%s", (const char *)captured.data);
+    print_line("%s", (const char *)captured.data);
     return COMMAND_DONE;
 }
 
@@ -366,7 +357,7 @@ static int install(struct service *service)
 {
     RETURN_IF_ERROR(check_same_node(service));
     RETURN_IF_ERROR(check_no_manual_agent(service));
-    RETURN_IF_ERROR(make_user(service));
+    RETURN_IF_ERROR(make_user());
     if (geteuid() == 0 && has_node(service))
         RETURN_IF_ERROR(chown_net(service));
     if (geteuid() == 0 || strcmp(service->program, service->manager->program) == 0)
@@ -377,25 +368,23 @@ static int install(struct service *service)
     RETURN_IF_ERROR(start(service));
     put_completion(service);
     if (service->manager->warning)
-        report(service, "%s", service->manager->warning);
+        print_line("%s", service->manager->warning);
     const char *linger = service->manager->linger;
     if (linger)
-        report(service, "this is a user service, so all of its jobs run as %s", location_login());
+        print_line("this is a user service, so all of its jobs run as %s", location_login());
     if (linger && access(linger, F_OK) != 0)
         print_notice(
             "the service runs only while you are logged in, until root runs `loginctl enable-linger %s`",
             location_login());
     else if (service->runs)
-        report(service, "the katydid service is running and starts at boot; its log: %s",
-               service->manager->log);
+        print_line("the katydid service is running and starts at boot; its log: %s", service->manager->log);
     else if (command_line_has(service->line, "join"))
-        report(service, "this system, and each copy of it, joins the fleet at its next boot or on `%s`",
-               service->manager->start);
+        print_line("this system, and each copy of it, joins the fleet at its next boot or on `%s`",
+                   service->manager->start);
     else if (has_node(service))
-        report(service, "the katydid service starts at boot");
+        print_line("the katydid service starts at boot");
     else
-        report(
-            service,
+        print_line(
             "the katydid service needs a node: run `katydid init --service` or `katydid join - --service`");
     return COMMAND_DONE;
 }
@@ -454,7 +443,7 @@ static int put_guest(const struct service *service)
     AUTO_FREE char *path = print_new("%s/" AGENT_DIR_GUEST, service->directory);
     RETURN_IF_ERROR(
         put_file(path, bytes_of_text(print_format("%lu\n", (unsigned long)caller->user).text), 0600));
-    report(service, "%s can use this node without sudo", location_user());
+    print_line("%s can use this node without sudo", location_user());
     return COMMAND_DONE;
 }
 
@@ -472,7 +461,7 @@ int service_prepare(const struct command_line *line)
     RETURN_IF_ERROR(check_no_trial(&service));
     if (profile)
         RETURN_IF_ERROR(add_profile(service.manager->options, profile, &options));
-    return make_user(&service);
+    return make_user();
 }
 
 int service_finish(const struct command_line *line)
@@ -528,11 +517,11 @@ static int remove_service(struct service *service)
     unlink(COMPLETION);
     enrolment_erase(service->directory);
     (void)succeeds("grep -q '" MANAGER_MARK "' " HOOK " && rm " HOOK " && rmdir " HOOKS " /etc/needrestart");
-    report(service, "the katydid service is stopped and removed; the program %s",
-           manager->linger ? "and lingering remain" : "and the user katydid remain");
+    print_line("the katydid service is stopped and removed; the program %s",
+               manager->linger ? "and lingering remain" : "and the user katydid remain");
     if (has_node(service))
-        report(service, "the node in %s also remains: its fleet sees it as offline until `katydid expel`",
-               service->directory);
+        print_line("the node in %s also remains: its fleet sees it as offline until `katydid expel`",
+                   service->directory);
     return COMMAND_DONE;
 }
 
@@ -546,11 +535,9 @@ static int show(const struct command_line *line, const char *manager)
     if (command_line_has(line, "dir"))
         RETURN_IF_ERROR(find_directory(&service));
     manager_write(service.manager, PACKAGED_PROGRAM, service.directory, &text);
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o}", "manager", service.manager->name, "text",
-                                 document_bytes(buffer_view(&text))));
-    else
-        print_lines(buffer_view(&text));
+    RESULT_PRINT(json_pack("{s:s, s:o}", "manager", service.manager->name, "text",
+                           document_bytes(buffer_view(&text))));
+    print_lines(buffer_view(&text));
     return COMMAND_DONE;
 }
 
@@ -583,9 +570,8 @@ int commands_service(const struct command_line *line)
     if (enrols)
         RETURN_IF_ERROR(prepare_enrolment(&service));
     RETURN_IF_ERROR(installs ? install(&service) : remove_service(&service));
-    if (service.is_quiet)
-        document_print(json_pack("{s:s, s:b, s:b, s:s, s:s}", "manager", service.manager->name, "installed",
-                                 installs, "runs", service.runs, "program", service.program, "dir",
-                                 service.directory));
+    RESULT_PRINT(json_pack("{s:s, s:b, s:b, s:s, s:s}", "manager", service.manager->name, "installed",
+                           installs, "runs", service.runs, "program", service.program, "dir",
+                           service.directory));
     return COMMAND_DONE;
 }

@@ -78,13 +78,12 @@ static void print_screen(struct session *session, const struct control_voters *v
     }
 }
 
-static int show(const struct command_line *line, struct session *session)
+static int show(struct session *session)
 {
     struct control_voters voters;
     RETURN_IF_ERROR(fetch_voters(session, &voters));
-    if (command_line_has(line, "json")) {
-        document_print(reply_json_voters(&voters));
-    } else if (voters.count) {
+    RESULT_PRINT(reply_json_voters(&voters));
+    if (voters.count) {
         print_screen(session, &voters);
     } else {
         AUTO_FREE char *advice = voter_advice_suggest(session, NULL);
@@ -179,7 +178,7 @@ static int sign_list(const struct command_line *line, struct session *session, c
     return session_put(session);
 }
 
-static int wait_until_confirmed(const struct command_line *line, struct session *session)
+static int wait_until_confirmed(struct session *session)
 {
     const uint64_t end_ms = clock_now_ms() + CONFIRM_WAIT_MS;
     struct control_voters voters;
@@ -187,7 +186,7 @@ static int wait_until_confirmed(const struct command_line *line, struct session 
         poll(NULL, 0, POLL_MS);
         RETURN_IF_ERROR(fetch_voters(session, &voters));
     } while (voters.is_pending && clock_now_ms() < end_ms);
-    RETURN_IF_ERROR(show(line, session));
+    RETURN_IF_ERROR(show(session));
     if (voters.is_pending || voters.available < voters.needed)
         return print_status(COMMAND_PARTIAL, "the voter list is saved, but not in effect yet; keep the "
                                              "previous voters running, and watch `katydid voters`");
@@ -203,7 +202,7 @@ static int set(const struct command_line *line, struct session *session)
         RETURN_IF_ERROR(add_voter(session, line->arguments[i], &change.after));
     if (is_unchanged(&change)) {
         print_notice("these nodes are the voters already");
-        return wait_until_confirmed(line, session);
+        return wait_until_confirmed(session);
     }
     RETURN_IF_ERROR(check_previous(session, &change));
     RETURN_IF_ERROR(check_online(session, &change));
@@ -211,7 +210,7 @@ static int set(const struct command_line *line, struct session *session)
     if (change.is_forced && change.before.count)
         print_notice("runs that were due until now stay blocked; keep the lost voters switched off, because "
                      "they could start a run again");
-    return wait_until_confirmed(line, session);
+    return wait_until_confirmed(session);
 }
 
 int commands_voters(const struct command_line *line)
@@ -228,5 +227,5 @@ int commands_voters(const struct command_line *line)
                            : count < 7 ? ": an even number survives no more failures than one voter less"
                                        : "");
     RETURN_IF_ERROR(session_open(line, &session));
-    return action ? set(line, &session) : show(line, &session);
+    return action ? set(line, &session) : show(&session);
 }

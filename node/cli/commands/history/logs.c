@@ -27,7 +27,7 @@ struct tail {
 };
 
 struct printer {
-    bool is_json, is_raw;
+    bool is_raw;
     bool is_hidden[3], is_printed[3]; // for each stream
     struct line_filter *filter;       // borrowed; open only with --grep
     struct tail tails[3];             // incomplete character of each output stream
@@ -125,8 +125,8 @@ static void print_output(struct printer *printer, const struct control_log *log)
 static void print_piece(struct printer *printer, const struct control_log *log)
 {
     printer->is_printed[log->stream] = true;
-    if (printer->is_json)
-        document_print_line(
+    if (result_is_json())
+        result_write_line(
             reply_json(&(struct control_reply){.kind = CONTROL_REPLY_LOG, .is.log = *log}, NULL));
     else if (log->stream == 0)
         print_note(printer, log->data);
@@ -188,7 +188,6 @@ static int follow(const struct command_line *line, struct client *client, const 
                wants_stderr = command_line_has(line, "stderr");
     struct printer printer = {
         .filter = filter,
-        .is_json = command_line_has(line, "json"),
         .is_raw = command_line_has(line, "raw") || ((wants_stdout || wants_stderr) && !isatty(STDOUT_FILENO)),
         .is_hidden = {[1] = wants_stderr && !wants_stdout, [2] = wants_stdout && !wants_stderr}};
     struct control_request request = {
@@ -210,7 +209,7 @@ static int follow(const struct command_line *line, struct client *client, const 
     flush_filter(&printer);
     if (printer.is_raw && !wants_stdout && printer.is_printed[1] && printer.is_printed[2] &&
         !isatty(STDOUT_FILENO))
-        print_notice("the run's standard error is mixed into these bytes; --stdout leaves it out");
+        result_notice("the run's standard error is mixed into these bytes; --stdout leaves it out");
     if (!has_output && client->end.exit_status == COMMAND_DONE && !client->end.text[0])
         print_notice("no output");
     else if (!has_output && client->end.exit_status == COMMAND_PARTIAL && !client->end.text[0])
@@ -275,10 +274,11 @@ int commands_logs(const struct command_line *line)
     struct run_ref ref = {0};
     CLEANUP(line_filter_deinit) struct line_filter filter = {0};
     const char *pattern = command_line_find(line, "grep");
-    if (pattern && command_line_has(line, "json"))
-        return print_usage("--grep cannot be combined with --json, which prints chunks instead of lines");
-    if (pattern)
+    if (pattern) {
+        RETURN_IF_ERROR(result_refuse_json(
+            "--grep cannot be combined with --json, which prints chunks instead of lines"));
         RETURN_IF_ERROR(line_filter_init(&filter, pattern));
+    }
     RETURN_IF_ERROR(client_open(line, &client));
     const bool is_batch = batch_ref_is_meant(line);
     if (!is_batch)

@@ -82,11 +82,10 @@ static int show(const struct command_line *line)
     }
     RETURN_IF_ERROR(option_count(line, "limit", QUEUES_LIMIT_MAX, &request.limit));
     RETURN_IF_ERROR(client_open(line, &client));
-    bool has_reply = queues_fetch(&client, &request, &queues);
-    if (has_reply && command_line_has(line, "json"))
-        document_print(queues_document(&queues, &client.end));
-    else if (has_reply)
+    if (queues_fetch(&client, &request, &queues)) {
+        RESULT_PRINT(queues_document(&queues, &client.end));
         print_screen(&queues);
+    }
     return client_end(&client);
 }
 
@@ -100,11 +99,9 @@ static int set(const struct command_line *line, const char *discipline)
     if (error)
         return print_usage("--set %.80s: %s", discipline, error);
     RETURN_IF_ERROR(key_put_setting(line, DISCIPLINE_SETTING, discipline));
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:o}", "discipline", document_text(discipline)));
-    else
-        print_line("the fleet's queue discipline is now %s; a node started with --queue keeps its own",
-                   discipline);
+    RESULT_PRINT(json_pack("{s:o}", "discipline", document_text(discipline)));
+    print_line("the fleet's queue discipline is now %s; a node started with --queue keeps its own",
+               discipline);
     return COMMAND_DONE;
 }
 

@@ -220,7 +220,7 @@ static void print_grid(struct list *list)
         grid_print(&grid, stdout);
 }
 
-static void print_document(const struct list *list, const struct control_reply *end)
+static json_t *list_document(const struct list *list, const struct control_reply *end)
 {
     json_t *items = json_array(), *tasks = items;
     for (const struct control_run *row = list->runs.rows;
@@ -231,14 +231,13 @@ static void print_document(const struct list *list, const struct control_reply *
         if (!row->is_task)
             tasks = json_object_get(object, "tasks");
     }
-    json_t *document = json_pack("{s:o, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
-                                 document_texts(end->unreachable, end->unreachable_count));
+    json_t *document = result_list(items, end->complete, end);
     json_t *last = reply_json(end, NULL);
     static const char *const KEYS[] = {"history_end", "history_end_code", "history_end_clauses"};
     for (size_t i = 0; i < COUNT_OF(KEYS); i++)
         json_object_set(document, KEYS[i], json_object_get(last, KEYS[i]));
     json_decref(last);
-    document_print(document);
+    return document;
 }
 
 static int read_request(const struct command_line *line, const struct list *list,
@@ -318,8 +317,7 @@ static void fetch_matches(struct client *client, struct control_request request,
     client->end = sum;
 }
 
-static int show(const struct command_line *line, struct client *client, struct control_request *request,
-                struct list *list)
+static int show(struct client *client, struct control_request *request, struct list *list)
 {
     if (list->matches.count)
         fetch_matches(client, *request, list);
@@ -329,21 +327,19 @@ static int show(const struct command_line *line, struct client *client, struct c
     if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
         return client_end(client);
     add_queue_state(client, request->job, list);
-    if (command_line_has(line, "json"))
-        print_document(list, &client->end);
-    else
-        print_grid(list);
-    bool is_empty = list->runs.count == 0 && status == COMMAND_DONE && !command_line_has(line, "json");
-    if (reason_code(client->end.history_end) && !command_line_has(line, "json"))
-        print_notice("%s%s", is_empty ? "nothing found, but " : "",
-                     local_time_reason(list->zone.zone, client->end.history_end, clock_wall_ms()).text);
+    RESULT_PRINT(list_document(list, &client->end));
+    print_grid(list);
+    bool is_empty = list->runs.count == 0 && status == COMMAND_DONE;
+    if (reason_code(client->end.history_end))
+        result_notice("%s%s", is_empty ? "nothing found, but " : "",
+                      local_time_reason(list->zone.zone, client->end.history_end, clock_wall_ms()).text);
     else if (is_empty && list->problem)
-        print_notice("nothing has run: %s", reason_text(list->problem).text);
+        result_notice("nothing has run: %s", reason_text(list->problem).text);
     else if (is_empty)
-        print_notice("nothing %s", request->failed       ? "failed"
-                                   : request->duplicates ? "ran twice"
-                                   : request->node       ? "ran on that node"
-                                                         : "has been due yet");
+        result_notice("nothing %s", request->failed       ? "failed"
+                                    : request->duplicates ? "ran twice"
+                                    : request->node       ? "ran on that node"
+                                                          : "has been due yet");
     return client_end(client);
 }
 
@@ -380,7 +376,7 @@ int commands_runs(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = read_request(line, &list, &request);
     if (status == COMMAND_DONE)
-        status = show(line, &session.client, &request, &list);
+        status = show(&session.client, &request, &list);
     session_close(&session);
     job_selection_deinit(&list.matches);
     queues_deinit(&list.queues);

@@ -332,23 +332,26 @@ static void print_overview(const struct control_status *status, const struct cli
 
 // ---- the command ----
 
+static json_t *status_document(const struct control_reply *reply, const struct client *client)
+{
+    CLEANUP(one_off_deinit) struct one_off_work work = {0};
+    json_t *object = reply_json(reply, NULL);
+    json_object_set_new(object, "stored_bytes", document_number(stored_bytes(client)));
+    one_off_fetch(client, &work);
+    json_object_set_new(object, "one_off", one_off_document(&work));
+    return object;
+}
+
 int commands_status(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
     struct control_reply reply;
     const uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
-    const struct control_request request = {.kind = CONTROL_STATUS,
-                                            .overview = !command_line_has(line, "json")};
+    const struct control_request request = {.kind = CONTROL_STATUS, .overview = !result_is_json()};
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_STATUS, &reply));
-    if (command_line_has(line, "json")) {
-        json_t *object = reply_json(&reply, NULL);
-        json_object_set_new(object, "stored_bytes", document_number(stored_bytes(&client)));
-        CLEANUP(one_off_deinit) struct one_off_work work = {0};
-        one_off_fetch(&client, &work);
-        json_object_set_new(object, "one_off", one_off_document(&work));
-        document_print(object);
-    } else {
+    RESULT_PRINT(status_document(&reply, &client));
+    if (request.overview) {
         print_overview(&reply.is.status, &client, until_ms);
         print_drained(&reply.is.status);
         print_dropped(&reply.is.status);

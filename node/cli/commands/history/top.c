@@ -169,9 +169,8 @@ static int print_once(struct top *top)
 int commands_top(const struct command_line *line)
 {
     struct top top = {.frame.span_ms = SPAN_DEFAULT_MS, .zone = zone_file_local().zone};
-    if (command_line_has(line, "json"))
-        return print_usage(
-            "`katydid top` has no JSON output; use `katydid queue --json` or `katydid timeline --json`");
+    RETURN_IF_ERROR(result_refuse_json(
+        "`katydid top` has no JSON output; use `katydid queue --json` or `katydid timeline --json`"));
     int status = option_duration(line, "span", &top.frame.span_ms);
     if (status == COMMAND_DONE)
         status = client_open(line, &top.client);

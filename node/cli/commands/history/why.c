@@ -141,7 +141,7 @@ struct inquiry {
     struct zone_file zone;               // zone for parsing and printing times
     char note[JOB_TIME_NOTE_SIZE];       // how the typed time was interpreted, or ""
     const struct definition *definition; // NULL if the job is unknown
-    bool is_json, is_all;
+    bool is_all;
     struct print_text last_line; // last output line of a failed run
     bool has_time;               // the user specified a time
     bool has_why;
@@ -161,11 +161,8 @@ struct inquiry {
 static void add_event(struct inquiry *inquiry, const struct control_log_entry *entry)
 {
     const struct zone *zone = inquiry->zone.zone;
-    if (inquiry->is_json) {
-        const struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG, .is.log_entry = *entry};
-        json_array_append_new(inquiry->events, reply_json(&reply, NULL));
-        return;
-    }
+    const struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG, .is.log_entry = *entry};
+    RESULT_APPEND(inquiry->events, reply_json(&reply, NULL));
     if (!inquiry->is_all && entry->is_internal)
         return;
     bool is_other_day = inquiry->last_at_ms && !local_time_same_day(zone, entry->at_ms, inquiry->last_at_ms);
@@ -374,7 +371,7 @@ static void find_last_line(const struct client *client, struct inquiry *inquiry)
 {
     const struct control_why *why = &inquiry->why;
     bool has_failed = ledger_status_is(why->status, LEDGER_IS_COMMAND_FAILURE);
-    if (has_failed && why->has_run && !inquiry->is_json && !inquiry->tasks.count)
+    if (has_failed && why->has_run && !result_is_json() && !inquiry->tasks.count)
         inquiry->last_line =
             last_run_fetch_line(client, why->job, &why->run, clock_now_ms() + LAST_RUN_TIMEOUT_MS);
 }
@@ -403,18 +400,19 @@ static const struct run_id *find_run_id(const struct inquiry *inquiry)
     return NULL;
 }
 
-// Adds the beginning of the run's data to the document, or prints it.
+// Adds the beginning of the run's data to the document, and prints it.
 static void show_data(struct client *client, const char *job, const struct inquiry *inquiry, json_t *document)
 {
     enum { SHOWN_SIZE_MAX = 300 };
     CLEANUP(buffer_deinit) struct buffer data = {0};
     const struct hash *cause = &inquiry->why.cause;
     const int status = hash_is_zero(cause) ? COMMAND_DONE : run_data_fetch(client, job, cause, &data);
-    if (status == COMMAND_DONE && !data.size)
+    if (status == COMMAND_DONE && !data.size) {
         json_object_set_new(document, "data", json_null());
-    else if (inquiry->is_json)
-        json_object_set_new(document, "data", run_data_document(buffer_view(&data), client->end.text));
-    else if (status == COMMAND_DONE)
+        return;
+    }
+    json_object_set_new(document, "data", run_data_document(buffer_view(&data), client->end.text));
+    if (status == COMMAND_DONE)
         run_data_print("data: ", buffer_view(&data), SHOWN_SIZE_MAX);
     else
         print_line("%s", client->end.text);
@@ -473,19 +471,14 @@ static int query_and_print(struct client *client, const struct control_request *
         inquiry->upstream.is_found = false;
     if (inquiry->why.is_due && inquiry->has_time)
         inquiry->join.count = 0;
-    json_t *document = inquiry->is_json ? build_document(inquiry, &client->end) : json_object();
-    if (!inquiry->is_json)
-        print_screen(inquiry);
+    json_auto_t *document = build_document(inquiry, &client->end);
+    print_screen(inquiry);
     const int status = client_end(client);
     // This comes last, because further requests invalidate the strings of `why`
     why_values_add(client, inquiry->definition, find_run_id(inquiry), document);
     show_data(client, request->job, inquiry, document);
-    if (inquiry->is_json) {
-        document_print(document);
-    } else {
-        why_values_print(document);
-        json_decref(document);
-    }
+    why_values_print(document);
+    RESULT_PRINT(json_incref(document));
     return status;
 }
 
@@ -534,8 +527,9 @@ static int explain(const struct command_line *line, const char *job, struct inqu
     const char *run = command_line_find(line, "run");
     if (run && command_line_argument(line, 1))
         return print_usage("give either TIME or --run");
-    if (inquiry->is_json && command_line_has(line, "data"))
-        return print_usage("--data prints the data itself, and cannot be combined with --json");
+    if (command_line_has(line, "data"))
+        RETURN_IF_ERROR(
+            result_refuse_json("--data prints the data itself, and cannot be combined with --json"));
     RETURN_IF_ERROR(session_open(line, &session));
     session.client.wants_health = !command_line_argument(line, 1) && !run;
     RETURN_IF_ERROR(session_find_job(&session, job));
@@ -564,10 +558,8 @@ static int explain(const struct command_line *line, const char *job, struct inqu
 
 int commands_why(const struct command_line *line)
 {
-    struct inquiry inquiry = {.is_json = command_line_has(line, "json"),
-                              .is_all = command_line_has(line, "all"),
-                              .events = json_array(),
-                              .now_ms = clock_wall_ms()};
+    struct inquiry inquiry = {
+        .is_all = command_line_has(line, "all"), .events = json_array(), .now_ms = clock_wall_ms()};
     char name[NAME_JOB_SIZE];
     int status = job_view_name(command_line_argument(line, 0), name);
     if (status == COMMAND_DONE)

@@ -141,28 +141,16 @@ static void print_added(const struct command_line *line, const struct job_schema
         print_line("note  to run it every day: katydid set %s --daily %s", name, at);
 }
 
-static void print_job(const struct command_line *line, const struct job_schema_job *job,
-                      const struct preview *preview, const char *name, struct record_id id)
-{
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o, s:o, s:o}", "name", name, "incarnation",
-                                 document_number(job->definition.incarnation), "record",
-                                 document_hex(&id, sizeof id), "next", next_document(preview)));
-    else
-        print_added(line, job, preview, name);
-}
-
 // Warns if the new job cannot run yet. This is not an error, because its node or script may be installed
 // later.
-static void warn_preflight(const struct command_line *line, struct session *session,
-                           const struct definition *definition, const char *name)
+static void warn_preflight(struct session *session, const struct definition *definition, const char *name)
 {
     CLEANUP(warnings_deinit) struct warnings warnings = {0};
     size_t node_count = warnings_check_local(&warnings, session, definition);
     warnings_check_remote(&warnings, session, definition);
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
         voter_advice_notice_risk(&session->client);
-    else if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
+    else if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE)
         print_line("note  each side of a network partition runs the job%s",
                    definition_is_service(definition) ? "" : "; --at-most-once prevents that");
     session_notice_problem(session, name);
@@ -199,9 +187,12 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     const struct record_id id = sign_definition(&session.signer, &job->definition, session_add(&session));
     RETURN_IF_ERROR(session_put(&session));
     const int status = attachments_replicate(&attachments, &session.client);
-    print_job(line, job, preview, name_short_job(name), id);
+    RESULT_PRINT(json_pack("{s:s, s:o, s:o, s:o}", "name", name_short_job(name), "incarnation",
+                           document_number(definition->incarnation), "record", document_hex(&id, sizeof id),
+                           "next", next_document(preview)));
+    print_added(line, job, preview, name_short_job(name));
     active_runs_notice(&active, name, ACTIVE_RUNS_RECREATED);
-    warn_preflight(line, &session, definition, name);
+    warn_preflight(&session, definition, name);
     return status;
 }
 

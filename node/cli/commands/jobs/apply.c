@@ -438,33 +438,33 @@ static json_t *diff_document(const struct plan *plan)
     return document_bytes(bytes_of(text, size));
 }
 
+static json_t *plan_document(const struct command_line *line, const struct plan *plan, bool is_applied)
+{
+    const struct signer *signer = &plan->session.signer;
+    json_t *document = json_object();
+    for (size_t i = 0; i < COUNT_OF(STEP_WORDS); i++)
+        json_object_set_new(document, STEP_WORDS[i], json_array());
+    for (size_t i = 0; i < plan->count; i++)
+        json_array_append_new(json_object_get(document, STEP_WORDS[plan->steps[i].kind]),
+                              document_text(name_short_job(plan->steps[i].job)));
+    json_object_set_new(document, "dry_run", json_boolean(!is_applied));
+    if (command_line_has(line, "dry-run"))
+        json_object_update_new(document, json_pack("{s:o, s:{s:s, s:b, s:s}}", "diff", diff_document(plan),
+                                                   "signer", "name", signer->operator_->name, "is_sealed",
+                                                   signer->is_sealed, "default_user", signer->default_user));
+    return document;
+}
+
 // Prints the steps and totals. `why_not` is the reason that the plan was not applied, or "" if it was.
 static void print_plan(const struct command_line *line, const struct plan *plan, const char *why_not)
 {
-    json_auto_t *document = json_object();
-    json_t *lists[COUNT_OF(STEP_WORDS)];
-    bool is_json = command_line_has(line, "json");
-    for (size_t i = 0; i < COUNT_OF(STEP_WORDS); i++)
-        json_object_set_new(document, STEP_WORDS[i], lists[i] = json_array());
-    for (size_t i = 0; i < plan->count; i++) {
-        if (is_json)
-            json_array_append_new(lists[plan->steps[i].kind],
-                                  document_text(name_short_job(plan->steps[i].job)));
-        else if (plan->steps[i].kind != STEP_UNCHANGED)
+    RESULT_PRINT(plan_document(line, plan, !why_not[0]));
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->steps[i].kind != STEP_UNCHANGED)
             print_step(&plan->steps[i]);
-    }
-    json_object_set_new(document, "dry_run", json_boolean(why_not[0]));
-    if (is_json && command_line_has(line, "dry-run"))
-        json_object_update_new(document, json_pack("{s:o, s:{s:s, s:b, s:s}}", "diff", diff_document(plan),
-                                                   "signer", "name", plan->session.signer.operator_->name,
-                                                   "is_sealed", plan->session.signer.is_sealed,
-                                                   "default_user", plan->session.signer.default_user));
-    if (is_json)
-        document_print(json_incref(document));
-    else
-        print_line("%zu added, %zu changed, %zu unchanged, %zu pruned%s%s", plan->totals[STEP_ADDED],
-                   plan->totals[STEP_CHANGED], plan->totals[STEP_UNCHANGED], plan->totals[STEP_PRUNED],
-                   why_not[0] ? "; nothing was done: " : "", why_not);
+    print_line("%zu added, %zu changed, %zu unchanged, %zu pruned%s%s", plan->totals[STEP_ADDED],
+               plan->totals[STEP_CHANGED], plan->totals[STEP_UNCHANGED], plan->totals[STEP_PRUNED],
+               why_not[0] ? "; nothing was done: " : "", why_not);
 }
 
 // Warns about added or changed jobs that will never be due. The usual cause is a mistyped year or an outdated

@@ -103,9 +103,9 @@ static json_t *list_changes(const struct definition *definition, const struct zo
 
 // ---- one job ----
 
-// Returns the next due times as a JSON array, and prints them unless `is_json`. Those that fall in a blackout
-// are also appended to `ret_blackouts`.
-static json_t *list_times(const struct preview *preview, const struct definition *definition, bool is_json,
+// Prints the next due times, and returns them as a JSON array. Those that fall in a blackout are also
+// appended to `ret_blackouts`.
+static json_t *list_times(const struct preview *preview, const struct definition *definition,
                           json_t *ret_blackouts)
 {
     json_t *list = json_array();
@@ -113,24 +113,23 @@ static json_t *list_times(const struct preview *preview, const struct definition
     char buffer[PREVIEW_WHY_SIZE];
     const char *never = preview_why_never(preview, definition, now_ms, buffer);
     for (int i = 0; i < CHECK_NEXT_COUNT && preview_next(preview, due_ms, &due_ms); i++) {
-        if (!is_json)
-            preview_print(preview, i ? "        " : "  next  ", due_ms, now_ms);
+        preview_print(preview, i ? "        " : "  next  ", due_ms, now_ms);
         json_array_append_new(list, document_time(due_ms));
         if (preview_blackout_end_ms(preview, due_ms))
             json_array_append_new(ret_blackouts, document_time(due_ms));
     }
-    if (!is_json && never)
+    if (never)
         wrap_field(json_array_size(list) ? "  but     " : "  next    ", "never: %s", never);
-    else if (!is_json && json_array_size(list) && json_array_size(list) == json_array_size(ret_blackouts))
+    else if (json_array_size(list) && json_array_size(list) == json_array_size(ret_blackouts))
         wrap_field("          ", "%s", preview_outside(preview, preview->zone.zone, due_ms).text);
     return list;
 }
 
-static json_t *list_triggers(const struct job_schema_job *job, const struct preview *preview, bool is_json)
+static json_t *list_triggers(const struct job_schema_job *job, const struct preview *preview)
 {
     const struct definition *definition = &job->definition;
     json_t *list = json_array();
-    if (!definition->trigger_count && !is_json)
+    if (!definition->trigger_count)
         wrap_field("  when    ", "no trigger; only `katydid run` starts it");
     for (size_t i = 0; i < definition->trigger_count; i++) {
         char words[EXPLAIN_TEXT_SIZE] = "";
@@ -140,14 +139,13 @@ static json_t *list_triggers(const struct job_schema_job *job, const struct prev
             snprintf(matching, sizeof words - (size_t)(matching - words), "%s",
                      "; `apply` decides how their runs are paired, because not all are in these files");
         json_array_append_new(list, document_text(words));
-        if (!is_json)
-            wrap_field(i ? "  or      " : "  when    ", "%s",
-                       !i && text_after(words, "when ") ? text_after(words, "when ") : words);
+        wrap_field(i ? "  or      " : "  when    ", "%s",
+                   !i && text_after(words, "when ") ? text_after(words, "when ") : words);
     }
     return list;
 }
 
-static json_t *check_job(const struct job_schema_job *given, bool is_json)
+static json_t *check_job(const struct job_schema_job *given)
 {
     const struct definition *definition = &given->definition;
     struct preview preview;
@@ -155,42 +153,41 @@ static json_t *check_job(const struct job_schema_job *given, bool is_json)
     char job[NAME_JOB_SIZE], modifiers[EXPLAIN_TEXT_SIZE] = "", fanout[JOB_SPREAD_TEXT_SIZE];
     int64_t now_ms = clock_wall_ms();
     name_join_job(definition->namespace_name, definition->name, job);
-    if (preview_open_definition(definition, is_json ? NULL : job_time_zone_name(definition), &preview,
-                                &error))
+    if (preview_open_definition(definition, result_is_json() ? NULL : job_time_zone_name(definition),
+                                &preview, &error))
         return NULL; // the error was reported when the file was read
-    if (!is_json)
-        print_line("%s", name_short_job(job));
+    print_line("%s", name_short_job(job));
     json_t *object = json_object(), *blackouts = json_array();
     json_object_set_new(object, "job", json_string(name_short_job(job)));
-    json_object_set_new(object, "when", list_triggers(given, &preview, is_json));
+    json_object_set_new(object, "when", list_triggers(given, &preview));
     trigger_view_modifiers(definition, modifiers);
     json_object_set_new(object, "but", document_text_or_null(modifiers));
-    if (modifiers[0] && !is_json)
+    if (modifiers[0])
         wrap_field("  but     ", "%s", modifiers);
     job_spread_explain(&definition->fanout, fanout);
     if (definition->spread == DEFINITION_SPREAD_ALL)
         snprintf(fanout, sizeof fanout, "on every matching node");
     json_object_set_new(object, "runs", document_text_or_null(fanout));
-    if (fanout[0] && !is_json)
+    if (fanout[0])
         wrap_field("  runs    ", "%s", fanout);
-    if (definition_chooses_nodes(definition) && !is_json) {
+    if (definition_chooses_nodes(definition)) {
         CLEANUP(buffer_deinit) struct buffer words = {0};
         job_text_where(definition, &words);
         wrap_field("  where   ", "%s", (const char *)words.data);
     }
-    json_object_set_new(object, "next", list_times(&preview, definition, is_json, blackouts));
+    json_object_set_new(object, "next", list_times(&preview, definition, blackouts));
     json_object_set_new(object, "in_blackout", blackouts);
     char buffer[PREVIEW_WHY_SIZE], catch_up[EXPLAIN_TEXT_SIZE];
     trigger_view_catch_up(definition, preview_period_ms(&preview, now_ms), catch_up);
     json_object_set_new(object, "catch_up", document_text_or_null(catch_up));
-    if (catch_up[0] && !is_json)
+    if (catch_up[0])
         wrap_field("  late    ", "%s", catch_up);
     json_object_set_new(object, "never",
                         document_text_or_null(preview_why_never(&preview, definition, now_ms, buffer)));
     json_object_set_new(object, "clock_changes",
-                        preview.due_count ? list_changes(definition, preview.zone.zone, now_ms,
-                                                         is_json || !follows_clock(definition))
-                                          : json_array());
+                        preview.due_count
+                            ? list_changes(definition, preview.zone.zone, now_ms, !follows_clock(definition))
+                            : json_array());
     preview_close(&preview);
     return object;
 }
@@ -294,7 +291,7 @@ static void print_clash(const struct clash *clash, const json_t *names)
                clash->count > CHECK_NAMES_MAX ? " ..." : "");
 }
 
-static json_t *check_clashes(const struct job_set *set, size_t max, bool is_json)
+static json_t *check_clashes(const struct job_set *set, size_t max)
 {
     json_t *list = json_array();
     struct clash clashes[CHECK_CLASH_MAX];
@@ -302,12 +299,11 @@ static json_t *check_clashes(const struct job_set *set, size_t max, bool is_json
     size_t found = find_clashes(instants, collect_times(set, instants), max, clashes);
     for (size_t i = 0; i < found; i++) {
         json_t *jobs = list_clash(set, instants, &clashes[i]);
-        if (!is_json)
-            print_clash(&clashes[i], jobs);
+        print_clash(&clashes[i], jobs);
         json_array_append_new(list, json_pack("{s:o, s:o, s:I}", "at", document_time(clashes[i].due_ms),
                                               "jobs", jobs, "times", (json_int_t)clashes[i].times));
     }
-    if (found && !is_json)
+    if (found)
         print_line("       to spread them out, use H as the minute (`H 3 * * *`) or `jitter: 5m`");
     free(instants);
     return list;
@@ -353,23 +349,20 @@ static bool warn_of_secrets(const struct command_line *line, const struct job_se
     return warning_count > 0;
 }
 
-static void check_all(const struct job_set *set, size_t max, bool is_json, bool lacks_secrets)
+static void check_all(const struct job_set *set, size_t max, bool lacks_secrets)
 {
     json_auto_t *jobs = json_array();
     for (size_t i = 0; i < set->job_count; i++) {
-        json_array_append_new(jobs, check_job(&set->jobs[i], is_json));
-        if (!is_json)
-            printf("\n");
+        json_array_append_new(jobs, check_job(&set->jobs[i]));
+        printf("\n");
     }
-    json_auto_t *clashes = check_clashes(set, max, is_json);
-    if (is_json)
-        document_print(json_pack("{s:O, s:O}", "items", jobs, "clashes", clashes));
-    else
-        print_line("%s, all fine%s", print_count(set->job_count, "job").text,
-                   json_array_size(clashes)
-                       ? (lacks_secrets ? " except for the clashes and secrets" : " except for the clashes")
-                   : lacks_secrets ? " except for the secrets"
-                                   : "");
+    json_auto_t *clashes = check_clashes(set, max);
+    RESULT_PRINT(json_pack("{s:O, s:O}", "items", jobs, "clashes", clashes));
+    print_line("%s, all fine%s", print_count(set->job_count, "job").text,
+               json_array_size(clashes)
+                   ? (lacks_secrets ? " except for the clashes and secrets" : " except for the clashes")
+               : lacks_secrets ? " except for the secrets"
+                               : "");
 }
 
 int commands_check(const struct command_line *line)
@@ -384,7 +377,7 @@ int commands_check(const struct command_line *line)
     RETURN_IF_ERROR(file_status);
     RETURN_IF_ERROR(cycle_status);
     job_set_warn_of_groups(&set);
-    check_all(&set, max, command_line_has(line, "json"), warn_of_secrets(line, &set));
+    check_all(&set, max, warn_of_secrets(line, &set));
     return COMMAND_DONE;
 }
 

@@ -34,7 +34,6 @@
 
 struct editing {
     const struct command_line *line;
-    bool is_json;
     struct session *session;
     struct job_view *view; // the version being edited
     char path[64];         // temporary file; kept on failure so that the user's edits are not lost
@@ -69,8 +68,9 @@ static int run_editor(const struct editing *editing)
     if (!editor || !*editor)
         editor = "vi";
     snprintf(line, sizeof line, "%s %s", editor, editing->path);
-    fflush(stdout);
+    result_show_text(true);
     int status = system(line);
+    result_show_text(false);
     if (status == -1 || !WIFEXITED(status) || WEXITSTATUS(status) != 0)
         return print_failure("the editor `%s` failed and nothing was changed; your text is in %s", editor,
                              editing->path);
@@ -109,10 +109,9 @@ static void print_result(const struct editing *editing, const struct definition 
 {
     const char *name = name_short_job(editing->view->job);
     CLEANUP(buffer_deinit) struct buffer before = {0}, after = {0};
-    if (editing->is_json) {
-        document_print(json_pack("{s:s, s:o, s:b}", "name", name, "version",
-                                 document_number(definition->version), "changed", is_changed));
-    } else if (is_changed) {
+    RESULT_PRINT(json_pack("{s:s, s:o, s:b}", "name", name, "version", document_number(definition->version),
+                           "changed", is_changed));
+    if (is_changed) {
         print_line("changed %s (version %llu)", name, (unsigned long long)definition->version);
         job_yaml_print_beside(editing->base.definition, definition, name, &before);
         job_yaml_print_beside(definition, editing->base.definition, name, &after);
@@ -269,8 +268,7 @@ static int set(const struct command_line *line, struct editing *editing)
 static int change(const struct command_line *line, int (*how)(const struct command_line *, struct editing *))
 {
     CLEANUP(session_close) struct session session = {0};
-    struct editing editing = {
-        .line = line, .is_json = command_line_has(line, "json"), .session = &session, .view = &session.view};
+    struct editing editing = {.line = line, .session = &session, .view = &session.view};
     int status = session_open_job(line, SCOPE_DEFINE, &session);
     if (status == COMMAND_DONE)
         status = job_view_check_supported(&session.view);

@@ -52,16 +52,10 @@ static int read_data(const struct command_line *line, struct buffer *data)
     return COMMAND_DONE;
 }
 
-static void print_done(const struct command_line *line, const struct event_record *event,
-                       const struct record_id *id, json_t *runs)
+// `runs` is NULL unless the command has waited for them.
+static json_t *event_document(const char *name, const struct record_id *id, json_t *runs)
 {
-    char name[NAME_JOB_SIZE];
-    name_join_job(event->namespace_name, event->name, name);
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o, s:O*}", "event", name, "record", document_hex(id, sizeof *id),
-                                 "runs", runs));
-    else
-        print_line("emitted %s", name);
+    return json_pack("{s:s, s:o, s:O*}", "event", name, "record", document_hex(id, sizeof *id), "runs", runs);
 }
 
 // ---- signed by the operator ----
@@ -76,15 +70,14 @@ static int emit_signed(const struct command_line *line, struct event_record *eve
     event->expires_ms = stamp_wall_ms(event->stamp) + (int64_t)expires_ms;
     struct record_id id = sign_event(&session.signer, event, session_add(&session));
     RETURN_IF_ERROR(session_put(&session));
-    const bool waits = command_line_has(line, "wait");
-    json_auto_t *runs = waits && command_line_has(line, "json") ? json_array() : NULL;
+    char name[NAME_JOB_SIZE];
+    name_join_job(event->namespace_name, event->name, name);
+    print_line("emitted %s", name);
+    json_auto_t *runs = command_line_has(line, "wait") ? json_array() : NULL;
+    const int status = runs ? event_runs_wait(&session, event, &id, runs) : COMMAND_DONE;
+    RESULT_PRINT(event_document(name, &id, runs));
     if (!runs)
-        print_done(line, event, &id, NULL);
-    if (!waits)
         event_runs_notice_unheard(&session, event);
-    const int status = waits ? event_runs_wait(&session, event, &id, runs) : COMMAND_DONE;
-    if (runs)
-        print_done(line, event, &id, runs);
     return status;
 }
 
@@ -106,7 +99,8 @@ static int emit_as_node(const struct command_line *line, const struct event_reco
     RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_PUT, &reply));
     if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
         return print_failure("refused: %s", reply.is.put.text);
-    print_done(line, event, &(struct record_id){reply.is.put.record}, NULL);
+    RESULT_PRINT(event_document(name, &(struct record_id){reply.is.put.record}, NULL));
+    print_line("emitted %s", name);
     return COMMAND_DONE;
 }
 

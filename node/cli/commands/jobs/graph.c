@@ -254,7 +254,7 @@ static json_t *edge_document(const struct drawing *drawing, const struct edge *e
                      "window", document_text_or_null(window.size ? (const char *)window.data : ""));
 }
 
-static void print_document(const struct drawing *drawing)
+static json_t *drawing_document(const struct drawing *drawing)
 {
     json_t *jobs = json_array(), *edges = json_array();
     for (size_t i = 0; i < drawing->vertex_count; i++) {
@@ -270,15 +270,15 @@ static void print_document(const struct drawing *drawing)
     for (size_t i = 0; i < drawing->edge_count; i++)
         if (drawing->vertices[drawing->edges[i].to].is_shown)
             json_array_append_new(edges, edge_document(drawing, &drawing->edges[i]));
-    document_print(json_pack("{s:o, s:o}", "items", jobs, "dependencies", edges));
+    return json_pack("{s:o, s:o}", "items", jobs, "dependencies", edges);
 }
 
 int commands_graph(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
     CLEANUP(drawing_deinit) struct drawing drawing = {0};
-    if (command_line_has(line, "dot") && command_line_has(line, "json"))
-        return print_usage("--dot cannot be combined with --json");
+    if (command_line_has(line, "dot"))
+        RETURN_IF_ERROR(result_refuse_json("--dot cannot be combined with --json"));
     RETURN_IF_ERROR(line->argument_count ? session_open_job(line, NULL, &session)
                                          : session_open(line, &session));
     session.client.folds_last = true;
@@ -287,9 +287,8 @@ int commands_graph(const struct command_line *line)
     for (size_t i = 0; i < drawing.vertex_count; i++)
         drawing.vertices[i].may_exist = session.client.is_own_only;
     choose(&drawing, graph_find(&drawing.graph, session.view.job));
-    if (command_line_has(line, "json"))
-        print_document(&drawing);
-    else if (command_line_has(line, "dot"))
+    RESULT_PRINT(drawing_document(&drawing));
+    if (command_line_has(line, "dot"))
         print_dot(&drawing);
     else
         print_tree(&drawing);

@@ -192,9 +192,8 @@ static int list(const struct command_line *line)
         if (check_complete(&session.client, item) != COMMAND_DONE)
             status = COMMAND_PARTIAL;
     }
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:O, s:b}", "items", items, "complete", status == COMMAND_DONE));
-    else if (json_array_size(items))
+    RESULT_PRINT(json_pack("{s:O, s:b}", "items", items, "complete", status == COMMAND_DONE));
+    if (json_array_size(items))
         grid_print(&grid, stdout);
     else
         print_line("no webhooks; create one with `katydid hook add JOB`");
@@ -350,13 +349,11 @@ static json_t *url_of(struct session *session, const struct definition_webhook *
 
 // Waits for the gateways, and prints the URLs if there is a new `token`. Before it has answered, the address
 // of a node that has just joined may be unknown.
-static int report(const struct command_line *line, struct session *session,
-                  const struct definition *definition, const char *token)
+static int report(struct session *session, const struct definition *definition, const char *token)
 {
     const char *name = name_short_job(session->view.job);
     json_auto_t *gateways = split_list(definition->webhook.gateways, ",");
     json_auto_t *urls = json_array();
-    const bool is_json = command_line_has(line, "json");
     const uint64_t deadline_ms = clock_now_ms() + CONFIRM_MS;
     int status = COMMAND_DONE;
     for (size_t i = 0; i < json_array_size(gateways); i++)
@@ -366,15 +363,13 @@ static int report(const struct command_line *line, struct session *session,
     for (size_t i = 0; token[0] && i < json_array_size(gateways); i++) {
         json_array_append_new(urls, url_of(session, &definition->webhook,
                                            json_string_value(json_array_get(gateways, i)), token));
-        if (!is_json)
-            print_line("%s", json_string_value(json_array_get(urls, i)));
+        print_line("%s", json_string_value(json_array_get(urls, i)));
     }
-    if (is_json)
-        document_print(json_pack("{s:s, s:o, s:O}", "job", name, "version",
-                                 document_number(definition->version), "urls", urls));
-    else if (token[0])
-        print_notice("a POST to this URL starts %s; keep it secret, and save it now: it is not shown again",
-                     name);
+    RESULT_PRINT(json_pack("{s:s, s:o, s:O}", "job", name, "version", document_number(definition->version),
+                           "urls", urls));
+    if (token[0])
+        result_notice("a POST to this URL starts %s; keep it secret, and save it now: it is not shown again",
+                      name);
     else
         print_line("%s the webhook of %s", definition->webhook.gateways ? "changed" : "removed", name);
     return status;
@@ -433,7 +428,7 @@ static int change(const struct command_line *line, enum action action)
     job_change_set_next(&job.definition, &base, sign_stamp(&session.signer));
     sign_definition(&session.signer, &job.definition, session_add(&session));
     RETURN_IF_ERROR(session_put(&session));
-    return report(line, &session, &job.definition, token);
+    return report(&session, &job.definition, token);
 }
 
 int commands_hook(const struct command_line *line)

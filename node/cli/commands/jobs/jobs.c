@@ -40,7 +40,7 @@ struct list {
     struct row *rows; // owned
     size_t count, capacity;
     json_t *indexes;      // maps each full job name to its index
-    json_t *documents;    // JSON output, or NULL when printing a table
+    json_t *documents;    // the JSON output
     bool has_unreachable; // some node did not answer or is offline
     bool has_unknown;     // the owner of some job did not answer
     struct queues queues;
@@ -84,8 +84,7 @@ static int add_job(void *context, const struct job_view *view)
         return COMMAND_DONE;
     list->has_unknown |= view->row->is_unknown;
     json_object_set_new(list->indexes, view->job, document_number(json_object_size(list->indexes)));
-    if (list->documents)
-        json_array_append_new(list->documents, reply_json(&view->reply, NULL));
+    RESULT_APPEND(list->documents, reply_json(&view->reply, NULL));
     add_row(list, view);
     return COMMAND_DONE;
 }
@@ -96,10 +95,8 @@ static void add_entry(struct list *list, const struct control_queue_entry *entry
     size_t index = (size_t)json_integer_value(number);
     if (!number)
         return;
-    if (list->documents)
-        json_array_append_new(json_object_get(json_array_get(list->documents, index), "queue"),
-                              reply_json_entry(entry));
-    else if (entry->state == CONTROL_RUNNING)
+    RESULT_APPEND(json_object_get(json_array_get(list->documents, index), "queue"), reply_json_entry(entry));
+    if (entry->state == CONTROL_RUNNING)
         list->rows[index].has_running = true;
     else if (!list->rows[index].waiting)
         list->rows[index].waiting = entry;
@@ -120,7 +117,7 @@ static void add_queue_state(const struct client *client, struct list *list)
 static void add_reasons(struct client *client, struct list *list)
 {
     uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
-    for (size_t i = 0; !list->documents && i < list->count; i++) {
+    for (size_t i = 0; !result_is_json() && i < list->count; i++) {
         struct row *row = &list->rows[i];
         if (row->rank != RANK_FAILED || row->job.problem[0] || row->reason[0])
             continue;
@@ -228,18 +225,18 @@ int commands_jobs(const struct command_line *line)
                         .zone = zone_file_local(),
                         .texts.ceiling = SIZE_MAX,
                         .indexes = json_object(),
-                        .documents = command_line_has(line, "json") ? json_array() : NULL};
+                        .documents = json_array()};
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
         status = fetch_jobs(&session, &list);
     if (status == COMMAND_DONE && line->argument_count && !list.count)
         status = job_selection_refuse(line->arguments[0]);
-    if (list.documents && (status == COMMAND_DONE || status == COMMAND_PARTIAL))
-        document_print(json_incref(list.documents));
-    else if (list.count && !list.documents)
+    if (status == COMMAND_DONE || status == COMMAND_PARTIAL)
+        RESULT_PRINT(json_incref(list.documents));
+    if (list.count)
         print_rows(&list);
     else if (status == COMMAND_DONE)
-        print_notice("no jobs yet; `katydid help add` shows how to create one");
+        result_notice("no jobs yet; `katydid help add` shows how to create one");
     json_decref(list.indexes);
     json_decref(list.documents);
     queues_deinit(&list.queues);

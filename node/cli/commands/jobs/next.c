@@ -98,7 +98,7 @@ static void add_row(struct grid *grid, const struct preview *preview, const stru
 }
 
 static void print_times(const struct preview *preview, const struct zone_file *display,
-                        const struct period *range, bool is_json, bool has_events)
+                        const struct period *range, bool has_events)
 {
     const struct print_text heading = print_format("LOCAL (%s)", display->name);
     const char *headings[] = {heading.text, "UTC", "WHEN", ""};
@@ -113,15 +113,14 @@ static void print_times(const struct preview *preview, const struct zone_file *d
         will_run |= !preview_blackout_end_ms(preview, due_ms);
         before_ms = due_ms;
     }
-    if (is_json)
-        document_print(json_incref(times));
-    else if (grid_row_count(&grid) == 0)
+    RESULT_PRINT(json_incref(times));
+    if (grid_row_count(&grid) == 0)
         printf("%s", has_events ? "" : "never again\n");
     else
         grid_print(&grid, stdout);
-    if (!is_json && !has_events && grid_row_count(&grid) && grid_row_count(&grid) < range->count)
+    if (!has_events && grid_row_count(&grid) && grid_row_count(&grid) < range->count)
         printf("there are no further due times\n");
-    if (!is_json && grid_row_count(&grid) && !will_run)
+    if (grid_row_count(&grid) && !will_run)
         print_line("%s", preview_outside(preview, display->zone, before_ms).text);
 }
 
@@ -139,7 +138,7 @@ static int print_preview(const struct command_line *line, const struct preview *
 {
     struct period range;
     RETURN_IF_ERROR(read_range(line, display->zone, &range));
-    print_times(preview, display, &range, command_line_has(line, "json"), has_events);
+    print_times(preview, display, &range, has_events);
     return COMMAND_DONE;
 }
 
@@ -208,7 +207,7 @@ static int next_of_definition(const struct command_line *line, const struct defi
     if (status == COMMAND_DONE)
         status = print_preview(line, &preview, &display,
                                due_count_calendars(definition) < definition->trigger_count);
-    if (status == COMMAND_DONE && !command_line_has(line, "json"))
+    if (status == COMMAND_DONE)
         print_event_triggers(definition, preview.zone.zone);
     preview_close(&preview);
     return status;

@@ -148,8 +148,7 @@ static void add_row(struct grid *grid, const struct listed *item, const struct s
             terminal_colour_of(last->status));
 }
 
-static void print_listing(const struct command_line *line, struct client *client,
-                          const struct listing *listing)
+static void print_listing(struct client *client, const struct listing *listing)
 {
     static const char *const HEADINGS[] = {"NAME", "TO", "ALERTS FOR", "LAST"};
     json_auto_t *items = json_array();
@@ -166,9 +165,8 @@ static void print_listing(const struct command_line *line, struct client *client
                              document_text((const char *)item->to.data), "hears", item->subjects.text,
                              "paused", item->is_paused, "last", sending_document(&last)));
     }
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:O}", "items", items));
-    else if (listing->count)
+    RESULT_PRINT(json_pack("{s:O}", "items", items));
+    if (listing->count)
         grid_print(&grid, stdout);
     else
         print_line("no alert channels; add one with `katydid notify add phone https://ntfy.sh/TOPIC`");
@@ -182,7 +180,7 @@ static int list(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = job_view_each(&session.client, &session.trust, collect_channel, &listing);
     if (status == COMMAND_DONE)
-        print_listing(line, &session.client, &listing);
+        print_listing(&session.client, &listing);
     for (size_t i = 0; i < listing.count; i++)
         buffer_deinit(&listing.items[i].to);
     free(listing.items);
@@ -211,7 +209,7 @@ static int open_existing(const struct command_line *line, struct session *sessio
 
 // Sends a test alert by requesting a manual run of the job that implements the alert channel. The test thus
 // takes the same path as a real alert: from a node of the fleet, as that job's user.
-static int send_test(const struct command_line *line, struct session *session)
+static int send_test(struct session *session)
 {
     const char *name = definition_channel_name(session->view.job);
     struct record_id request_id;
@@ -228,9 +226,8 @@ static int send_test(const struct command_line *line, struct session *session)
         &test);
     if (!test.status)
         return client_end(&session->client);
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o}", "name", name, "test", sending_document(&test)));
-    else if (test.status == LEDGER_OK)
+    RESULT_PRINT(json_pack("{s:s, s:o}", "name", name, "test", sending_document(&test)));
+    if (test.status == LEDGER_OK)
         print_line("sent a test to %s, from %s: %s", name, test.node,
                    test.answer.text[0] ? test.answer.text : "ok");
     if (test.status == LEDGER_OK)
@@ -244,7 +241,7 @@ static int test(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
     RETURN_IF_ERROR(open_existing(line, &session));
-    return send_test(line, &session);
+    return send_test(&session);
 }
 
 // Fails if the channel's --node or --where matches only workers.
@@ -316,17 +313,15 @@ static int add(const struct command_line *line)
     CLEANUP(session_close) struct session session = {0};
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct job_schema_job job;
-    bool is_json = command_line_has(line, "json");
     RETURN_IF_ERROR(channel_read(line, &arena, &job));
     RETURN_IF_ERROR(open_channel(line, &session));
     RETURN_IF_ERROR(check_senders(&session, &job.definition));
     RETURN_IF_ERROR(put_channel(&session, &job));
-    if (!is_json)
-        print_added(&job.definition);
+    print_added(&job.definition);
     if (session.view.row && !command_line_has(line, "no-test"))
-        RETURN_IF_ERROR(send_test(line, &session));
-    else if (is_json)
-        document_print(json_pack("{s:s, s:n}", "name", job.definition.name, "test"));
+        RETURN_IF_ERROR(send_test(&session));
+    else
+        RESULT_PRINT(json_pack("{s:s, s:n}", "name", job.definition.name, "test"));
     return COMMAND_DONE;
 }
 

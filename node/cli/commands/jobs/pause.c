@@ -71,12 +71,10 @@ static int put_and_print(struct change *change)
     RETURN_IF_ERROR(session_put(&change->session));
     if (change->session.is_printing)
         return COMMAND_DONE;
-    if (command_line_has(change->line, "json"))
-        document_print(json_incref(change->results));
-    else
-        for (size_t i = 0; i < json_array_size(change->results); i++)
-            print_line("%s %s", change->done,
-                       json_string_value(json_object_get(json_array_get(change->results, i), "name")));
+    RESULT_PRINT(json_incref(change->results));
+    for (size_t i = 0; i < json_array_size(change->results); i++)
+        print_line("%s %s", change->done,
+                   json_string_value(json_object_get(json_array_get(change->results, i), "name")));
     return COMMAND_DONE;
 }
 

@@ -656,7 +656,7 @@ int commands_retry(const struct command_line *line)
     }
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
         RETURN_IF_ERROR(warn_of_offline_nodes(&repeat));
-    if (!command_line_has(line, "json") && !session->is_printing)
+    if (!session->is_printing)
         print_request(&repeat);
     return run_request_submit(line, session, request);
 }

@@ -287,11 +287,9 @@ static int request_backfill(const struct command_line *line, struct session *ses
     json_auto_t *ids = json_array();
     size_t count = 0;
     RETURN_IF_ERROR(request_ranges(session, backfill, request, ids, &count));
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:I, s:O}", "name", job, "count", (json_int_t)count, "orders", ids));
-    else
-        print_line("requested %zu run%s of %s, one after another; `katydid runs %s` shows them", count,
-                   count == 1 ? "" : "s", job, job);
+    RESULT_PRINT(json_pack("{s:s, s:I, s:O}", "name", job, "count", (json_int_t)count, "orders", ids));
+    print_line("requested %zu run%s of %s, one after another; `katydid runs %s` shows them", count,
+               count == 1 ? "" : "s", job, job);
     return command_line_has(line, "wait") ? wait_for_backfill(session, backfill, count, request->not_after_ms)
                                           : COMMAND_DONE;
 }
@@ -350,24 +348,6 @@ static void print_result(const struct control_run *row, const struct task_rows *
         print_line("log: katydid logs %s", print_hex(&row->run, 4).text);
 }
 
-static json_t *result_document(const struct control_run *row, const struct task_rows *tasks)
-{
-    json_t *object = reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
-                                "run,outcome,reason,reason_code,reason_clauses,node,exit_code");
-    if (tasks->count)
-        json_object_set_new(object, "tasks", task_rows_document(tasks));
-    return object;
-}
-
-static int show_result(const struct control_run *row, const struct task_rows *tasks, json_t *document)
-{
-    if (document)
-        json_object_update_new(document, result_document(row, tasks));
-    else
-        print_result(row, tasks);
-    return row->status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
-}
-
 static int wait_for_result(struct client *client, const struct record_id *request_id, json_t *document,
                            struct control_run *ret_row)
 {
@@ -378,9 +358,12 @@ static int wait_for_result(struct client *client, const struct record_id *reques
     client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text});
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
         task_rows_add(reply.is.run.is_task ? &tasks : &results, &reply.is.run);
-    if (results.count) // only its numbers and ids outlive this function
-        *ret_row = results.rows[0];
-    return results.count ? show_result(results.rows, &tasks, document) : client_end(client);
+    if (!results.count)
+        return client_end(client);
+    *ret_row = results.rows[0]; // only its numbers and ids outlive this function
+    json_object_update_new(document, task_rows_result_document(results.rows, &tasks));
+    print_result(results.rows, &tasks);
+    return ret_row->status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
 }
 
 static int wait_for_chain(const struct command_line *line, struct session *session,
@@ -388,14 +371,13 @@ static int wait_for_chain(const struct command_line *line, struct session *sessi
 {
     struct control_run row = {0};
     const bool is_chain = command_line_has(line, "chain");
-    if (is_chain && !document)
+    if (is_chain)
         printf("%s: ", name_short_job(session->view.job));
     const int status = wait_for_result(&session->client, id, document, &row);
     if (!is_chain || row.status == LEDGER_OPEN)
         return status;
-    json_t *steps = document ? json_array() : NULL;
-    if (document)
-        json_object_set_new(document, "chain", steps);
+    json_t *steps = json_array();
+    json_object_set_new(document, "chain", steps);
     const int rest = run_chain_follow(session, &row, within_ms, steps);
     return status == COMMAND_DONE ? rest : status;
 }
@@ -418,17 +400,15 @@ static int submit_divided(const struct command_line *line, struct session *sessi
         return COMMAND_DONE;
     print_notice("the %zu nodes make up %zu runs; `katydid runs %s` lists them for `logs` and `retry`",
                  request->target_count, count, job);
-    json_t *runs = command_line_has(line, "json") ? json_array() : NULL;
+    json_auto_t *runs = json_array();
     for (size_t i = 0; i < count; i++) {
-        json_t *document = runs ? json_pack("{s:o}", "request", document_hex(&ids[i], sizeof *ids)) : NULL;
+        json_t *document = json_pack("{s:o}", "request", document_hex(&ids[i], sizeof *ids));
         if ((command_line_has(line, "wait") || command_line_has(line, "chain")) &&
             wait_for_result(&session->client, &ids[i], document, &(struct control_run){0}) != COMMAND_DONE)
             status = COMMAND_FAILED;
-        if (runs)
-            json_array_append_new(runs, document);
+        json_array_append_new(runs, document);
     }
-    if (runs)
-        document_print(json_pack("{s:s, s:o}", "name", job, "runs", runs));
+    RESULT_PRINT(json_pack("{s:s, s:O}", "name", job, "runs", runs));
     return status;
 }
 
@@ -440,7 +420,6 @@ int run_request_submit(const struct command_line *line, struct session *session,
     if (request->target_count > sign_target_count_max())
         return submit_divided(line, session, request);
     const char *job = name_short_job(session->view.job);
-    bool is_json = command_line_has(line, "json");
     struct record_id id;
     int status = put_request(session, request, &id);
     if (status != COMMAND_DONE || session->is_printing)
@@ -448,15 +427,13 @@ int run_request_submit(const struct command_line *line, struct session *session,
     voter_advice_notice_wait(&session->client, &session->view.signed_.definition);
     demand_notice_offline(&session->client, &session->view.signed_.definition, request->targets,
                           request->target_count);
-    json_t *document =
-        is_json ? json_pack("{s:s, s:o}", "name", job, "request", document_hex(&id, sizeof id)) : NULL;
+    json_auto_t *document = json_pack("{s:s, s:o}", "name", job, "request", document_hex(&id, sizeof id));
     if (command_line_has(line, "wait") || command_line_has(line, "chain"))
         status = wait_for_chain(line, session, &id,
                                 (uint64_t)(request->not_after_ms - request->not_before_ms), document);
-    else if (!is_json)
+    else
         print_line("requested a run of %s; `katydid runs %s` shows it", job, job);
-    if (is_json)
-        document_print(document);
+    RESULT_PRINT(json_incref(document));
     return status;
 }
 
@@ -508,7 +485,7 @@ int commands_run(const struct command_line *line)
 
 // ---- cancel ----
 
-static int cancel(const struct command_line *line, struct session *session, const struct run_id *target)
+static int cancel(struct session *session, const struct run_id *target)
 {
     const struct job_view *view = &session->view;
     struct record_id record_id;
@@ -520,13 +497,11 @@ static int cancel(const struct command_line *line, struct session *session, cons
     request.not_after_ms = request.not_before_ms + LIMIT_EVENT_MS_MAX;
     request.not_before_ms = request.not_after_ms - LIMIT_RUN_REQUEST_MS_MAX;
     RETURN_IF_ERROR(put_request(session, &request, &record_id));
-    if (command_line_has(line, "json"))
-        document_print(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
-                                 document_text_or_null(id.text), "request",
-                                 document_hex(&record_id, sizeof record_id)));
-    else
-        print_line("requested cancellation of %s%s%.8s", name_short_job(view->job), target ? ", run " : "",
-                   id.text);
+    RESULT_PRINT(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
+                           document_text_or_null(id.text), "request",
+                           document_hex(&record_id, sizeof record_id)));
+    print_line("requested cancellation of %s%s%.8s", name_short_job(view->job), target ? ", run " : "",
+               id.text);
     return COMMAND_DONE;
 }
 
@@ -573,5 +548,5 @@ int commands_cancel(const struct command_line *line)
     RETURN_IF_ERROR(open_job(&session, ref.job));
     if (has_ended(&row, &session.view))
         return print_failure("run %s has already ended: %s", ref.run, ledger_status_text(row.status));
-    return cancel(line, &session, ref.run[0] ? &row.run : NULL);
+    return cancel(&session, ref.run[0] ? &row.run : NULL);
 }

@@ -39,7 +39,7 @@ struct chain {
     struct graph graph;
     uint64_t within_ms;
     bool is_retry;
-    json_t *document;   // borrowed, or NULL
+    json_t *document;   // borrowed
     struct step *steps; // owned
     size_t count, capacity;
     // Owned; for each job of the graph, why the last upstream run that concerned it started nothing, or ""
@@ -56,11 +56,9 @@ static void chain_deinit(struct chain *chain)
 
 static void report_note(struct chain *chain, const struct graph_job *job, const char *note)
 {
-    if (chain->document)
-        json_array_append_new(chain->document, json_pack("{s:s, s:n, s:o}", "job", name_short_job(job->name),
-                                                         "outcome", "reason", document_text(note)));
-    else
-        print_line("%s: %s", name_short_job(job->name), note);
+    json_array_append_new(chain->document, json_pack("{s:s, s:n, s:o}", "job", name_short_job(job->name),
+                                                     "outcome", "reason", document_text(note)));
+    print_line("%s: %s", name_short_job(job->name), note);
 }
 
 static void report_run(struct chain *chain, const struct control_run *row)
@@ -69,12 +67,9 @@ static void report_run(struct chain *chain, const struct control_run *row)
     struct print_text took = {""}, log = {""};
     if (!is_ok)
         chain->status = COMMAND_FAILED;
-    if (chain->document) {
-        json_array_append_new(chain->document,
-                              reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
-                                         "job,run,outcome,reason,reason_code,node,exit_code"));
-        return;
-    }
+    json_array_append_new(chain->document,
+                          reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
+                                     "job,run,outcome,reason,reason_code,node,exit_code"));
     if (row->started_ms && row->ended_ms)
         took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
     if (!is_ok && row->has_run)

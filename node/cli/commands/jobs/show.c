@@ -88,17 +88,15 @@ static json_t *pause_document(const struct trust_pause *signed_)
                      "until", document_time(pause->until_ms), "note", document_text_or_null(pause->note));
 }
 
-// Appends the job's pauses to the JSON array `list`, or prints them if `list` is NULL.
+// Prints the job's pauses, and appends them to the JSON array `list`.
 static int show_pauses(const struct display *display, json_t *list)
 {
     const struct control_job *row = display->view->row;
     for (size_t i = 0; i < row->pause_count; i++) {
         struct trust_pause pause;
         RETURN_IF_ERROR(trust_open_pause(display->trust, display->view->job, row->pauses[i], &pause));
-        if (list)
-            json_array_append_new(list, pause_document(&pause));
-        else
-            print_pause(display, pause.signer, &pause.pause);
+        RESULT_APPEND(list, pause_document(&pause));
+        print_pause(display, pause.signer, &pause.pause);
         trust_close_pause(&pause);
     }
     return COMMAND_DONE;
@@ -122,17 +120,15 @@ static json_t *definition_document(const struct trust_definition *signed_, const
         document_time(stamp_wall_ms(signed_->definition.stamp)), "yaml", document_bytes(buffer_view(&yaml)));
 }
 
-// Appends the job's conflicting versions to the JSON array `list`, or prints them if `list` is NULL.
+// Prints the job's conflicting versions, and appends them to the JSON array `list`.
 static int show_conflicts(const struct display *display, json_t *list)
 {
     const struct control_job *row = display->view->row;
     for (size_t i = 0; i < row->conflict_count; i++) {
         struct trust_definition other;
         RETURN_IF_ERROR(trust_open_definition(display->trust, display->view->job, row->conflicts[i], &other));
-        if (list)
-            json_array_append_new(list, definition_document(&other, name_short_job(display->view->job)));
-        else
-            print_conflict(display, &other);
+        RESULT_APPEND(list, definition_document(&other, name_short_job(display->view->job)));
+        print_conflict(display, &other);
         trust_close_definition(&other);
     }
     return COMMAND_DONE;
@@ -158,7 +154,7 @@ static void print_stream(const struct display *display, const struct control_str
                    stream->last_error);
 }
 
-static int print_job(const struct display *display)
+static void print_job(const struct display *display)
 {
     const struct control_job *row = display->view->row;
     print_definition(&display->view->signed_.definition, name_short_job(display->view->job));
@@ -182,11 +178,9 @@ static int print_job(const struct display *display)
     print_signature(display);
     if (row->problem[0])
         wrap_field("problem   ", "%s", reason_text(row->problem).text);
-    RETURN_IF_ERROR(show_pauses(display, NULL));
-    return show_conflicts(display, NULL);
 }
 
-static int print_document(const struct display *display)
+static int show_job(const struct display *display)
 {
     json_auto_t *object = reply_json(&display->view->reply, NULL);
     json_t *pauses = json_array(), *conflicts = json_array();
@@ -194,9 +188,10 @@ static int print_document(const struct display *display)
                         definition_document(&display->view->signed_, name_short_job(display->view->job)));
     json_object_set_new(object, "pauses", pauses);
     json_object_set_new(object, "conflicts", conflicts);
+    print_job(display);
     RETURN_IF_ERROR(show_pauses(display, pauses));
     RETURN_IF_ERROR(show_conflicts(display, conflicts));
-    document_print(json_incref(object));
+    RESULT_PRINT(json_incref(object));
     return COMMAND_DONE;
 }
 
@@ -210,7 +205,7 @@ int commands_show(const struct command_line *line)
     RETURN_IF_ERROR(job_view_open(&session.client, &session.trust, name, &session.view));
     struct display display = {
         .trust = &session.trust, .view = &session.view, .zone = zone_file_local(), .now_ms = clock_wall_ms()};
-    return command_line_has(line, "json") ? print_document(&display) : print_job(&display);
+    return show_job(&display);
 }
 
 // ---- export: all jobs as YAML that `apply` reports as unchanged ----

@@ -94,10 +94,10 @@ static void notice_problems(const json_t *item, bool can_sync)
     const char *name = text_of(item, "name"), *problem = text_of(item, "problem");
     AUTO_FREE char *missing = secrets_join(json_object_get(item, "missing"));
     if (problem)
-        print_notice("%s: %s; set it again with `katydid secret set %s`", name, problem, name);
+        result_notice("%s: %s; set it again with `katydid secret set %s`", name, problem, name);
     else if (missing[0])
-        print_notice("%s is not sealed to %s yet; run `katydid secret %s %s`%s", name, missing,
-                     can_sync ? "sync" : "set", name, can_sync ? "" : " with --node, --where or --all");
+        result_notice("%s is not sealed to %s yet; run `katydid secret %s %s`%s", name, missing,
+                      can_sync ? "sync" : "set", name, can_sync ? "" : " with --node, --where or --all");
 }
 
 static int list(struct secret_command *command)
@@ -115,10 +115,7 @@ static int list(struct secret_command *command)
         add_row(&grid, item, stamp_wall_ms(entry->active->stamp));
         json_array_append_new(items, item);
     }
-    if (command_line_has(command->line, "json")) {
-        document_print(json_pack("{s:O}", "items", items));
-        return COMMAND_DONE;
-    }
+    RESULT_PRINT(json_pack("{s:O}", "items", items));
     if (json_array_size(items))
         grid_print(&grid, stdout);
     else
@@ -151,11 +148,8 @@ static int remove_secret(struct secret_command *command)
     memcpy(removal.name, command->name, NAME_SIZE);
     sign_removal(&session->signer, &removal, session_add(session));
     RETURN_IF_ERROR(session_put(session));
-    if (command_line_has(command->line, "json"))
-        document_print(json_pack("{s:s, s:O}", "deleted", name, "jobs", jobs));
-    else
-        print_line("deleted secret %s%s%s", name, job_names[0] ? "; runs are now denied for " : "",
-                   job_names);
+    RESULT_PRINT(json_pack("{s:s, s:O}", "deleted", name, "jobs", jobs));
+    print_line("deleted secret %s%s%s", name, job_names[0] ? "; runs are now denied for " : "", job_names);
     return COMMAND_DONE;
 }
 

@@ -224,13 +224,10 @@ int secret_set(struct secret_command *command)
     json_auto_t *nodes = list_nodes(&draft.nodes, false);
     AUTO_FREE char *sealed = secrets_join(nodes);
     AUTO_FREE char *omitted = secrets_join(left_out);
-    if (command_line_has(command->line, "json"))
-        document_print(json_pack("{s:s, s:o, s:O, s:O}", "name", draft.name.text, "version",
-                                 document_number(draft.secret.version), "nodes", nodes, "left_out",
-                                 left_out));
-    else
-        print_line("secret %s is %s, and sealed to %s", draft.name.text,
-                   draft.secret.version > 1 ? "changed" : "set", sealed);
+    RESULT_PRINT(json_pack("{s:s, s:o, s:O, s:O}", "name", draft.name.text, "version",
+                           document_number(draft.secret.version), "nodes", nodes, "left_out", left_out));
+    print_line("secret %s is %s, and sealed to %s", draft.name.text,
+               draft.secret.version > 1 ? "changed" : "set", sealed);
     if (omitted[0])
         print_notice("not sealed to %s; to add new nodes, run `katydid secret sync %s`", omitted,
                      draft.name.text);
@@ -346,9 +343,8 @@ int secret_sync(struct secret_command *command)
     RETURN_IF_ERROR(session_put(&command->session));
     if (status != COMMAND_DONE && !json_array_size(changes))
         return status;
-    if (command_line_has(command->line, "json"))
-        document_print(json_pack("{s:O}", "items", changes));
-    else if (!json_array_size(changes))
+    RESULT_PRINT(json_pack("{s:O}", "items", changes));
+    if (!json_array_size(changes))
         print_line("nothing to sync: every selected node has its secrets");
     else
         for (size_t i = 0; i < json_array_size(changes); i++)
