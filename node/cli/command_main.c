@@ -4,6 +4,7 @@
 
 #include "node/cli/client/client.h"
 #include "node/cli/client/directory_location.h"
+#include "node/cli/client/short_name.h"
 #include "node/cli/client/ssh_tunnel.h"
 #include "node/cli/client/trust_verification.h"
 #include "node/cli/command_group.h"
@@ -66,11 +67,13 @@ static int serve_tunnel(const char *given)
     return COMMAND_DONE;
 }
 
-static int run(const struct command_line *line)
+static int run(struct command_line *line)
 {
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     RETURN_IF_ERROR(location_check(line));
     if (command_line_has(line, "json") && !line->command->ignores_json)
         RETURN_IF_ERROR(result_select_json());
+    short_name_expand(line, &arena);
     const int status = line->command->run(line);
     if (status != COMMAND_DONE)
         client_notice_changes();

@@ -124,7 +124,7 @@ struct reason validator_check(const struct definition *definition)
         return (struct reason){0};
     if (definition->incarnation == INT64_MAX)
         return reason_make(REASON_DEFINITION_INVALID,
-                           "its incarnation number is the highest, so it cannot be "
+                           "its record was crafted so that it cannot be "
                            "deleted; `katydid key revoke` removes it with its signer's key");
     if (definition->version == INT64_MAX)
         return reason_make(REASON_DEFINITION_INVALID, "its version number is the highest possible");

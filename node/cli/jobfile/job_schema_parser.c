@@ -314,9 +314,8 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
         return false;
     if (transient_is_job(job->definition.name))
         return job_reading_fail(&reading, map,
-                                "names like %s are reserved for `exec` and `submit`, whose jobs cannot be "
-                                "edited; choose another name",
-                                job->definition.name);
+                                "a name that ends in .tmp and six digits is reserved for `exec` and "
+                                "`submit`, whose jobs cannot be edited; choose another name");
     arena->ceiling = SIZE_MAX;
     job->definition.triggers = triggers;
     set_default_zone(&reading);

@@ -1,20 +1,36 @@
 #include "node/cli/output/print.h"
 
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/cli/output/terminal_escaping.h"
 #include "proto/record/transient_job.h"
 
+void print_shorten_names(char *text)
+{
+    enum { HOUR_SIZE = TRANSIENT_SUFFIX_SIZE - 1 - TRANSIENT_RANDOM_SIZE };
+    for (char *hour = text; (hour = strstr(hour, ".tmp")) && strnlen(hour, HOUR_SIZE) == HOUR_SIZE; hour++) {
+        char *end = hour + HOUR_SIZE;
+        if (end - text <= TRANSIENT_SUFFIX_SIZE || isalnum((unsigned char)*end) ||
+            *end == '/') // as in a path
+            continue;
+        if (transient_is_job(
+                print_format("%.*s", TRANSIENT_SUFFIX_SIZE + 1, end - TRANSIENT_SUFFIX_SIZE - 1).text))
+            memmove(hour--, end, strlen(end) + 1);
+    }
+}
+
 static void PRINTF_LIKE(3, 0) write_line(FILE *out, const char *prefix, const char *format, va_list values)
 {
     AUTO_FREE char *text = NULL;
-    int size = vasprintf(&text, format, values);
-    if (size < 0)
+    if (vasprintf(&text, format, values) < 0)
         abort();
+    print_shorten_names(text);
     CLEANUP(buffer_deinit) struct buffer escaped = {0};
-    terminal_escape(bytes_of(text, (size_t)size), TERMINAL_ONE_LINE, &escaped);
+    terminal_escape(bytes_of_text(text), TERMINAL_ONE_LINE, &escaped);
     if (out == stderr)
         fflush(stdout); // keeps stdout and stderr in order
     fprintf(out, "%s%.*s\n", prefix, (int)escaped.size, escaped.data ? (const char *)escaped.data : "");

@@ -45,6 +45,9 @@ struct print_text print_count(uint64_t count, const char *noun);
 struct print_text print_hex(const void *id, size_t size);
 // Names a job in a table: without "main/", and without the suffix of a transient job.
 struct print_text print_job_name(const char *job);
+// Removes ".tmpHOUR" from each name of a transient job in `text`. All messages and tables pass through this,
+// and short_name_expand() accepts the result.
+void print_shorten_names(char *text);
 // Returns the outcome as a verb phrase: "failed", "timed out", "was skipped".
 const char *print_outcome(enum ledger_status status);
 const char *print_confined(enum member_confined confined);

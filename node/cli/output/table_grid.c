@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/output/print.h"
 #include "node/cli/output/wrap.h"
 
 enum {
@@ -40,6 +41,7 @@ void grid_add_colour(struct grid *grid, const char *text, enum terminal_colour c
 {
     struct grid_cell *cell = APPEND(grid->cells, grid->cell_count, grid->cell_capacity);
     *cell = (struct grid_cell){.text = terminal_escape_text(text), .colour = colour};
+    print_shorten_names(cell->text);
     cell->width = terminal_width(cell->text);
 }
 

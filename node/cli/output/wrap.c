@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/cli/output/print.h"
 #include "node/cli/output/terminal_escaping.h"
 
 // Returns how many bytes of `text` go on this line. Breaks at the last space that fits, preferably one
@@ -28,6 +29,7 @@ void wrap_print(const char *text, struct wrap wrap, FILE *out)
     const size_t space_min = 8; // minimum columns of text per line, so that the loop always advances
     AUTO_FREE char *escaped = terminal_escape_text(text);
     bool is_quoted = false;
+    print_shorten_names(escaped);
     for (const char *rest = escaped; *rest; wrap.column = wrap.indent) {
         size_t size = line_size(rest, MAX_OF(wrap.width, wrap.column + space_min) - wrap.column, &is_quoted);
         fwrite(rest, 1, size, out);

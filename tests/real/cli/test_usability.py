@@ -94,6 +94,17 @@ class Usability(fleet_case.FleetCase):
             self.assertNotRegex(one.run(*command).stdout, r"anchor|incarnation|\.tmp")
         self.assertNotIn("every", one.run("set", "job", "--jitter", "1m").stdout)
 
+    def test_hints_name_one_off_jobs_briefly(self):
+        one = self.fleet.first_node()
+        name = one.ask("exec", *fleet.USER, "--shell", "echo said; false", status=fleet.FAILED)["name"]
+        short = name.rpartition(".")[0]
+        self.assertEqual(one.run("logs", f"main/{short}").stdout, "said\n")
+        for command in ("run", "why", "show", "owner", "cancel"):
+            self.assertRegex(one.run(command, short).stdout, rf"{short}\b(?!\.)")
+        self.assertEqual(one.ask("show", short)["name"], name)
+        one.add(short, "--", "true")
+        self.assertEqual(one.ask("show", short)["name"], short)
+
     def test_typo_gets_a_suggestion(self):
         one = self.fleet.node("nas")
         os.mkdir(one.directory, 0o755)

@@ -53,7 +53,9 @@ static void print_fitting(struct bytes line)
 static void print_definition(const struct definition *definition, const char *name)
 {
     CLEANUP(buffer_deinit) struct buffer yaml = {0};
-    job_yaml_print_brief(definition, name, &yaml);
+    struct print_text shown = print_format("%s", name);
+    print_shorten_names(shown.text);
+    job_yaml_print_brief(definition, shown.text, &yaml);
     for (size_t at = 0, size; at < yaml.size; at += size) {
         const uint8_t *end = memchr(yaml.data + at, '\n', yaml.size - at);
         size = (size_t)(end - yaml.data) + 1 - at;
