@@ -260,7 +260,8 @@ static void print_key(const struct job_key *row)
         printf(" `%s` or", row->name);
     printf(" `%s%s%s`", row->name, row->subkey ? "." : "", row->subkey ? row->subkey : "");
     if (!is_first && !row->subkey) // a second option for the key, which is a prefix of the value in a file
-        printf(" as `%s %s`", option->name, option->argument);
+        printf(" as `%s%s%s`", option->name, option->argument ? " " : "",
+               option->argument ? option->argument : "");
     printf("%s |", is_first && (row->trigger || row->flags & JOB_KEY_PER_JOB) ? " *per job*" : "");
     print_cell(
         print_format("%s%s", describe_type(row).text, row->flags & JOB_KEY_REPEATS ? "; repeatable" : "")

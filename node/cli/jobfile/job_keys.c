@@ -268,11 +268,11 @@ const struct job_key job_keys[] = {
             .default_text = "this machine's zone; UTC in a job file", .alias = "timezone",
             .heading = "Time zone and schedule rules"), .check = check_zone},
     {"gap", NULL, PLAIN(gap),
-     OPTION("dst-gap", "run-after|skip", "what to do with a due time that is skipped when daylight saving "
-            "time starts", .default_text = "run-after")},
+     OPTION("gap", "run-after|skip", "what to do with a due time that is skipped when daylight saving "
+            "time starts", .default_text = "run-after", .alias = "dst-gap")},
     {"overlap", NULL, PLAIN(overlap),
-     OPTION("dst-overlap", "once|twice", "how often to run a due time that repeats when daylight saving time "
-            "ends", .default_text = "once")},
+     OPTION("overlap", "once|twice", "how often to run a due time that repeats when daylight saving time "
+            "ends", .default_text = "once", .alias = "dst-overlap")},
     {"jitter", NULL, PLAIN(jitter_ms),
      OPTION("jitter", "DUR", "delay each start by up to this long; the delay is fixed for a job and node")},
     {"max_clock_error", NULL, PLAIN(max_clock_error_ms),
