@@ -152,6 +152,25 @@ int node_selection_narrow(struct session *session, const struct command_line *li
     return COMMAND_DONE;
 }
 
+int node_selection_widen(struct session *session, struct definition *definition)
+{
+    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
+    bool has_worker = false;
+    if (definition->where.count && !definition->workers)
+        RETURN_IF_ERROR(demand_nodes_load(&session->client, &nodes));
+    for (size_t i = 0; i < nodes.count; i++) {
+        const struct control_member *member = &nodes.members[i];
+        if (!definition_selects(definition, member->name, &member->labels, false))
+            continue;
+        if (!member->is_worker)
+            return COMMAND_DONE;
+        has_worker = true;
+    }
+    if (has_worker)
+        definition->workers = DEFINITION_WORKERS_YES;
+    return COMMAND_DONE;
+}
+
 int node_selection_keep(struct session *session, struct arena *arena, struct definition *definition)
 {
     CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};

@@ -143,6 +143,8 @@ class Exec(fleet_case.FleetCase):
         self.assertIn("--workers", self.exec("--", "true").stderr)
         self.assertEqual(self.lines(self.exec("--workers", "--", "echo", "x").stdout), dict.fromkeys("abc", ["x", "ok"]))
         self.assertEqual(self.states("--node", "c", "--shell", "true")[1], {"c": "ok"})
+        self.assertEqual(self.states("--where", "role=device", "--", "true")[1], {"b": "ok"})
+        self.assertEqual(self.states("--where", "role=device", "--not-node", "b", "--", "true")[1], {"c": "ok"})
         self.a.run("secret", "set", "PIN", "--node", "a", stdin="open-sesame")
         self.assertIn("11 ***", self.exec("--node", "a", "--secret", "PIN", "--shell", "echo ${#PIN} $PIN").stdout)
         self.assertIn("cannot run on b", self.exec("--secret", "PIN", "--", "true", status=1).stderr)

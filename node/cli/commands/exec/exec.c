@@ -239,6 +239,7 @@ static int select_nodes(const struct command_line *line, struct session *session
     CLEANUP(secrets_deinit) struct verified_secrets secrets = {0};
     if (nodes->is_listed)
         RETURN_IF_ERROR(node_selection_narrow(session, line, arena, definition));
+    RETURN_IF_ERROR(node_selection_widen(session, definition));
     RETURN_IF_ERROR(transient_run_fit(session, definition, arena));
     RETURN_IF_ERROR(exec_nodes_select(nodes, definition));
     if (secret_warnings_check(session, &secrets, definition))
