@@ -67,6 +67,14 @@ static int check_private(const char *path, const struct stat *status, const char
     return COMMAND_DONE;
 }
 
+bool keystore_mark_noted(const char *directory)
+{
+    AUTO_FREE char *path = keystore_path(directory, "noted");
+    SUDO_ENTER_KEYS(path);
+    CLEANUP(file_close_fd) int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return file >= 0 || errno != EEXIST;
+}
+
 int keystore_prepare(const char *directory)
 {
     SUDO_ENTER_KEYS(directory);

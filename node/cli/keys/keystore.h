@@ -7,6 +7,7 @@
 //   seen            the newest authority log entry that this user's commands have verified, so that
 //                   an agent cannot later present an older or a different log
 //   proven          cache of verified signatures (signature_cache.h); may be removed at any time
+//   noted           exists once `add` has explained what a partition does to jobs
 // A key file is text with `name value` lines. With a passphrase, the seed is encrypted with
 // XChaCha20-Poly1305 under a key derived by Argon2id (crypto_pwhash). The passphrase comes from the terminal
 // or from $KATYDID_PASSPHRASE. A file that other users can read is rejected, and the error shows the chmod
@@ -63,6 +64,8 @@ int keystore_prepare(const char *directory) WARN_UNUSED;
 int keystore_create(const char *directory) WARN_UNUSED;
 // Returns true if the directory exists. Permissions are checked later, when a key is loaded.
 bool keystore_exists(const char *directory);
+// Creates the file `noted`. Returns false only if it was there already.
+bool keystore_mark_noted(const char *directory);
 
 // Writes the key durably to a new file and never overwrites an existing one. If `passphrase` is NULL, the key
 // is stored unencrypted.

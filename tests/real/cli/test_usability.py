@@ -85,6 +85,7 @@ class Usability(fleet_case.FleetCase):
         keys = ", ".join(f"{name.replace('-', '_')}: '{value}'" for name, value in given.items() if name != "retries")
         one.run("apply", "-", *fleet.USER, stdin=f"katydid: 1\ndefaults: {{time_limit: 1m, retries: 2}}\njobs:\n  job: {{{keys}}}")
         self.assertEqual(one.ask("show", "job")["version"], 1)
+        self.assertFalse(one.ask("set", "job", "--gap", "skip", "--overlap", "twice")["changed"])
 
     def test_internal_names_are_not_shown(self):
         one = self.fleet.first_node()
@@ -104,6 +105,12 @@ class Usability(fleet_case.FleetCase):
         self.assertEqual(one.ask("show", short)["name"], name)
         one.add(short, "--", "true")
         self.assertEqual(one.ask("show", short)["name"], short)
+
+    def test_partition_note_comes_once(self):
+        one = self.fleet.first_node()
+        self.fleet.join("two", one)
+        said = [one.run("add", name, *fleet.USER, "--", "true").stdout for name in ("first", "second")]
+        self.assertEqual(["partition" in text for text in said], [True, False])
 
     def test_typo_gets_a_suggestion(self):
         one = self.fleet.node("nas")

@@ -16,6 +16,7 @@
 #include "node/cli/jobfile/job_change.h"
 #include "node/cli/jobfile/job_spread_syntax.h"
 #include "node/cli/jobfile/job_time.h"
+#include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/wrap.h"
 #include "node/cli/validate/dependency_cycle.h"
@@ -150,7 +151,8 @@ static void warn_preflight(struct session *session, const struct definition *def
     warnings_check_remote(&warnings, session, definition);
     if (definition->guarantee == DEFINITION_AT_MOST_ONCE)
         voter_advice_notice_risk(&session->client);
-    else if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE)
+    else if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE &&
+             keystore_mark_noted(session->trust.keys))
         print_line("note  each side of a network partition runs the job%s",
                    definition_is_service(definition) ? "" : "; --at-most-once prevents that");
     session_notice_problem(session, name);
