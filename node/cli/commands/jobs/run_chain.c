@@ -10,13 +10,15 @@
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 enum {
-    POLL_NS = 200 * 1000 * 1000,
+    // The pause between two looks is a tenth of the time since a run of the chain last ended.
+    POLL_MS_MIN = 200,
+    POLL_MS_MAX = 2000,
     RESUME_MS = 5000,      // time for a retry to reopen a run whose task was skipped
     STEP_COUNT_MAX = 1000, // ends a dependency cycle, which concurrent edits can create
 };
@@ -38,6 +40,7 @@ struct chain {
     struct client *client;
     struct graph graph;
     uint64_t within_ms;
+    uint64_t progress_ms; // monotonic time at which a run was last seen to end
     bool is_retry;
     json_t *document;   // borrowed
     struct step *steps; // owned
@@ -225,6 +228,7 @@ static bool poll_steps(struct chain *chain, int64_t first_ms)
             if (step->job->definition->spread == DEFINITION_SPREAD_ALL)
                 occurrence.schedule_version = 0; // as in row_upstream_id()
             step->has_ended = true;
+            chain->progress_ms = clock_now_ms();
             report_run(chain, &row);
             expect_downstream(chain, &(struct ended){step->job, occurrence_id_of(&occurrence), row.root,
                                                      row.status, first_ms});
@@ -249,6 +253,7 @@ int run_chain_follow(struct session *session, const struct control_run *first, u
     CLEANUP(chain_deinit)
     struct chain chain = {.client = &session->client,
                           .within_ms = within_ms,
+                          .progress_ms = clock_now_ms(),
                           .is_retry = control_run_is_retry(first),
                           .document = steps};
     struct ledger_occurrence occurrence = {.incarnation = session->view.signed_.definition.incarnation,
@@ -263,7 +268,9 @@ int run_chain_follow(struct session *session, const struct control_run *first, u
         expect_downstream(&chain, &(struct ended){job, occurrence_id_of(&occurrence), first->root,
                                                   first->status, first->due_ms});
     while (poll_steps(&chain, first->due_ms))
-        nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+        poll(NULL, 0,
+             (int)MIN_OF(MAX_OF((clock_now_ms() - chain.progress_ms) / 10, (uint64_t)POLL_MS_MIN),
+                         (uint64_t)POLL_MS_MAX));
     for (size_t i = 0; i < chain.graph.count; i++)
         if (chain.notes[i].text[0])
             report_note(&chain, &chain.graph.jobs[i], chain.notes[i].text);
