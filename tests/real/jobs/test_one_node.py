@@ -146,6 +146,7 @@ class ManualRuns(fleet_case.FleetCase):
         os.remove(reported + ".fails")
         self.node.run("run", "hourly", "--from", "250m ago", "--until", "30m ago", "--missing")
         fleet.wait_until(lambda: len(self.node.ended("hourly", "ok")) == 4, 60, "the run is no longer missing")
+        self.assertEqual(self.node.ask("run", "hourly", "--from", "250m ago", "--until", "30m ago", "--missing")["count"], 0)
         nothing = self.node.run("run", "hourly", "--from", "250m ago", "--until", "30m ago", "--missing")
         self.assertIn("nothing is missing", nothing.stderr)
         many = self.node.run("run", "hourly", "--from", "60d ago", "--until", "now", status=fleet.FAILED)

@@ -288,6 +288,11 @@ static int request_backfill(const struct command_line *line, struct session *ses
     size_t count = 0;
     RETURN_IF_ERROR(request_ranges(session, backfill, request, ids, &count));
     RESULT_PRINT(json_pack("{s:s, s:I, s:O}", "name", job, "count", (json_int_t)count, "orders", ids));
+    if (!count) {
+        print_notice("nothing is missing: every run in the range succeeded%s",
+                     backfill->is_at_most_once ? " or is in progress" : "");
+        return COMMAND_DONE;
+    }
     print_line("requested %zu run%s of %s, one after another; `katydid runs %s` shows them", count,
                count == 1 ? "" : "s", job, job);
     return command_line_has(line, "wait") ? wait_for_backfill(session, backfill, count, request->not_after_ms)
@@ -321,15 +326,10 @@ static int run_backfill(const struct command_line *line, struct session *session
     RETURN_IF_ERROR(voter_advice_check_repeat(&session->client, definition));
     if (command_line_has(line, "missing"))
         RETURN_IF_ERROR(find_missing(&session->client, view->job, backfill));
-    if (count_ranges(backfill) == 0)
-        print_notice("nothing is missing: every run in the range succeeded%s",
-                     backfill->is_at_most_once ? " or is in progress" : "");
-    else if (count_ranges(backfill) > RANGE_COUNT_MAX)
+    if (count_ranges(backfill) > RANGE_COUNT_MAX)
         return print_failure("the missing runs form %zu ranges; at most %d can be requested at once",
                              count_ranges(backfill), RANGE_COUNT_MAX);
-    else
-        return request_backfill(line, session, backfill, request);
-    return COMMAND_DONE;
+    return request_backfill(line, session, backfill, request);
 }
 
 // ---- run ----
