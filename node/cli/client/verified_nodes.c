@@ -68,6 +68,9 @@ int nodes_load(struct session *session)
     const struct authority_log *log = &session->trust.log;
     struct control_reply reply;
     CLEANUP(buffer_deinit) struct buffer records = {0};
+    if (session->directory.nodes.count)
+        return COMMAND_DONE;
+    directory_deinit(&session->directory);
     directory_init(&session->directory);
     client_send(client, &(struct control_request){.kind = CONTROL_AUTHORITY,
                                                   .from_number = authority_log_get_head(log).number + 1});
@@ -168,8 +171,7 @@ int nodes_fit_pin(struct session *session, struct definition *definition)
 {
     if (!definition->node[0] || definition->workers)
         return COMMAND_DONE;
-    if (!directory_next(&session->directory, NULL))
-        RETURN_IF_ERROR(nodes_load(session));
+    RETURN_IF_ERROR(nodes_load(session));
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
         if (node->is_worker && !node->is_revoked && !node->has_lost_name &&
             strcmp(node->name, definition->node) == 0)

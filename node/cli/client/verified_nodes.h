@@ -19,7 +19,7 @@ bool nodes_verify(const struct directory *directory, const struct fleet_id *flee
 
 // Calls session_open_signing() and then loads the agent's node records into session->directory.
 int nodes_open(const struct command_line *line, struct session *ret_session) WARN_UNUSED;
-// Loads the agent's node records into the directory of an open session.
+// Loads the agent's node records into the directory of an open session, unless it has nodes already.
 int nodes_load(struct session *session) WARN_UNUSED;
 // After nodes_load(), returns true on an attached worker, which knows no other workers and only its own jobs.
 bool nodes_are_partial(const struct session *session);

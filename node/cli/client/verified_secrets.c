@@ -48,8 +48,7 @@ int secrets_load(struct session *session, struct verified_secrets *secrets)
         return COMMAND_DONE;
     secrets_deinit(secrets);
     table_init(&secrets->table);
-    if (!session->directory.nodes.count)
-        RETURN_IF_ERROR(nodes_load(session));
+    RETURN_IF_ERROR(nodes_load(session));
     RETURN_IF_ERROR(load_records(session, &secrets->table));
     RETURN_IF_ERROR(load_members(&session->client, secrets));
     secrets->is_loaded = true;

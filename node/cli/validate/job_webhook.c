@@ -103,8 +103,7 @@ int job_webhook_check(struct session *session, const struct definition *definiti
     const struct reason obstacle = validator_find_conflict(definition);
     if (obstacle.packed[0])
         return print_failure("%s: %s", definition->name, reason_text(obstacle.packed).text);
-    if (!directory_next(&session->directory, NULL))
-        RETURN_IF_ERROR(nodes_load(session));
+    RETURN_IF_ERROR(nodes_load(session));
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
         if (node->is_revoked || node->has_lost_name ||
             !name_is_listed(node->name, definition->webhook.gateways))

@@ -54,7 +54,7 @@ static void say_labels(struct change_text *out, const char *lead, const struct l
 static void say_nodes(struct change_text *out, struct session *session, const struct node_id *nodes,
                       size_t count)
 {
-    if (count && !session->directory.peers.count)
+    if (count)
         (void)!nodes_load(session);
     for (size_t i = 0; i < count; i++) {
         const struct directory_node *node = directory_find(&session->directory, &nodes[i]);

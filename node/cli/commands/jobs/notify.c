@@ -250,8 +250,7 @@ static int check_senders(struct session *session, const struct definition *defin
     const struct directory_node *worker = NULL;
     if (!definition_chooses_nodes(definition))
         return COMMAND_DONE;
-    if (!directory_next(&session->directory, NULL))
-        RETURN_IF_ERROR(nodes_load(session));
+    RETURN_IF_ERROR(nodes_load(session));
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
         if (node->is_revoked || !definition_selects(definition, node->name, &node->labels, false))
             continue;

@@ -516,8 +516,7 @@ static int choose_tasks(struct repeat *repeat)
                 *APPEND(repeat->done, repeat->done_count, repeat->done_capacity) = node->id;
     }
     if (repeat->done_count > sign_target_count_max() || repeat->old.done_nodes.size) {
-        if (!needs_nodes)
-            RETURN_IF_ERROR(nodes_load(&repeat->session));
+        RETURN_IF_ERROR(nodes_load(&repeat->session));
         filter_done_nodes(repeat);
     }
     if (repeat->done_count > LIMIT_TARGET_COUNT_MAX)
