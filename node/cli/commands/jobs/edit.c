@@ -222,9 +222,8 @@ static int apply_edits(struct editing *editing)
     return status == COMMAND_DONE ? sign_and_put(editing, &job->definition) : status;
 }
 
-static int edit(const struct command_line *line, struct editing *editing)
+static int edit(struct editing *editing)
 {
-    (void)line;
     RETURN_IF_ERROR(write_text(editing));
     RETURN_IF_ERROR(run_editor(editing));
     RETURN_IF_ERROR(apply_edits(editing));
@@ -247,8 +246,9 @@ static int check_future(const struct command_line *line, const struct definition
     return status;
 }
 
-static int set(const struct command_line *line, struct editing *editing)
+static int set(struct editing *editing)
 {
+    const struct command_line *line = editing->line;
     const struct definition *before = &editing->view->signed_.definition;
     struct job_schema_job job;
     RETURN_IF_ERROR(set_options_read(line, before, &editing->set.arena, &job));
@@ -265,7 +265,7 @@ static int set(const struct command_line *line, struct editing *editing)
     return sign_and_put(editing, &job.definition);
 }
 
-static int change(const struct command_line *line, int (*how)(const struct command_line *, struct editing *))
+static int change(const struct command_line *line, int (*how)(struct editing *))
 {
     CLEANUP(session_close) struct session session = {0};
     struct editing editing = {.line = line, .session = &session, .view = &session.view};
@@ -275,7 +275,7 @@ static int change(const struct command_line *line, int (*how)(const struct comma
     if (status == COMMAND_DONE) {
         job_view_base(&session.trust, &session.view, &editing.base);
         job_yaml_print(&session.view.signed_.definition, name_short_job(session.view.job), &editing.before);
-        status = how(line, &editing);
+        status = how(&editing);
     }
     if (status == COMMAND_DONE)
         status = attachments_replicate(&editing.attachments, &session.client);
