@@ -429,6 +429,11 @@ void client_notice_unreachable(const struct control_reply *end)
     print_notice("%s could not be reached; the result may be incomplete", names);
 }
 
+bool client_has_answer(const struct client *client)
+{
+    return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;
+}
+
 int client_end(struct client *client)
 {
     int status = (int)client->end.exit_status;

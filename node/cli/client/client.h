@@ -69,6 +69,8 @@ void client_send(struct client *client, const struct control_request *request);
 bool client_next(struct client *client, enum control_reply_kind kind, struct control_reply *ret_reply);
 // Keeps the reply that client_next() returned last valid until the next client_send().
 void client_keep(struct client *client);
+// Returns true if the request succeeded, even if some nodes were unreachable. Prints nothing.
+bool client_has_answer(const struct client *client);
 // Returns the exit status that the agent sent; call it after client_next() returned false. Prints the agent's
 // message, or the names of unreachable nodes, to stderr.
 int client_end(struct client *client);

@@ -120,8 +120,7 @@ static int wait_for_job(const struct waiting *waiting, const struct listener *li
     for (int round = 0; clock_wall_ms() < waiting->event->expires_ms + LAST_ROW_MS; round++) {
         CLEANUP(task_rows_deinit) struct task_rows found = {0};
         find_rows(waiting, listener, &found);
-        if (waiting->client->end.exit_status != COMMAND_DONE &&
-            waiting->client->end.exit_status != COMMAND_PARTIAL)
+        if (!client_has_answer(waiting->client))
             return client_end(waiting->client);
         if (found.count) {
             const struct control_run *row = &found.rows[found.count - 1];

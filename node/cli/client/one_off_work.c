@@ -105,7 +105,7 @@ static bool count_exec(struct client *client, struct one_off_item *item)
     if (counted.count == item->ok_count && latest_run != &item->ok_count)
         ++*(clock_wall_ms() > item->expires_ms && latest_run != &item->running_count ? &item->unrun_count
                                                                                      : &item->waiting_count);
-    return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;
+    return client_has_answer(client);
 }
 
 static bool needs_look(const struct one_off_item *item)

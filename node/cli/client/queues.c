@@ -59,7 +59,7 @@ bool queues_fetch(struct client *client, const struct control_request *request, 
     }
     if (queues->node_count)
         qsort(queues->nodes, queues->node_count, sizeof *queues->nodes, compare_nodes);
-    return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;
+    return client_has_answer(client);
 }
 
 void queues_deinit(struct queues *queues)

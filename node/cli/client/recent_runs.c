@@ -29,7 +29,7 @@ bool recent_fetch(struct client *client, int64_t since_ms, uint32_t limit, struc
         if (!run->is_task && ++count == limit && run->due_ms > since_ms)
             recent->complete_since_ms = run->due_ms;
     }
-    return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;
+    return client_has_answer(client);
 }
 
 void recent_deinit(struct recent *recent)

@@ -132,7 +132,7 @@ int voter_advice_check_retry(struct client *client, const struct definition *def
         else
             repair_count += is_repair(other, run);
     }
-    if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
+    if (!client_has_answer(client))
         return client_end(client);
     if (!repair_count || repair_count < failed_count)
         return COMMAND_DONE;

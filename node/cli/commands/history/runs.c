@@ -309,7 +309,7 @@ static void fetch_matches(struct client *client, struct control_request request,
         const size_t split = list->runs.count;
         request.job = list->matches.list[i];
         fetch(client, &request, &list->runs);
-        if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
+        if (!client_has_answer(client))
             return;
         merge_newest(&list->runs, split, limit);
         merge_end(&sum, &client->end, &list->runs.texts);

@@ -100,7 +100,7 @@ static int find_run(struct repeat *repeat, const char *typed)
                     .kind = CONTROL_RUNS, .job = ref.job, .run = ref.run, .limit = ref.run[0] ? 2 : 1});
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
         task_rows_add(reply.is.run.is_task ? &repeat->tasks : &repeat->runs, &reply.is.run);
-    if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
+    if (!client_has_answer(client))
         return client_end(client);
     if (repeat->runs.count > 1)
         return print_failure("several runs have an id that begins with %s; give more digits", typed);

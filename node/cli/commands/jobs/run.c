@@ -195,7 +195,7 @@ static int find_missing(struct client *client, const char *job, struct backfill 
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
         skip_succeeded(backfill, &reply.is.run);
-    if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
+    if (!client_has_answer(client))
         return client_end(client);
     if (client->end.exit_status == COMMAND_PARTIAL)
         return print_failure("some nodes are unreachable, so the history is incomplete; %s",
