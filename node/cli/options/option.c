@@ -10,6 +10,7 @@
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 #include "node/os/socket_address.h"
+#include "proto/record/transient_job.h"
 
 void option_host_name(char ret_name[NAME_SIZE])
 {
@@ -79,6 +80,16 @@ int option_duration(const struct command_line *line, const char *option, uint64_
     struct trigger_error error;
     if (text && !typed_time_parse_duration(text, ret_ms, &error))
         return print_usage("--%s %s: %s", option, text, error.text);
+    return COMMAND_DONE;
+}
+
+int option_within(const struct command_line *line, uint64_t default_ms, uint64_t *ret_ms)
+{
+    *ret_ms = default_ms;
+    RETURN_IF_ERROR(option_duration(line, "within", ret_ms));
+    if (!*ret_ms || *ret_ms > TRANSIENT_SPAN_MS_MAX)
+        return print_usage("--within %s: must be greater than 0 and at most 7d",
+                           command_line_find(line, "within"));
     return COMMAND_DONE;
 }
 

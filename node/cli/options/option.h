@@ -30,6 +30,8 @@ int option_find_host(const char *where, const char *text, uint16_t port, struct 
 int option_count(const struct command_line *line, const char *option, uint32_t max,
                  uint32_t *ret_count) WARN_UNUSED;
 int option_duration(const struct command_line *line, const char *option, uint64_t *ret_ms) WARN_UNUSED;
+// Reads --within, the time that a run request stays valid.
+int option_within(const struct command_line *line, uint64_t default_ms, uint64_t *ret_ms) WARN_UNUSED;
 // Parses a time option. Prints a notice if a daylight saving change skips or repeats that local time.
 int option_time(const struct command_line *line, const char *option, const struct typed_time_context *context,
                 int64_t *ret_ms) WARN_UNUSED;

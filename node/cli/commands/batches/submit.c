@@ -57,14 +57,9 @@ static void submission_deinit(struct submission *submission)
 
 static int submission_init(struct submission *submission, const struct command_line *line, const char *batch)
 {
-    *submission = (struct submission){.line = line,
-                                      .arena.ceiling = SIZE_MAX,
-                                      .within_ms = WITHIN_MS_DEFAULT,
-                                      .submitted_ms = clock_wall_ms()};
-    RETURN_IF_ERROR(option_duration(line, "within", &submission->within_ms));
-    if (!submission->within_ms || submission->within_ms > TRANSIENT_SPAN_MS_MAX)
-        return print_usage("--within %s: must be greater than 0 and at most 7d",
-                           command_line_find(line, "within"));
+    *submission =
+        (struct submission){.line = line, .arena.ceiling = SIZE_MAX, .submitted_ms = clock_wall_ms()};
+    RETURN_IF_ERROR(option_within(line, WITHIN_MS_DEFAULT, &submission->within_ms));
     RETURN_IF_ERROR(job_view_name(batch, submission->ref.batch));
     if (strlen(submission->ref.batch) - strcspn(submission->ref.batch, "/") - 1 > TRANSIENT_PREFIX_SIZE_MAX)
         return print_usage("the name of a batch has at most %d characters", TRANSIENT_PREFIX_SIZE_MAX);

@@ -77,12 +77,8 @@ static int read_span(const struct command_line *line, const struct definition *d
         definition->wait_limit_ms + definition->time_limit_ms + definition->retry_delay_ms;
     const uint64_t run_ms = (definition->retry_times + 1) * attempt_ms +
                             (definition->fanout.kind ? DEFINITION_WAIT_LIMIT_MS_MAX : 0);
-    *span = (struct transient_span){WITHIN_MS_DEFAULT, MIN_OF(run_ms, (uint64_t)TRANSIENT_SPAN_MS_MAX)};
-    RETURN_IF_ERROR(option_duration(line, "within", &span->within_ms));
-    if (!span->within_ms || span->within_ms > TRANSIENT_SPAN_MS_MAX)
-        return print_usage("--within %s: must be greater than 0 and at most 7d",
-                           command_line_find(line, "within"));
-    return COMMAND_DONE;
+    *span = (struct transient_span){0, MIN_OF(run_ms, (uint64_t)TRANSIENT_SPAN_MS_MAX)};
+    return option_within(line, WITHIN_MS_DEFAULT, &span->within_ms);
 }
 
 // Signs the run request. It leaves out the offline nodes, unless they are awaited or the others are too many

@@ -37,7 +37,6 @@
 #include "proto/record/transient_job.h"
 
 #define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
-#define WITHIN_MS_MAX     (7LL * 24 * 3600 * 1000)
 
 // Builds a run or cancel request for the job in `view`. A deleted job may still have runs to cancel. Deletion
 // increases the job's incarnation counter, so in that case the request carries the counter's value from
@@ -437,22 +436,12 @@ int run_request_submit(const struct command_line *line, struct session *session,
     return status;
 }
 
-static int read_within(const struct command_line *line, uint64_t *ret_ms)
-{
-    *ret_ms = WITHIN_MS_DEFAULT;
-    RETURN_IF_ERROR(option_duration(line, "within", ret_ms));
-    if (*ret_ms == 0 || *ret_ms > WITHIN_MS_MAX)
-        return print_usage("--within %s: must be greater than 0 and at most 7d",
-                           command_line_find(line, "within"));
-    return COMMAND_DONE;
-}
-
 int run_request_prepare(const struct command_line *line, const struct session *session,
                         struct run_request *ret_request)
 {
     const char *job = name_short_job(session->view.job);
     uint64_t within_ms;
-    RETURN_IF_ERROR(read_within(line, &within_ms));
+    RETURN_IF_ERROR(option_within(line, WITHIN_MS_DEFAULT, &within_ms));
     if (session->view.signed_.definition.batch.count) // a second run would repeat all tasks of the chunk
         return print_failure("%s is part of a batch; repeat its tasks with `katydid retry BATCH --failed`",
                              job);
@@ -471,7 +460,7 @@ int commands_run(const struct command_line *line)
     if (command_line_has(line, "print-records") &&
         (command_line_has(line, "wait") || command_line_has(line, "chain") || command_line_has(line, "from")))
         return print_usage("--print-records cannot be combined with --wait or --from");
-    RETURN_IF_ERROR(read_within(line, &within_ms)); // a usage error needs no agent
+    RETURN_IF_ERROR(option_within(line, WITHIN_MS_DEFAULT, &within_ms)); // a usage error needs no agent
     if (standard_input_peek(line, STANDARD_INPUT_START_MS) == STANDARD_INPUT_UNREAD)
         print_notice("standard input is not passed to the job; use --data, or `katydid exec`");
     RETURN_IF_ERROR(session_open_job(line, SCOPE_TRIGGER, &session));
