@@ -50,6 +50,12 @@ class StepValues(fleet_case.FleetCase):
         self.assertRegex(exported, r"input:\s+V: .?up.text:raw.?\n    [a-z]")
         self.assertNotRegex(one.run("apply", "-", stdin=exported).stdout, "(?m)^changed")
 
+    def test_why_says_that_it_leaves_out_values(self):
+        one = self.fleet.first_node()
+        one.add("wide", *NEVER, "--shards", "17", "--shell", "echo n=$KATYDID_SHARD > $KATYDID_OUTPUT")
+        one.run("run", "wide", "--wait")
+        self.assertIn("only for the first 16 tasks", one.run("why", "wide").stderr)
+
     def test_values_reach_a_join_across_retries_and_nodes(self):
         one = self.fleet.first_node()
         self.fleet.join("two", one)

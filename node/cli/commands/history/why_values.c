@@ -92,15 +92,17 @@ void why_values_add(struct client *client, const struct definition *definition, 
     const struct print_text id = print_hex(run, RUN_ID_SIZE);
     client_send(client, &(struct control_request){.kind = CONTROL_RUNS, .run = id.text, .limit = 1});
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
-        if (rows.count <= TASK_COUNT_MAX)
-            task_rows_add(&rows, &reply.is.run);
-    for (size_t i = 0; i < rows.count; i++) {
+        task_rows_add(&rows, &reply.is.run);
+    const size_t count = MIN_OF(rows.count, (size_t)TASK_COUNT_MAX + 1); // the run and its tasks
+    for (size_t i = 0; i < count; i++) {
         const struct control_run *row = &rows.rows[i];
         if (row->is_per_node ? !row->task_count : !row->is_task)
             add_inputs(&search, row);
         if (row->has_run && !row->task_count && row->status != LEDGER_OPEN)
             add_outputs(&search, row);
     }
+    if (count < rows.count && json_array_size(search.inputs) + json_array_size(search.outputs))
+        print_notice("inputs and outputs are shown only for the first %d tasks", TASK_COUNT_MAX);
     arena_deinit(&search.arena);
 }
 
