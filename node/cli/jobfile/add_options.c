@@ -244,12 +244,12 @@ int add_options_read_input(const struct command_line *line, struct arena *arena,
     return COMMAND_DONE;
 }
 
-struct add_options_key add_options_key_of(const char *option)
+bool add_options_has(const char *option)
 {
     for (const struct job_key *row = job_keys; row->name; row++)
         if (row->option.name && command_option_is_named(&row->option, bytes_of_text(option)))
-            return (struct add_options_key){row->name, row == job_keys_find(row->name) ? NULL : row->subkey};
-    return (struct add_options_key){0};
+            return true;
+    return false;
 }
 
 // Returns the option for a job-file key, or NULL if there is none.

@@ -27,11 +27,8 @@ int add_options_read_input(const struct command_line *line, struct arena *arena,
 int add_options_pairs(const struct command_line *line, const char *option, struct arena *arena,
                       struct job_file_node *map) WARN_UNUSED;
 
-struct add_options_key {
-    const char *key;    // job key that the option sets, or NULL if it is not a job option
-    const char *subkey; // nested key under `key`, or NULL if the option sets the entire value
-};
-struct add_options_key add_options_key_of(const char *option);
+// Returns true if the option sets a key of the job.
+bool add_options_has(const char *option);
 
 // Prints a job validation error, naming command-line options instead of job-file keys. Returns COMMAND_USAGE.
 int add_options_print_error(const struct job_file_error *error);

@@ -49,23 +49,30 @@ static int refuse_unset(const struct command_line *line, const char *typed)
                        typed);
 }
 
+// Removes what the option of `row` sets, or only its entry `item`. Returns false if the job does not have it.
+static bool unset_row(const struct job_key *row, const char *item, struct job_file_node *job)
+{
+    const char *key = name_is_listed(row->name, "daily,weekly") ? "cron" : row->name;
+    const char *subkey = item || row == job_keys_find(row->name) ? item : row->subkey;
+    struct job_file_entry *entry = find_entry(job, key);
+    if (!entry || (subkey && !remove_key(entry->value, subkey)))
+        return false;
+    return (subkey && entry->value->count) || remove_key(job, key);
+}
+
 static int unset(const struct command_line *line, const char *typed, struct job_file_node *job)
 {
     const char *name = typed + strspn(typed, "-"), *dot = strchr(name, '.');
     const struct print_text option = print_format("%.*s", (int)strcspn(name, "."), name);
-    struct add_options_key of = add_options_key_of(option.text);
-    if (!of.key)
+    bool is_removed = false;
+    if (!add_options_has(option.text))
         return refuse_unset(line, option.text);
-    if (strcmp(of.key, "daily") == 0 || strcmp(of.key, "weekly") == 0)
-        of.key = "cron";
-    if (strcmp(of.key, "event") == 0 && of.subkey && !find_entry(job, "event"))
-        of.key = "file"; // the option applies to event and file triggers, and this job has no event trigger
-    const char *subkey = dot ? dot + 1 : of.subkey;
-    struct job_file_entry *entry = find_entry(job, of.key);
-    if (!entry || (subkey && !remove_key(entry->value, subkey)))
+    // An option such as --throttle has a row for each kind of trigger that it refines.
+    for (const struct job_key *row = job_keys; row->name; row++)
+        if (row->option.name && command_option_is_named(&row->option, bytes_of_text(option.text)))
+            is_removed |= unset_row(row, dot ? dot + 1 : NULL, job);
+    if (!is_removed)
         print_notice("--unset %.60s: the job does not have this setting", typed);
-    else if (!subkey || !entry->value->count)
-        remove_key(job, of.key);
     return COMMAND_DONE;
 }
 

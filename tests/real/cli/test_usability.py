@@ -66,6 +66,13 @@ class Usability(fleet_case.FleetCase):
             self.assertIn(output, one.run("set", "job", *options, status=status).stderr)
         self.assertEqual(one.ask("show", "job")["version"], 4)
 
+    def test_unset_reaches_every_trigger_that_the_option_refines(self):
+        one = self.fleet.first_node()
+        one.add("job", "--event", "go", "--stream", "sleep 1000", "--node", "one", "--throttle", "1m", "--", "true")
+        self.assertEqual(one.run("export").stdout.count("throttle"), 2)
+        one.run("set", "job", "--unset", "throttle")
+        self.assertNotIn("throttle", one.run("export").stdout)
+
     def test_aliases_define_the_same_job_as_their_options(self):
         one = self.fleet.first_node()
         one.add("first", "--daily", "02:30", "--", "true")

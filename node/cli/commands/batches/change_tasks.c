@@ -36,7 +36,7 @@ static int read_priority(struct change *change)
     bool has_other = line->has_rest || command_line_has(line, "unset");
     uint64_t priority = 0;
     for (size_t i = 0; i < line->value_count; i++)
-        has_other |= line->values[i].text != text && add_options_key_of(line->values[i].option->name).key;
+        has_other |= line->values[i].text != text && add_options_has(line->values[i].option->name);
     if (has_other || !text)
         return print_usage(
             "only the --priority of submitted tasks can be changed; cancel them and submit them again");

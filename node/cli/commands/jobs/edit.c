@@ -295,7 +295,7 @@ int commands_set(const struct command_line *line)
     bool has_change = line->has_rest;
     for (size_t i = 0; i < line->value_count; i++) {
         const char *option = line->values[i].option->name;
-        has_change |= add_options_key_of(option).key || strcmp(option, "unset") == 0;
+        has_change |= add_options_has(option) || strcmp(option, "unset") == 0;
     }
     if (!has_change)
         return print_usage(
