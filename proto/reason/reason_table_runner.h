@@ -103,7 +103,7 @@
     /* Denials: run requests */ \
     ROW(REQUEST_OTHER_NODES, OTHER, "the run request is for other nodes") \
     ROW(REQUEST_OTHER_JOB, OTHER, "the run request is for another job") \
-    ROW(REQUEST_OTHER_INCARNATION, OTHER, "the run request is for another incarnation of the job") \
+    ROW(REQUEST_OTHER_INCARNATION, OTHER, "the run request is for another job of the same name") \
     ROW(REQUEST_TOO_EARLY, OTHER, "the run request is for a later time") \
     ROW(REQUEST_EXPIRED, OTHER, "the run request has expired") \
     ROW(REQUEST_OTHER_DUE_TIMES, OTHER, "the run request is for other due times") \

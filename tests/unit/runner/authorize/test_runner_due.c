@@ -439,7 +439,7 @@ static void run_request_is_bound_to_job_nodes_and_window(void **state)
     request = some_request("job");
     request.incarnation = 3;
     start = request_start(runner, &request, &job);
-    support_attack_denied(runner, &start, 4, "another incarnation");
+    support_attack_denied(runner, &start, 4, "another job of the same name");
     start.cause_record.b[0] ^= 1; // a run request that was never signed
     assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
 }
