@@ -39,6 +39,17 @@ int delivery_table_add(struct database *database, const char *job, const struct 
     return outcome;
 }
 
+int delivery_table_add_retry(struct database *database, const struct ledger_occurrence *retry,
+                             const struct ledger_root *root)
+{
+    static const char sql[] =
+        "INSERT INTO delivery_id SELECT job, at, id, ?4 FROM delivery_id WHERE job = ?1 AND at = ?2 AND "
+        "cause = ?3 AND NOT EXISTS (SELECT 1 FROM delivery_id WHERE job = ?1 AND at = ?2 AND cause = ?4)";
+    return database_run(database, sql,
+                        SQL_VALUES(SQL_TEXT(retry->job), SQL_NUMBER(root->time_ms), SQL_ID(root->cause),
+                                   SQL_ID(retry->cause)));
+}
+
 int delivery_table_change(struct database *database, struct bytes encoded)
 {
     static const char *const STEPS[][4] = {
@@ -128,13 +139,14 @@ int delivery_table_read(struct result_set *set, const struct effect_query *query
 
 int delivery_table_find_id(struct result_set *set, const struct effect_query *query)
 {
-    // One row for each earlier delivery and target. For one target, the deliveries that had a run come first.
+    // One row for each earlier delivery and target. It includes the retries, which have the delivery's time,
+    // and is a failure if all have ended. For one target, the deliveries that had a run come first.
     static const char sql[] =
-        "SELECT CASE WHEN COUNT(i.cause) = 0 THEN 1 WHEN ?7 >> MAX(i.status) & 1 AND MAX(i.at) <= ?4 THEN 3 "
-        "ELSE 2 END AS verdict FROM delivery_id d INDEXED BY delivery_id_id LEFT JOIN item i INDEXED BY "
-        "item_cause ON i.cause = d.cause AND (?6 OR i.target = ?5) WHERE d.id = ?1 AND d.cause <> ?2 AND "
-        "d.at > ?3 GROUP BY d.cause, i.target ORDER BY ?6 OR verdict > 1 DESC, d.at DESC, verdict DESC LIMIT "
-        "1";
+        "SELECT CASE WHEN COUNT(i.cause) = 0 THEN 1 WHEN ?7 >> MAX(i.status) & 1 AND MAX(i.at) <= ?4 AND "
+        "COUNT(DISTINCT i.cause) = COUNT(DISTINCT iif(i.status, i.cause, NULL)) THEN 3 ELSE 2 END AS verdict "
+        "FROM delivery_id d INDEXED BY delivery_id_id LEFT JOIN item i INDEXED BY item_cause ON i.cause = "
+        "d.cause AND (?6 OR i.target = ?5) WHERE d.id = ?1 AND d.cause <> ?2 AND d.at > ?3 GROUP BY d.at, "
+        "i.target ORDER BY ?6 OR verdict > 1 DESC, d.at DESC, verdict DESC LIMIT 1";
     _Static_assert(DELIVERY_FOLLOWS_UNKNOWN == 1 && DELIVERY_FOLLOWS_FAILURE == 3,
                    "the query has these numbers");
     enum {

@@ -7,6 +7,8 @@
 #include "node/ledger/delivery_row.h"
 
 struct database;
+struct ledger_occurrence;
+struct ledger_root;
 struct result_set;
 
 // An SQL expression for the approximate bytes in these tables.
@@ -17,6 +19,9 @@ struct result_set;
 // repeat.
 int delivery_table_add(struct database *database, const char *job, const struct backlog_row *row,
                        struct bytes encoded) WARN_UNUSED;
+// Gives a manual run the delivery id of the request that it repeats, if `root` is one.
+int delivery_table_add_retry(struct database *database, const struct ledger_occurrence *retry,
+                             const struct ledger_root *root) WARN_UNUSED;
 int delivery_table_change(struct database *database,
                           struct bytes encoded) WARN_UNUSED; // EFFECT_WRITE_DELIVERIES
 

@@ -13,6 +13,7 @@
 #include "node/io/store/schema.h"
 #include "node/io/store/series.h"
 #include "node/io/store/tombstone_table.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 
 // The columns of a claim, result or skip record.
@@ -25,7 +26,7 @@ struct item {
     enum ledger_status status;
     int64_t at_ms;
     struct node_id node; // the executor, or zero
-    int64_t root_ms;
+    struct ledger_root root;
     int64_t started_ms; // of a range: that of its first run, plus the greatest further delay of any run
     uint64_t output_bytes;
     struct bytes cause_record;
@@ -53,20 +54,20 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
         ret_item->count = row.is.claim.count;
         ret_item->step_ms = row.is.claim.step_ms;
         ret_item->node = row.is.claim.executor;
-        ret_item->root_ms = row.is.claim.root.time_ms;
+        ret_item->root = row.is.claim.root;
     } else if (row.kind == EVENT_ROW_RESULT) {
         ret_item->run = row.is.result.run;
         ret_item->count = row.is.result.count;
         ret_item->step_ms = row.is.result.step_ms;
         ret_item->node = row.signer;
         ret_item->cause_record = row.is.result.cause_record;
-        ret_item->root_ms = row.is.result.root.time_ms;
+        ret_item->root = row.is.result.root;
         ret_item->started_ms = latest_start_ms(&row.is.result);
         ret_item->output_bytes = row.is.result.output_bytes;
         ret_item->files = row.is.result.files;
     } else {
         ret_item->count = (uint32_t)MIN_OF(row.is.skip.count, UINT32_MAX);
-        ret_item->root_ms = row.is.skip.root.time_ms;
+        ret_item->root = row.is.skip.root;
         ret_item->cause_record = row.is.skip.cause_record;
     }
 }
@@ -98,6 +99,8 @@ static int add_item(struct database *database, const struct decoded_record *reco
     int outcome = assign_due_time(database, &item);
     if (!outcome && item.status != LEDGER_OK)
         outcome = chunk_table_mark_failed(database, item.series.first.job, item.cause_record);
+    if (!outcome && item.series.first.trigger == OCCURRENCE_RUN_REQUEST)
+        outcome = delivery_table_add_retry(database, &item.series.first, &item.root);
     if (outcome)
         return outcome;
     outcome = database_run(
@@ -106,7 +109,7 @@ static int add_item(struct database *database, const struct decoded_record *reco
                    SQL_NUMBER(record->envelope.kind), item.has_run ? SQL_ID(item.run) : SQL_NULL,
                    SQL_NUMBER(item.count), SQL_NUMBER(MAX_OF(item.step_ms, 1)), SQL_NUMBER(item.status),
                    SQL_NUMBER(item.at_ms), SQL_NUMBER(run_seek_node_tag(&item.node)),
-                   SQL_NUMBER(item.root_ms), SQL_NUMBER(item.started_ms), SQL_NUMBER(item.output_bytes),
+                   SQL_NUMBER(item.root.time_ms), SQL_NUMBER(item.started_ms), SQL_NUMBER(item.output_bytes),
                    item.files.size_bytes ? SQL_ID(item.files.hash) : SQL_NULL));
     const bool is_new = !outcome && sqlite3_changes(database->connection);
     if (is_new)

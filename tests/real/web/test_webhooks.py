@@ -50,6 +50,25 @@ class Webhooks(fleet_case.FleetCase):
         self.expect_runs(*headers, "no id", "no id", "last")
         self.assertEqual(self.node.runs("bystander"), [])
 
+    def test_a_redelivery_runs_until_it_or_a_retry_has_succeeded(self):
+        fixed, hold = pathlib.Path(self.fleet.path("fixed")), pathlib.Path(self.fleet.path("hold"))
+        self.node.run("set", "deploy", "--shell", f"{self.shell}; while [ -e {hold} ]; do sleep 0.1; done; [ -e {fixed} ]")
+        [url] = self.hook("add")
+        for data in (["other"], ["other", "a"], ["other", "a", "a"]):
+            self.assertEqual(post(url, data[-1], f"webhook-id: {data[-1]}"), ACCEPTED)
+            self.expect_runs(*data)
+        self.node.run("retry", "deploy", "--wait", status=1)
+        self.assertEqual(post(url, "a", "webhook-id: a"), ACCEPTED)
+        self.expect_runs("other", *"aaaa")
+        hold.touch()
+        fixed.touch()
+        self.node.run("retry", "deploy")
+        fleet.wait_until(lambda: self.witness.read_text().count("a") == 5, 60, "the retry has started")
+        self.assertEqual(post(url, "a", "webhook-id: a"), DUPLICATE)
+        hold.unlink()
+        self.expect_runs("other", *"aaaaa")
+        self.assertEqual([post(url, name, f"webhook-id: {name}") for name in ("a", "other")], [DUPLICATE, ACCEPTED])
+
     def test_two_gateways(self):
         two = self.fleet.join("two", self.node)
         urls = self.hook("add", "--gateway", "one", "--gateway", "two")
