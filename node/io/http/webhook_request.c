@@ -23,12 +23,18 @@ static const struct {
 
 bool webhook_parse_path(const char *path, char ret_job[NAME_JOB_SIZE], struct hash *ret_token)
 {
-    const char *job = text_after(path, WEBHOOK_PATH), *end = job ? strrchr(job, '/') : NULL;
-    char typed[NAME_JOB_SIZE] = "", namespace_name[NAME_SIZE], name[NAME_SIZE];
-    if (!end || end - job >= NAME_JOB_SIZE)
+    if (!text_starts_with(path, WEBHOOK_PATH))
         return false;
-    memcpy(typed, job, (size_t)(end - job));
-    if (!name_split_job(typed, namespace_name, name))
+    AUTO_FREE char *job = base_copy_text(path + strlen(WEBHOOK_PATH));
+    char *end = strrchr(job, '/'), namespace_name[NAME_SIZE], name[NAME_SIZE];
+    if (end && !end[1]) { // some senders append a slash to every URL
+        *end = 0;
+        end = strrchr(job, '/');
+    }
+    if (!end)
+        return false;
+    *end = 0;
+    if (!name_split_job(job, namespace_name, name))
         return false;
     name_join_job(namespace_name, name, ret_job);
     *ret_token = definition_hash_token(end + 1);

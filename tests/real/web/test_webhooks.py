@@ -38,7 +38,7 @@ class Webhooks(fleet_case.FleetCase):
         headers = ("Idempotency-Key", "X-GitHub-Delivery", "X-Gitlab-Event-UUID", "X-Gitea-Delivery", "webhook-id")
         for name in headers:
             self.assertEqual([post(url, name, f"{name}: id-{name}") for _ in range(2)], [ACCEPTED, DUPLICATE])
-        self.assertEqual([post(url, "no id") for _ in range(2)], [ACCEPTED] * 2)
+        self.assertEqual([post(url + end, "no id") for end in ("", "/")], [ACCEPTED] * 2)
         self.expect_runs(*headers, "no id", "no id")
         self.node.run("drain")
         self.assertEqual(post(url, "last", "webhook-id: last"), ACCEPTED)
