@@ -54,6 +54,18 @@ class OneNode(fleet_case.FleetCase):
         fleet.wait_until(lambda: len(self.node.ended("a", "ok")) == 300, 240, "all days have run")
         self.assertEqual(self.node.ask("run", "a", *period[:3], "2020-10-29T00:00:00Z", "--missing")["count"], 2)
 
+    def test_a_retried_due_time_is_missing_only_if_other_nodes_may_lack_it(self):
+        fixed = self.fleet.path("fixed")
+        period = ("--from", "2020-01-01T00:00:00Z", "--until", "2020-01-02T00:00:00Z", "--missing")
+        for name, options in (("single", ()), ("each", ("--spread", "all"))):
+            self.node.add(name, "--daily", "12:00", "--timezone", "UTC", *options, "--", "test", "-e", fixed)
+            self.node.run("run", name, *period, "--wait", status=1)
+        open(fixed, "w").close()
+        for name in ("single", "each"):
+            self.node.run("retry", name, "--wait")
+        self.assertIn("nothing is missing", self.node.run("run", "single", *period).stderr)
+        self.assertEqual(self.node.ask("run", "each", *period)["count"], 1)
+
     def test_default_key_follows_the_upstream_jobs(self):
         text = job_file(("mixed", "after: {jobs: [prune, early]}"),
                         ("late", "daily: '00:15', zone: Europe/Berlin"), ("early", "daily: '23:30', zone: Europe/Berlin"),

@@ -75,7 +75,7 @@ enum {
 };
 
 struct backfill {
-    bool is_at_most_once;
+    bool is_at_most_once, is_per_node;
     struct preview preview;
     int64_t from_ms, until_ms;
     struct backfill_due {
@@ -151,11 +151,13 @@ static int list_dues(const char *job, struct backfill *backfill)
     return COMMAND_DONE;
 }
 
-// For an at-most-once job, a retry counts for the due time that it repeats, and an open run as a success.
+// A retry counts for the due time that it repeats, unless it may have left out nodes that have failed too.
+// For an at-most-once job it always counts, and an open run counts as a success.
 static void skip_succeeded(struct backfill *backfill, const struct control_run *row)
 {
     const bool is_manual = row->trigger == OCCURRENCE_RUN_REQUEST;
-    if (row->task_text[0] || (is_manual && (!backfill->is_at_most_once || !hash_is_zero(&row->root.cause))))
+    const bool may_be_partial = backfill->is_per_node && !backfill->is_at_most_once;
+    if (row->task_text[0] || (is_manual && (may_be_partial || !hash_is_zero(&row->root.cause))))
         return;
     const int64_t first_ms = is_manual ? row->root.time_ms : row->due_ms,
                   last_ms = is_manual ? first_ms : row->last_due_ms;
@@ -188,8 +190,7 @@ static int refuse_partly_done(const char *job, const struct backfill *backfill)
 static int find_missing(struct client *client, const char *job, struct backfill *backfill)
 {
     // A retry is listed under its own time, not under the due time that it repeats.
-    const struct control_request request =
-        run_search_period(job, backfill->from_ms, backfill->is_at_most_once ? 0 : backfill->until_ms);
+    const struct control_request request = run_search_period(job, backfill->from_ms, 0);
     struct control_reply reply;
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
@@ -317,6 +318,7 @@ static int run_backfill(const struct command_line *line, struct session *session
         return print_failure("trigger %zu: %s", error.index + 1, error.error.text);
     RETURN_IF_ERROR(read_range(line, backfill));
     RETURN_IF_ERROR(list_dues(name_short_job(view->job), backfill));
+    backfill->is_per_node = definition->spread == DEFINITION_SPREAD_ALL;
     backfill->is_at_most_once = definition->guarantee == DEFINITION_AT_MOST_ONCE;
     if (backfill->is_at_most_once && !command_line_has(line, "missing"))
         return print_failure("%s is at-most-once, and a backfill would repeat its successful runs; add "
