@@ -414,9 +414,12 @@ static void review(const struct pass *pass)
         key->needs_offer |=
             holders != join->offered && (newer_count < JOINS_NEWEST_COUNT || key->proof_state ||
                                          (key->is_own && key->state != JOIN_DONE));
-        if (!must_stay &&
-            (key->state == JOIN_DONE ? ++closed_count > JOINS_NEWEST_COUNT : ++spare_count > JOINS_OPEN_MIN))
-            stored_joins_remove(pass->sources, join, i);
+        if (must_stay || (key->state == JOIN_DONE ? ++closed_count <= JOINS_NEWEST_COUNT
+                                                  : ++spare_count <= JOINS_OPEN_MIN))
+            continue;
+        if (key->state != JOIN_DONE && backlog_is_responsible(pass->job))
+            check_pruned(pass, key); // advance_key() may not have seen it since it was read
+        stored_joins_remove(pass->sources, join, i);
     }
     join->offered = holders;
     join->review_ms = self->now_ms + REVIEW_MS;

@@ -240,6 +240,34 @@ static void node_that_never_saw_the_pruned_runs_records_their_backfill_as_skippe
     scenario_end(sim);
 }
 
+// The new owner gets more open keys than it keeps of those below its low-water mark.
+static void backfill_behind_many_spare_keys_gets_records(void **state)
+{
+    (void)state;
+    const struct definition_trigger window = by_window(MINUTES(1));
+    struct sim *sim = begin(2);
+    sim_node_power_cut(sim->nodes[1]);
+    define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(1)});
+    define(sim, (struct sim_job){.name = "b", .every_ms = MINUTES(1), .work = {"exit=1"}});
+    define(sim, (struct sim_job){.name = "join", .waits = &window, .keep_runs = 4});
+    sim_run(sim, MINUTES(140));
+    define(sim, (struct sim_job){.name = "b", .every_ms = MINUTES(1)});
+    sim_run(sim, MINUTES(30));
+    sim_node_switch_on(sim->nodes[1]);
+    define(sim, (struct sim_job){.name = "join", .waits = &window, .node = "n2"});
+    sim_run(sim, MINUTES(3));
+    sim->nodes[1]->disk.min_ms = sim->nodes[1]->disk.max_ms = 400; // a review is then due when a read ends
+    const size_t before = count_runs(sim->nodes[0], LEDGER_SKIPPED) + scenario_starts(sim, "join");
+    assert_int_equal(
+        sim_client_put(sim, sim->nodes[0],
+                       sim_job_backfill(sim, "b", first_ms(), first_ms() + (int64_t)MINUTES(29))),
+        SIM_PUT_ADDED);
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(count_runs(sim->nodes[0], LEDGER_SKIPPED) + scenario_starts(sim, "join"),
+                     before + 30 + 3);
+    scenario_end(sim);
+}
+
 // The steps take longer than the schedule's period, so the roots are soon older than the join's history.
 static void late_chains_below_the_low_water_mark_run(void **state)
 {
@@ -349,6 +377,7 @@ int main(void)
         cmocka_unit_test(backfill_does_not_make_a_pruned_run_missed),
         cmocka_unit_test(backfill_two_steps_upstream_does_not_repeat_a_pruned_run),
         cmocka_unit_test(node_that_never_saw_the_pruned_runs_records_their_backfill_as_skipped),
+        cmocka_unit_test(backfill_behind_many_spare_keys_gets_records),
         cmocka_unit_test(late_chains_below_the_low_water_mark_run),
         cmocka_unit_test(window_that_outlasts_the_history_runs_once),
         cmocka_unit_test(dependent_run_is_retried_after_its_result_was_pruned),
