@@ -136,10 +136,8 @@ void triggers_on_dropped_files(struct schedule *schedule, const struct frame *fr
     if (!job || !schedule->self->is_ready)
         return;
     // The trigger belonged to a replaced schedule, unless it is a stream or only the job's nodes have changed
-    struct attempts_key key = cause_key(schedule->sources, job, 0, token);
-    if (cause_trigger_kind(schedule->sources, job, frame->start.trigger) == DEFINITION_STREAM)
-        key.trigger = frame->start.trigger;
-    else
+    struct attempts_key key = cause_key(schedule->sources, job, frame->start.trigger, token);
+    if (cause_trigger_kind(schedule->sources, job, key.trigger) != DEFINITION_STREAM)
         key.schedule_version -= key.schedule_version > 1;
     const struct ledger_skip skip = {.count = 1, .status = LEDGER_MISSED, .reason = frame->reason};
     if (!find_run(job, token))

@@ -143,6 +143,14 @@ class FilesNotLost(fleet_case.FleetCase):
         self.one.run("set", "ingest", "--node", "two")
         fleet.wait_until(lambda: len(two.ended("ingest", "missed")) == 2, 20, "the change is recorded")
 
+    def test_dropped_files_are_recorded_under_their_own_trigger(self):
+        self.fleet.join("two", self.one)
+        self.add("--every", "30d", quiet="1h")
+        self.write("unsettled")
+        self.one.run("set", "ingest", "--node", "two")
+        [missed] = fleet.wait_until(lambda: self.one.ended("ingest", "missed"), 20, "the change is recorded")
+        self.assertEqual(missed["trigger"]["index"], 1)
+
     def test_failed_last_scan_is_recorded_even_after_a_crash(self):
         self.add(quiet="1h", user="nobody")
         os.chmod(self.folder, 0o700)
