@@ -17,6 +17,7 @@
 #include "proto/base/time_units.h"
 
 enum {
+    RETRY_MS = 1000,
     ORPHAN_MS = 60 * 1000, // time for the owner to record orphaned requests, before another holder does
     MISSING_JOB_MS =
         HOUR_MS, // time for a job that was not deleted to come back, as after a repair of the disk
@@ -83,8 +84,8 @@ static void record_orphans(const struct inbox_read *read)
     const uint64_t count = inbox_next_record(&rows, &number) ? bytes_load(number.data, number.size) : 0;
     const struct reason reason =
         reason_make(REASON_DELIVERIES_ORPHANED, name_short_job(inbox->id.job), count);
-    inbox_wake(inbox, 0);
-    if (patience_ms(inbox) == UINT64_MAX)
+    inbox_wake(inbox, read->has_failed ? schedule->self->now_ms + RETRY_MS : 0);
+    if (read->has_failed || patience_ms(inbox) == UINT64_MAX)
         return;
     finish_held(inbox);
     if (count)
@@ -112,7 +113,7 @@ static bool abandon_orphans(struct inbox *inbox)
     if (!inbox->runs.orphaned_ms)
         inbox->runs.orphaned_ms = now_ms;
     if (now_ms < inbox->runs.orphaned_ms + wait_ms || inbox->runs.count || inbox->read_count) {
-        inbox_wake_lazy(inbox, MAX_OF(inbox->runs.orphaned_ms + wait_ms, now_ms + 1000));
+        inbox_wake_lazy(inbox, MAX_OF(inbox->runs.orphaned_ms + wait_ms, now_ms + RETRY_MS));
         return false;
     }
     if (range_set_covers_all(&inbox->done, &inbox->held))

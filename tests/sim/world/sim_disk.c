@@ -209,6 +209,11 @@ static void answer(struct sim_disk *disk, const struct effect_query *query)
     struct listener listener = {disk, query ? query->query : 0};
     const struct result_set_sink sink = {send_row, &listener};
     bool more = false;
+    if (query && disk->failing_queries >> query->kind & 1) {
+        notify_core(disk, (struct event){.kind = EVENT_ROWS_DONE,
+                                         .is.rows_done = {.query = query->query, .failed = true}});
+        return;
+    }
     int outcome = query ? lookup_query(&disk->database, query, &sink, &more)
                         : lookup_load(&disk->database, sim_node_wall_ms(disk->node), &sink);
     assert(outcome == 0);

@@ -28,6 +28,7 @@ struct sim_disk {
     enum event_storage state; // as last reported to the core
     bool prunes;              // deletes old history when the core asks for it
     bool is_full, is_broken;  // injected faults
+    uint64_t failing_queries; // bit mask of the kinds of query that fail
     uint64_t changed_ms;      // true time of the last repair or restore, or 0
     uint64_t reserve_bytes;
     struct database image;

@@ -328,6 +328,40 @@ static void only_a_full_share_refuses_and_a_cancellation_frees_it(void **state)
     scenario_end(trial.sim);
 }
 
+static void count_missed(const struct control_reply *reply, void *count)
+{
+    *(size_t *)count += reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_MISSED;
+}
+
+static size_t missed_count(struct sim *sim)
+{
+    size_t count = 0;
+    scenario_request(sim->nodes[0],
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = "main/job", .limit = 50},
+                     count_missed, &count);
+    return count;
+}
+
+static void failed_read_does_not_hide_orphaned_requests(void **state)
+{
+    (void)state;
+    struct trial trial = {0};
+    begin(&trial, 1);
+    scenario_pause(trial.sim->nodes[0], "job");
+    sim_run(trial.sim, SECONDS(5));
+    post_many(&trial, 3);
+    trial.job.webhook = (struct definition_webhook){0};
+    scenario_define(trial.sim->nodes[1], &trial.job);
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        trial.sim->nodes[i]->disk.failing_queries = UINT64_C(1) << EFFECT_QUERY_BACKLOG;
+    sim_run(trial.sim, SECONDS(10));
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        trial.sim->nodes[i]->disk.failing_queries = 0;
+    assert_int_equal(drain(trial.sim), 0);
+    assert_int_equal(missed_count(trial.sim), 1);
+    scenario_end(trial.sim);
+}
+
 static void debounce_and_throttle_see_beyond_a_page(void **state)
 {
     (void)state;
@@ -413,6 +447,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_request_runs_once_and_in_order),
         cmocka_unit_test(only_a_full_share_refuses_and_a_cancellation_frees_it),
+        cmocka_unit_test(failed_read_does_not_hide_orphaned_requests),
         cmocka_unit_test(debounce_and_throttle_see_beyond_a_page),
         cmocka_unit_test(other_nodes_get_no_copy_and_cannot_settle),
         cmocka_unit_test(requests_wait_for_a_month_and_are_then_recorded_and_forgotten),
