@@ -5,6 +5,9 @@
 #include "gossip/overload.h"
 #include "gossip/packet_builder.h"
 #include "gossip/state.h"
+#include "proto/base/backoff.h"
+
+static const struct backoff REPORT = {MISMATCH_BACKOFF_MS_MIN, MISMATCH_BACKOFF_MS_MAX};
 
 static bool is_different(enum gossip_what what, const struct packet_summary *ours,
                          const struct packet_summary *theirs)
@@ -48,9 +51,7 @@ static void mismatch_report(struct gossip *gossip, const struct node_id *peer, e
         return;
     // Do not delay repeated syncs while this node is starting, because each of them brings new records.
     bool is_starting = gossip->now_ms - gossip->started_ms < GOSSIP_STARTING_MS;
-    uint64_t backoff_ms = is_starting ? 0 : 2 * mismatch->kinds[what].backoff_ms;
-    backoff_ms = MAX_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MIN);
-    backoff_ms = MIN_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MAX);
+    const uint64_t backoff_ms = backoff_next_ms(&REPORT, is_starting ? 0 : mismatch->kinds[what].backoff_ms);
     mismatch->kinds[what].backoff_ms = backoff_ms;
     mismatch->kinds[what].next_ms = gossip->now_ms + backoff_ms + overload_backoff_ms(gossip) / 2;
     mismatch->kinds[what].reported_ms = gossip->now_ms;
