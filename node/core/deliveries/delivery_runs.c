@@ -120,6 +120,15 @@ static bool has_several_gateways(const struct definition *definition)
     return definition->webhook.gateways && strchr(definition->webhook.gateways, ',');
 }
 
+int64_t delivery_runs_start_ms(const struct definition *definition, const struct definition_trigger *trigger,
+                               uint64_t stamp, bool has_id)
+{
+    const bool may_have_copy =
+        has_id && definition->spread == DEFINITION_SPREAD_ALL && has_several_gateways(definition);
+    const int64_t delay_ms = MAX_OF((int64_t)trigger->quiet_ms, may_have_copy ? COPY_WAIT_MS : 0);
+    return delay_ms ? stamp_wall_ms(stamp) + delay_ms + 1 : 0;
+}
+
 static bool bind(struct schedule *schedule, const struct job *job, struct backlog_row *row)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
@@ -130,10 +139,8 @@ static bool bind(struct schedule *schedule, const struct job *job, struct backlo
     if (!row->proof.size)
         return true;
     const struct delivery delivery = delivery_of_row(row);
-    const bool may_have_copy = row->origin == INBOX_BROADCAST && has_several_gateways(definition) &&
-                               !hash_is_zero(&delivery.event.delivery);
-    const int64_t delay_ms = MAX_OF((int64_t)trigger->quiet_ms, may_have_copy ? COPY_WAIT_MS : 0);
-    row->not_before_ms = delay_ms ? stamp_wall_ms(row->stamp) + delay_ms + 1 : 0;
+    row->not_before_ms =
+        delivery_runs_start_ms(definition, trigger, row->stamp, !hash_is_zero(&delivery.event.delivery));
     if (job->spec.schedule_version > 1)
         find_earlier_claim(job, &row->key);
     return true;

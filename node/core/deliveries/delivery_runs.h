@@ -10,9 +10,16 @@
 #include "node/core/deliveries/inbox.h"
 
 struct attempts_row;
+struct definition;
+struct definition_trigger;
 struct schedule;
 
 extern const struct backlog_source DELIVERY_RUNS_SOURCE;
+
+// Returns the Unix time before which an event or delivery starts no run, or 0: the end of the trigger's quiet
+// period and, if it has a delivery id, of the wait for another gateway's copy.
+int64_t delivery_runs_start_ms(const struct definition *definition, const struct definition_trigger *trigger,
+                               uint64_t stamp, bool has_id);
 
 // Returns true if a claimed run has to wait for its delivery, which is then read or fetched.
 // recovery_of_due() is called when that has ended.

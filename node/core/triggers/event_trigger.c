@@ -6,6 +6,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
 #include "node/core/backlog/backlog_admission.h"
+#include "node/core/deliveries/delivery_runs.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
 #include "node/core/scheduler/schedule.h"
@@ -26,9 +27,6 @@
 #include <string.h>
 
 enum {
-    // How long each node of a `spread: all` job waits for another gateway's copy of a delivery, so that all
-    // nodes choose the same one
-    COPY_WAIT_MS = 2000,
     EXPIRED_MS = 120 * 1000, // an event that expired longer ago than this is kept only for its delivery id
 };
 
@@ -108,18 +106,15 @@ static void list_event(struct schedule *schedule, struct job *job, const struct 
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         if (definition->triggers[i].kind != DEFINITION_EVENT || !matches_event(schedule, job, i, event))
             continue;
-        int64_t delay_ms = (int64_t)definition->triggers[i].quiet_ms;
-        if (event->is_webhook && event->has_delivery && job->spec.is_per_node &&
-            strchr(definition->webhook.gateways, ','))
-            delay_ms = MAX_OF(delay_ms, (int64_t)COPY_WAIT_MS);
-        backlog_add(
-            &schedule->backlogs, job,
-            (struct backlog_row){.kind = BACKLOG_EVENT,
-                                 .key = cause_key(schedule->sources, job, i, &event->id.hash),
-                                 .stamp = event->stamp,
-                                 .not_before_ms = delay_ms ? stamp_wall_ms(event->stamp) + delay_ms + 1 : 0,
-                                 .expires_ms = event->expires_ms,
-                                 .expired = REASON_CONST(CAUSE_EXPIRED)});
+        const int64_t start_ms = delivery_runs_start_ms(definition, &definition->triggers[i], event->stamp,
+                                                        event->is_webhook && event->has_delivery);
+        backlog_add(&schedule->backlogs, job,
+                    (struct backlog_row){.kind = BACKLOG_EVENT,
+                                         .key = cause_key(schedule->sources, job, i, &event->id.hash),
+                                         .stamp = event->stamp,
+                                         .not_before_ms = start_ms,
+                                         .expires_ms = event->expires_ms,
+                                         .expired = REASON_CONST(CAUSE_EXPIRED)});
     }
 }
 
