@@ -43,8 +43,8 @@ void inbox_arrivals_add_copy(struct inbox *inbox, const struct node_id *from, st
 bool inbox_arrivals_precede(const struct inbox *inbox, struct range range);
 
 void inbox_arrivals_advance(struct inbox *inbox);
-void inbox_arrivals_on_stored(
-    struct deliveries *deliveries); // call when writes have completed, or the disk has failed
+// Call when writes have completed, or the disk has failed.
+void inbox_arrivals_on_stored(struct deliveries *deliveries);
 void inbox_arrivals_deinit(struct inbox_arrivals *arrivals); // does not call back
 
 #endif

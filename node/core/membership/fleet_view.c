@@ -255,9 +255,8 @@ bool fleet_is_out(const struct fleet *fleet)
     return fleet->self->is_expelled || fleet->clone.is_passive;
 }
 
-// Returns true if this node accepts jobs. A node with a full disk leaves jobs to its peers. If it has no
-// peers, it keeps running jobs in the space freed by deleting its reserve file. Jobs that run on every node
-// continue in either case.
+// A node with a full disk leaves jobs to its peers. If it has no peers, it keeps running jobs in the space
+// freed by deleting its reserve file. Jobs that run on every node continue in either case.
 bool fleet_takes_work(const struct fleet *fleet)
 {
     bool has_space = fleet->self->storage == EVENT_STORAGE_OK ||

@@ -10,6 +10,7 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/base/backoff.h"
 #include "proto/base/sorted_array.h"
+#include "proto/base/time_units.h"
 #include "proto/local/runner_frame.h"
 
 #include <assert.h>
@@ -18,8 +19,7 @@
 #include <string.h>
 
 enum {
-    HOUR_MS = 3600 * 1000,
-    LIFETIME_MS = HOUR_MS,
+    LIFETIME_MS = HOUR_MS, // of a request that travels as an ordinary event, for nodes of 1.0
     LOG_INTERVAL_MS_MIN = 1000,
     LOG_INTERVAL_MS_MAX = HOUR_MS / 4
 };

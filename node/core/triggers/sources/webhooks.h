@@ -2,8 +2,8 @@
 // refused.
 //
 // The listener (node/io/http/webhook_thread.h) copies the endpoints and sends reports. An accepted request
-// becomes an event that this node signs. The event set thereby remembers delivery ids, across restarts and on
-// all gateways.
+// becomes an event that this node signs. It goes to the job's inbox (deliveries/inbox.h) or, while the job
+// has nodes of 1.0, to the event set.
 //
 // Refusals are added up and written to the event log at doubling intervals, so that a flood cannot fill the
 // log. Those of requests with the right token also make the job unhealthy for an hour.
