@@ -99,7 +99,8 @@ static int add_item(struct database *database, const struct decoded_record *reco
     int outcome = assign_due_time(database, &item);
     if (!outcome && item.status != LEDGER_OK)
         outcome = chunk_table_mark_failed(database, item.series.first.job, item.cause_record);
-    if (!outcome && item.series.first.trigger == OCCURRENCE_RUN_REQUEST)
+    if (!outcome && item.series.first.trigger == OCCURRENCE_RUN_REQUEST &&
+        !hash_equal(&item.root.cause, &item.series.first.cause))
         outcome = delivery_table_add_retry(database, &item.series.first, &item.root);
     if (outcome)
         return outcome;
