@@ -33,8 +33,19 @@ static const struct attempt *latest_attempt(const struct attempts_row *due)
     return latest ? latest : ended;
 }
 
+static const struct attempt *find_other_day(const struct job *job, const struct attempts_key *key)
+{
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *day = &job->attempts.items[i];
+        if (day->attempt_count && hash_equal(&day->key.cause, &key->cause) &&
+            day->key.schedule_version == key->schedule_version)
+            return latest_attempt(day);
+    }
+    return NULL;
+}
+
 // Returns the attempt that tells which version the occurrence began with, or NULL if it has not been claimed.
-// A task follows its fan-out run, and an executor follows the owner's claim.
+// A task follows its fan-out run, an executor the owner's claim, and a new due time of a backfill the others.
 static const struct attempt *find_precedent(const struct job *job, const struct attempts_key *key)
 {
     const struct attempts_key parent = attempts_parent_of(key);
@@ -42,6 +53,8 @@ static const struct attempt *find_precedent(const struct job *job, const struct 
     const struct attempt *found = due && job->ownership.is_executor ? attempts_find_assigned(due) : NULL;
     if (!found && jobs_is_task(job, &key->target))
         found = latest_attempt(attempts_find(&job->attempts, &parent));
+    if (!found && !due && run_kind_of_key(key) == RUN_BACKFILL)
+        found = find_other_day(job, key);
     return found ? found : latest_attempt(due);
 }
 

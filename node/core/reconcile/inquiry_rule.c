@@ -1,4 +1,5 @@
 #include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/job/evidence.h"
 #include "node/ledger/history_page.h"
 
 #include <stdlib.h>
@@ -47,4 +48,13 @@ bool inquiry_turn_page(struct inquiry *inquiry, struct history *history)
     else if (inquiry->page_ms == page.until_ms)
         inquiry->page_ms--;
     return inquiry->page_ms > 0;
+}
+
+bool inquiry_may_close(const struct jobs *jobs, const struct job *job, int64_t at_ms,
+                       struct reason *ret_doubt)
+{
+    const enum evidence_state state = evidence_judge(jobs, job, evidence_query_horizon_ms(jobs, job), at_ms);
+    if (state == EVIDENCE_ABANDONED)
+        *ret_doubt = evidence_why_unknown(jobs, job);
+    return state != EVIDENCE_AWAITED;
 }

@@ -36,6 +36,10 @@ struct effect_query inquiry_page(const struct inquiry *inquiry, const char *job,
 // Advances past the page in `history`. Returns false, and goes back to the first page, if it was the last.
 // Pages overlap.
 bool inquiry_turn_page(struct inquiry *inquiry, struct history *history);
+// Returns false while an offline node may have started a run of the job from wall time `at_ms`. Sets
+// `*ret_doubt` if that will never be known.
+bool inquiry_may_close(const struct jobs *jobs, const struct job *job, int64_t at_ms,
+                       struct reason *ret_doubt);
 
 extern const struct inquiry_rule DOUBT_RULE, CAUSE_RULE, JOB_CLAIMS_RULE, CLAIM_RULE, OWN_TASKS_RULE,
     SCHEDULE_RULE, LOST_TASKS_RULE, ENDED_JOIN_RULE, SUMMARY_RULE, SUMMARY_SEARCH_RULE;

@@ -13,6 +13,7 @@
 //     open_joins.c          its join has waited for longer than history is kept (in triggers/sources)
 //     missed_tasks.c        it expired while this node was offline
 //     unstarted_runs.c      it expired while all of the job's nodes were offline
+//     unclaimed_request.c   no owner saw its run request in time (in triggers)
 //   run_summaries.c       a run on every node has ended, or only offline nodes remain
 //
 // Those files hold the rules (inquiry_rule.h). The reconciler decides when to ask, how many queries run at

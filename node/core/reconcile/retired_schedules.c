@@ -438,12 +438,8 @@ static bool may_be_waiting(const struct ingest *ingest, const struct retired_ite
 bool retired_may_close(struct ingest *ingest, const struct retired_view *view, int64_t at_ms,
                        struct reason *ret_doubt)
 {
-    const struct job *job = evidence_job(ingest, view);
-    const enum evidence_state state =
-        evidence_judge(ingest->jobs, job, evidence_query_horizon_ms(ingest->jobs, job), at_ms);
-    if (state == EVIDENCE_ABANDONED)
-        *ret_doubt = evidence_why_unknown(ingest->jobs, job);
-    return state != EVIDENCE_AWAITED && !may_be_waiting(ingest, view->item);
+    return inquiry_may_close(ingest->jobs, evidence_job(ingest, view), at_ms, ret_doubt) &&
+           !may_be_waiting(ingest, view->item);
 }
 
 static void write_end(struct ingest *ingest, const struct retired_view *view, size_t trigger)

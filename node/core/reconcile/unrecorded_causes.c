@@ -21,11 +21,15 @@ static enum inquiry_next_step examine(struct api *api, const struct inquiry *inq
 {
     const struct ledger_occurrence *run = &inquiry->subject;
     const struct inquiry_cause *cause = inquiry->detail;
-    const struct attempts_key key = attempts_key_of(run, 0);
+    const struct attempts_key key = attempts_key_of(run, run->due_ms);
     const struct job *job = jobs_find_incarnation(api->jobs, run->job, run->incarnation);
     if ((job && attempts_is_handled(&job->attempts, &key)) ||
         cause->since_ms < jobs_retention(api->jobs, run->job).since_ms)
         return INQUIRY_SETTLED;
+    if (cause->origin == INQUIRY_REQUESTED && (!job || !job->row))
+        return INQUIRY_SETTLED;
+    if (cause->origin == INQUIRY_REQUESTED)
+        return inquiry_may_close(api->jobs, job, cause->at_ms, ret_doubt) ? INQUIRY_ASK : INQUIRY_WAIT;
     if (cause->origin != INQUIRY_RETIRED)
         return INQUIRY_ASK;
     CLEANUP(retired_view_deinit) struct retired_view view = {0};
@@ -55,6 +59,9 @@ static bool is_about(const struct history_item *row, const struct ledger_occurre
     if (row->incarnation != run->incarnation ||
         (row->key.trigger != run->trigger && run->trigger != OCCURRENCE_RUN_REQUEST))
         return false;
+    if (run_kind_of(run) == RUN_BACKFILL &&
+        (row->key.due_ms != run->due_ms || !hash_equal(&row->key.cause, &run->cause)))
+        return false;
     if (run_kind_of_key(&row->key) == RUN_CALENDAR)
         return is_same_schedule && row->key.due_ms <= cause->at_ms && cause->at_ms <= row->last_due_ms;
     if (!row->run_count && attempts_is_provisional(row->reason) &&
@@ -66,7 +73,7 @@ static bool is_about(const struct history_item *row, const struct ledger_occurre
 static enum inquiry_next_step write_skip(struct api *api, const struct inquiry *inquiry)
 {
     const struct inquiry_cause *cause = inquiry->detail;
-    const struct attempts_key key = attempts_key_of(&inquiry->subject, 0);
+    const struct attempts_key key = attempts_key_of(&inquiry->subject, inquiry->subject.due_ms);
     struct reason doubt = {0};
     const enum inquiry_next_step next = examine(api, inquiry, &doubt);
     if (next != INQUIRY_ASK)
@@ -76,6 +83,7 @@ static enum inquiry_next_step write_skip(struct api *api, const struct inquiry *
                                      .root = cause->root,
                                      .cause_record = cause_find_record(api->ingest->sources, &key),
                                      .triggered_ms = cause->at_ms,
+                                     .last_due_ms = key.due_ms,
                                      .count = 1,
                                      .status = is_lost ? LEDGER_LOST : cause->status,
                                      .reason = is_lost ? doubt.packed : inquiry->list};
@@ -100,10 +108,11 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
     }
     if (inquiry->step == FLEET_RUN && cause->condition == INQUIRY_IF_ELSEWHERE && !has_other_task)
         return INQUIRY_SETTLED;
-    // The record may have been deleted, unless its event or request is still stored (job/low_water_mark.h)
-    const struct attempts_key key = attempts_key_of(run, 0);
+    // The record may have been deleted, unless its event or request is still stored (job/low_water_mark.h).
+    // Other nodes may have dropped a request that expired long ago.
+    const struct attempts_key key = attempts_key_of(run, run->due_ms);
     if (cause->since_ms <= answer->history_end.deleted_ms &&
-        !cause_find_record(api->ingest->sources, &key).size)
+        (cause->origin == INQUIRY_REQUESTED || !cause_find_record(api->ingest->sources, &key).size))
         return INQUIRY_SETTLED;
     return inquiry->step < (cause->condition == INQUIRY_IF_NOT_HERE ? LOCAL_COUNT : FLEET_COUNT)
                ? INQUIRY_ASK

@@ -79,9 +79,10 @@ struct inquiry_cause {
         INQUIRY_IF_ELSEWHERE, // another node's task must show that there was a run
     } condition;
     enum {
-        INQUIRY_EXPIRED,  // the run still starts if its cause turns up
-        INQUIRY_RETIRED,  // its schedule was replaced or deleted
-        INQUIRY_GIVEN_UP, // a join has stopped waiting
+        INQUIRY_EXPIRED,   // the run still starts if its cause turns up
+        INQUIRY_RETIRED,   // its schedule was replaced or deleted
+        INQUIRY_GIVEN_UP,  // a join has stopped waiting
+        INQUIRY_REQUESTED, // a run request has expired, and no owner has recorded that
     } origin;
 };
 

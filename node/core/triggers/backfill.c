@@ -1,64 +1,118 @@
 #include "node/core/triggers/backfill.h"
 
+#include "crdt/hlc_stamp.h"
 #include "node/calendar/calendar_trigger.h"
 #include "node/calendar/due_times.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
+#include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/unclaimed_request.h"
 #include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/run_kind.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
 #include "proto/record/change_records.h"
 
-static void claim_range(struct schedule *schedule, struct job *job, const struct jobs_pending *first,
-                        const struct trigger *trigger, int64_t until_ms)
+struct backfill {
+    struct schedule *schedule;
+    struct job *job;
+    const struct run_request *request;
+    struct attempts_key key; // of the due time at hand
+    int64_t until_ms;
+    struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL for those without a calendar
+};
+
+static void backfill_deinit(struct backfill *backfill)
 {
-    struct jobs_pending pending = *first;
-    // The rules of other nodes are known for the present only, so a backfill goes by our own
-    const int64_t advance_ms = trigger_advance_ms(trigger);
-    for (int64_t at_ms = first->key.due_ms - advance_ms;
-         trigger_next(trigger, at_ms, &at_ms) && at_ms + advance_ms <= until_ms;) {
-        pending.key.due_ms = at_ms + advance_ms;
-        if (!attempts_find(&job->attempts, &pending.key))
-            schedule_attempt(schedule, job, &pending);
-    }
+    for (size_t i = 0; i < COUNT_OF(backfill->triggers); i++)
+        due_free(backfill->triggers[i]);
 }
 
-bool backfill_is_overtaken(const struct job *job, const struct hash *id, const struct run_request *request)
+// Compiles the schedule that `backfill->key` belongs to, and returns its number of due times in the range.
+// The zone rules of other nodes are known for the present only, so a backfill goes by our own.
+static uint64_t compile(struct backfill *backfill)
 {
-    // An edit from before the request may arrive after its first claim
-    for (size_t i = 0; i < job->attempts.count; i++) {
-        const struct attempts_key *key = &job->attempts.items[i].key;
-        if (hash_equal(&key->cause, id) && !run_version_is_of_schedule(job, key))
-            return true;
-    }
-    return request->stamp < job->spec.since;
-}
-
-void backfill_run_request(struct schedule *schedule, struct job *job, const struct hash *id,
-                          const struct run_request *request)
-{
-    struct jobs_pending first = {.key = {.schedule_version = job->spec.schedule_version,
-                                         .target = jobs_target(schedule->jobs, job),
-                                         .cause = *id},
-                                 .attempt = 1,
-                                 .cause = FRAME_BACKFILL,
-                                 .start_ms = schedule->self->wall_ms};
-    int64_t until_ms = MIN_OF(request->until_ms, schedule->self->wall_ms), last_ms;
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const char *problem;
     uint64_t count = 0;
-    if (!schedule_can_claim(schedule, job) || until_ms < request->from_ms ||
-        backfill_is_overtaken(job, id, request))
+    int64_t last_ms;
+    if (backfill->until_ms < backfill->request->from_ms ||
+        !run_version_init_trigger(&version, backfill->schedule->jobs, backfill->job, &backfill->key))
+        return 0;
+    const struct definition *definition = version.definition;
+    const struct zone *zone = due_needs_zone(definition)
+                                  ? zones_find(backfill->schedule->self, definition->zone, &problem)
+                                  : zone_utc();
+    for (size_t i = 0; zone && i < definition->trigger_count; i++)
+        if (!due_open(definition, i, zone, &backfill->triggers[i], &(struct trigger_error){0}))
+            count += trigger_count_between(due_trigger(backfill->triggers[i]), backfill->request->from_ms - 1,
+                                           backfill->until_ms, BACKFILL_COUNT_MAX + 1, &last_ms);
+    return count;
+}
+
+static void settle_due(const struct backfill *backfill, bool may_claim)
+{
+    struct schedule *schedule = backfill->schedule;
+    if (attempts_find(&backfill->job->attempts, &backfill->key))
         return;
-    for (size_t i = 0; i < job->trigger_count; i++)
-        if (job->triggers[i].compiled)
-            count += trigger_count_between(due_trigger(job->triggers[i].compiled), request->from_ms - 1,
-                                           until_ms, BACKFILL_COUNT_MAX + 1, &last_ms);
-    for (size_t i = 0; count <= BACKFILL_COUNT_MAX && i < job->trigger_count; i++) {
-        first.key.trigger = job->triggers[i].trigger;
-        first.key.due_ms = request->from_ms - 1;
-        if (job->triggers[i].compiled)
-            claim_range(schedule, job, &first, due_trigger(job->triggers[i].compiled), until_ms);
+    if (may_claim && run_version_find(schedule->jobs, backfill->job, &backfill->key, 1, NULL))
+        schedule_attempt(schedule, backfill->job,
+                         &(struct jobs_pending){.key = backfill->key,
+                                                .attempt = 1,
+                                                .cause = FRAME_BACKFILL,
+                                                .start_ms = schedule->self->wall_ms});
+    else
+        unclaimed_request_inquire(schedule, backfill->job, &backfill->key, backfill->request);
+}
+
+// Claims the request's due times that have no record, under the schedule of `key`. Returns false if that
+// schedule has none in the range, or too many.
+static bool settle(struct schedule *schedule, struct job *job, const struct run_request *request,
+                   struct attempts_key key, bool may_claim)
+{
+    CLEANUP(backfill_deinit)
+    struct backfill backfill = {
+        schedule, job, request, key, MIN_OF(request->until_ms, schedule->self->wall_ms), {0}};
+    const uint64_t count = compile(&backfill);
+    if (!count || count > BACKFILL_COUNT_MAX)
+        return false;
+    for (size_t i = 0; i < COUNT_OF(backfill.triggers); i++) {
+        backfill.key.trigger = (uint16_t)i;
+        backfill.key.due_ms = request->from_ms - 1;
+        while (backfill.triggers[i] &&
+               trigger_next(due_trigger(backfill.triggers[i]), backfill.key.due_ms, &backfill.key.due_ms) &&
+               backfill.key.due_ms <= backfill.until_ms)
+            settle_due(&backfill, may_claim);
     }
     schedule_job(schedule, job);
+    return true;
+}
+
+bool backfill_begin(struct schedule *schedule, struct job *job, const struct hash *id,
+                    const struct run_request *request)
+{
+    const struct attempts_key key = {.schedule_version = job->spec.schedule_version,
+                                     .target = jobs_target(schedule->jobs, job),
+                                     .due_ms = request->from_ms,
+                                     .cause = *id};
+    return request->stamp >= job->spec.since && settle(schedule, job, request, key, true);
+}
+
+void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,
+                       const struct run_request *request)
+{
+    const bool may_claim = schedule->self->wall_ms <= request->not_after_ms &&
+                           schedule_can_claim(schedule, job) &&
+                           stamp_wall_ms(request->stamp) >= evidence_horizon_ms(schedule->jobs, job) &&
+                           !recovery_cancels_cause(schedule, job, request->stamp);
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        struct attempts_key key = job->attempts.items[i].key;
+        if (run_kind_of_key(&key) != RUN_BACKFILL || !hash_equal(&key.cause, id))
+            continue;
+        key.target = jobs_target(schedule->jobs, job);
+        (void)settle(schedule, job, request, key, may_claim);
+        return;
+    }
 }

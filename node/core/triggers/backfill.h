@@ -9,6 +9,8 @@
 #ifndef NODE_CORE_TRIGGERS_BACKFILL_H
 #define NODE_CORE_TRIGGERS_BACKFILL_H
 
+#include "proto/base/base.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -21,12 +23,14 @@ enum {
     BACKFILL_COUNT_MAX = 1000, // maximum due times per request, over all triggers
 };
 
-// Returns true if the job's schedule is no longer the one that the request was made for. The request then
-// claims nothing more, because each day would be a new occurrence. Claimed runs keep their version.
-bool backfill_is_overtaken(const struct job *job, const struct hash *id, const struct run_request *request);
-// Executes a backfill request: schedules a run for each due time in its range that this request has not
-// scheduled yet. This node must own the job. `id` is the request's record id.
-void backfill_run_request(struct schedule *schedule, struct job *job, const struct hash *id,
-                          const struct run_request *request);
+// Claims all due times of the request with the record id `id`. This node must own the job. Returns false if
+// the job's schedule is not the one that the request was made for: it is newer, or has no due time in the
+// range or too many.
+bool backfill_begin(struct schedule *schedule, struct job *job, const struct hash *id,
+                    const struct run_request *request) WARN_UNUSED;
+// Sees to the rest of a backfill that has begun. Its claims take several records, of which an owner that dies
+// may pass on only the first. The others are claimed under the same schedule, or else recorded as missed.
+void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,
+                       const struct run_request *request);
 
 #endif

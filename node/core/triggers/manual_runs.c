@@ -17,6 +17,7 @@
 #include "node/core/transport/table_sync.h"
 #include "node/core/triggers/backfill.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/unclaimed_request.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
@@ -29,7 +30,7 @@
 #include <string.h>
 
 enum {
-    // For this long after a request expires unexecuted, an outcome may still be recorded for it
+    // For this long after a request has expired, its run would still be in memory. Later the fleet is asked.
     CLOSE_MS = 300 * 1000,
     FRESH_MS =
         60 * 1000, // a cancellation of this age also stops what a clock that is ahead has dated after it
@@ -148,11 +149,9 @@ static void claim(struct schedule *schedule, struct job *job, const struct backl
 {
     const struct table_run_request *request = jobs_find_request(schedule->jobs, &row->key.cause);
     if (request->body.from_ms) {
-        if (backfill_is_overtaken(job, &row->key.cause, &request->body))
+        if (!backfill_begin(schedule, job, &row->key.cause, &request->body))
             schedule_close(schedule, job, &row->key, LEDGER_MISSED,
                            REASON_CONST(SCHEDULE_CHANGED_BEFORE_START));
-        else
-            backfill_run_request(schedule, job, &row->key.cause, &request->body);
         return;
     }
     // The details go to the event log, because the request itself is deleted after a day.
@@ -165,25 +164,22 @@ const struct backlog_source MANUAL_RUNS_SOURCE = {.is_due = is_due, .why_held = 
 static void list_request(struct schedule *schedule, struct job *job, const struct table_run_request *row)
 {
     const struct run_request *request = &row->body;
-    const int64_t wall_ms = schedule->self->wall_ms, at_ms = stamp_wall_ms(request->stamp);
-    if (wall_ms > request->not_after_ms + CLOSE_MS || !backlog_is_responsible(job))
-        return;
-    if (request->from_ms &&
-        has_begun(job, &row->record->id.hash)) { // its owner may have died between two claims
-        if (wall_ms <= request->not_after_ms && at_ms >= evidence_horizon_ms(schedule->jobs, job) &&
-            !recovery_cancels_cause(schedule, job, request->stamp))
-            backfill_run_request(schedule, job, &row->record->id.hash, request);
-        return;
-    }
     const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
                                      .target = jobs_target(schedule->jobs, job),
                                      .cause = row->record->id.hash};
-    backlog_add(&schedule->backlogs, job,
-                (struct backlog_row){.kind = BACKLOG_REQUEST,
-                                     .key = key,
-                                     .stamp = request->stamp,
-                                     .expires_ms = request->not_after_ms,
-                                     .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
+    if (!backlog_is_responsible(job))
+        return;
+    if (request->from_ms && has_begun(job, &key.cause))
+        backfill_complete(schedule, job, &key.cause, request);
+    else if (schedule->self->wall_ms <= request->not_after_ms + CLOSE_MS)
+        backlog_add(&schedule->backlogs, job,
+                    (struct backlog_row){.kind = BACKLOG_REQUEST,
+                                         .key = key,
+                                         .stamp = request->stamp,
+                                         .expires_ms = request->not_after_ms,
+                                         .expired = REASON_CONST(NO_NODE_FOR_REQUEST)});
+    else if (!attempts_is_known(&job->attempts, &key) && !has_begun(job, &key.cause))
+        unclaimed_request_inquire(schedule, job, &key, request);
 }
 
 // --- cancellations ---

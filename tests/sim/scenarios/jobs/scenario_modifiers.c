@@ -1,5 +1,6 @@
 // scenario_modifiers.c - schedule modifiers: jitter, catch-up, blackouts, intervals from the end of a run,
 // backfill and timed pauses.
+#include "node/core/core_state.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 
@@ -569,6 +570,77 @@ static void backfill_that_an_edit_overtakes_is_missed(void **state)
     scenario_end(sim);
 }
 
+static bool knows_a_backfill(struct sim *sim, void *node)
+{
+    const struct job *job = jobs_find(&((struct sim_node *)node)->core->jobs, "main/digest");
+    (void)sim;
+    return job->attempts.count > 0;
+}
+
+// The claims of 150 days take three records. The owner dies before the last has reached its only replica.
+static struct sim_node *lose_claims(struct sim *sim)
+{
+    define_daily(sim->nodes[0], "2026-01-01 02:00:00");
+    sim_run(sim, SECONDS(40));
+    struct sim_node *owner = scenario_owner(sim, "digest"), *other = scenario_other(sim, owner);
+    const int64_t now_ms = sim_wall_ms(sim);
+    const struct sim_record request =
+        sim_job_backfill(sim, "digest", now_ms - (int64_t)HOURS(150 * 24), now_ms);
+    sim->net->segment_loss = 200;
+    assert_int_equal(sim_client_put(sim, other, request), SIM_PUT_ADDED);
+    assert_true(sim_run_until(sim, knows_a_backfill, other, SECONDS(30)));
+    sim_net_isolate(sim, owner->index);
+    sim_node_power_cut(owner);
+    sim_run(sim, 100);
+    assert_in_range(jobs_find(&other->core->jobs, "main/digest")->attempts.count, 1, 149);
+    return other;
+}
+
+static void backfill_with_lost_claims_goes_on_after_an_edit(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(79, 2, TEN);
+    struct sim_node *other = lose_claims(sim);
+    define_daily(other, "2026-09-01 03:00:00");
+    sim_run(sim, MINUTES(30));
+    assert_int_equal(rows_with(other, "main/digest", "backfill"), 150);
+    scenario_end(sim);
+}
+
+static void lost_claims_of_an_expired_backfill_get_a_record(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(79, 2, TEN);
+    struct sim_node *other = lose_claims(sim);
+    sim_node_sleep(other);
+    sim_run(sim, HOURS(1));
+    sim_node_wake(other);
+    sim_run(sim, MINUTES(1));
+    scenario_expel(other, sim->nodes[1 - other->index]); // until then, the owner may have run them
+    sim_run(sim, MINUTES(10));
+    assert_int_equal(rows_with(other, "main/digest", "unknown"), 150);
+    scenario_end(sim);
+}
+
+static void request_that_arrives_long_after_its_expiry_is_missed(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(79, 3, TEN);
+    define_daily(sim->nodes[0], "2026-09-01 02:00:00");
+    sim_run(sim, SECONDS(40));
+    struct sim_node *owner = scenario_owner(sim, "digest"), *other = scenario_other(sim, owner);
+    sim_net_isolate(sim, other->index);
+    backfill(other, "digest", "2026-09-19 09:00:00", "2026-09-22 09:00:00");
+    scenario_run_now(other, "digest");
+    sim_node_power_cut(other);
+    sim_net_heal_all(sim);
+    sim_run(sim, HOURS(1));
+    sim_node_switch_on(other);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(rows_with(owner, "main/digest", "the run request expired"), 2);
+    scenario_end(sim);
+}
+
 static void oversized_backfill_is_not_started(void **state)
 {
     (void)state;
@@ -578,6 +650,7 @@ static void oversized_backfill_is_not_started(void **state)
     backfill(sim->nodes[0], "digest", "2026-09-21 09:00:00", "2026-09-22 09:00:00");
     sim_run(sim, SECONDS(20));
     assert_int_equal(scenario_starts(sim, "digest"), 0);
+    assert_int_equal(rows_with(sim->nodes[0], "main/digest", "before the run started"), 1);
     scenario_end(sim);
 }
 
@@ -665,6 +738,9 @@ int main(void)
         cmocka_unit_test(backfill_continues_after_owner_dies),
         cmocka_unit_test(backfill_keeps_its_schedule_through_an_edit),
         cmocka_unit_test(backfill_that_an_edit_overtakes_is_missed),
+        cmocka_unit_test(backfill_with_lost_claims_goes_on_after_an_edit),
+        cmocka_unit_test(lost_claims_of_an_expired_backfill_get_a_record),
+        cmocka_unit_test(request_that_arrives_long_after_its_expiry_is_missed),
         cmocka_unit_test(oversized_backfill_is_not_started),
         cmocka_unit_test(a_backfill_may_be_cancelled),
         cmocka_unit_test(a_pause_ends_by_itself_at_its_time),
