@@ -1,6 +1,7 @@
 #include "crdt/job_table.h"
 
 #include "crdt/hlc_stamp.h"
+#include "proto/record/incarnation.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -250,10 +251,10 @@ static void review_requests(struct table *table, const struct table_job *job)
 static void update_job(struct table *table, struct table_job *job)
 {
     const uint64_t incarnation = job->incarnation;
-    table->existing_count -= job->incarnation % 2 == 1;
+    table->existing_count -= incarnation_exists(job->incarnation);
     if (table_job_update(job, &table->live))
         mark_job(table, job);
-    table->existing_count += job->incarnation % 2 == 1;
+    table->existing_count += incarnation_exists(job->incarnation);
     if (job->incarnation != incarnation && !job->is_secret)
         review_requests(table, job);
     for (struct table_record *record = job->records; record; record = record->next)
@@ -491,15 +492,15 @@ static int check_submission(const struct table *table, const struct arrival *arr
             return table_job_is_paused(job, wall_ms) ? TABLE_WOULD_RESUME : 0;
         const bool is_further_page =
             fields->page.bits && version && fields->version == version && fields->stamp == job->active->stamp;
-        bool is_edit = incarnation % 2 == 1 && fields->incarnation == incarnation &&
+        bool is_edit = incarnation_exists(incarnation) && fields->incarnation == incarnation &&
                        (fields->version > version || is_further_page);
-        bool is_new = incarnation % 2 == 0 && fields->incarnation == incarnation + 1;
+        bool is_new = !incarnation_exists(incarnation) && fields->incarnation == incarnation + 1;
         if (is_new &&
             table->existing_count >= table->job_count_max + share_count_outside_reserve(&table->shares.live))
             return TABLE_TOO_MANY_JOBS;
         return is_edit || is_new ? 0 : TABLE_STALE;
     }
-    if (incarnation % 2 == 0)
+    if (!incarnation_exists(incarnation))
         return TABLE_NO_JOB;
     if (fields->incarnation != (fields->kind == TABLE_RECORD_DELETE ? incarnation + 1 : incarnation))
         return TABLE_STALE;

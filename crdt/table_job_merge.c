@@ -1,6 +1,7 @@
 #include "crdt/table_job_merge.h"
 
 #include "crdt/hlc_stamp.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/secret_record.h"
 
 #include <stdlib.h>
@@ -346,7 +347,7 @@ static void derived_init(struct derived *derived, const struct table_job *job)
         derived->incarnation = definition->incarnation;
     if (derived->last_delete && derived->last_delete->incarnation > derived->incarnation)
         derived->incarnation = derived->last_delete->incarnation;
-    if (derived->incarnation % 2)
+    if (incarnation_exists(derived->incarnation))
         derived->active = definition;
     collect_lifted(job, derived);
 }
@@ -428,7 +429,7 @@ enum table_job_state table_job_state_of(const struct table_job *job)
 {
     if (!job || !job->incarnation)
         return TABLE_JOB_UNKNOWN;
-    return job->incarnation % 2 ? TABLE_JOB_EXISTS : TABLE_JOB_DELETED;
+    return incarnation_exists(job->incarnation) ? TABLE_JOB_EXISTS : TABLE_JOB_DELETED;
 }
 
 int64_t table_job_deleted_ms(const struct table_job *job, uint64_t incarnation)

@@ -5,6 +5,7 @@
 #include "proto/base/text.h"
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/change_records.pb-c.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/node_filter.h"
 
 _Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
@@ -12,7 +13,7 @@ _Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "error codes must 
 static void pause_check(struct codec *codec, void *out)
 {
     const struct pause *pause = out;
-    codec_check(codec, pause->incarnation % 2 == 1);
+    codec_check(codec, incarnation_exists(pause->incarnation));
 }
 
 static const struct codec_field PAUSE_FIELDS[] = {
@@ -37,7 +38,7 @@ CODEC_FUNCTIONS(pause, struct pause, PAUSE);
 static void removal_check(struct codec *codec, void *out)
 {
     const struct removal *removal = out;
-    codec_check(codec, removal->incarnation % 2 == 0);
+    codec_check(codec, !incarnation_exists(removal->incarnation));
 }
 
 static const struct codec_field REMOVAL_FIELDS[] = {
@@ -170,7 +171,7 @@ static void request_check(struct codec *codec, void *out)
         request->from_ms > 0 && request->until_ms >= request->from_ms && request->action == RUN_REQUEST_RUN;
     // A request to emit names an event, and events have no incarnation.
     codec_check(codec, request->action == RUN_REQUEST_EMIT ? request->incarnation == 0
-                                                           : request->incarnation % 2 == 1);
+                                                           : incarnation_exists(request->incarnation));
     codec_check(codec, request->action == RUN_REQUEST_CANCEL || in->run.len == 0);
     codec_check(codec, request->not_after_ms >= request->not_before_ms &&
                            request->not_after_ms - request->not_before_ms <= LIMIT_RUN_REQUEST_MS_MAX);

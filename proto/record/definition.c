@@ -6,6 +6,7 @@
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/definition.pb-c.h"
 #include "proto/record/features.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/job_outline.h"
 #include "proto/record/shebang.h"
 #include "proto/record/step_values.h"
@@ -322,7 +323,7 @@ static void definition_check(struct codec *codec, void *out)
     struct definition *definition = out;
     codec_check(codec, name_is_user(bytes_of_text(definition->user)));
     codec_check(codec, definition_is_zone(definition->zone) || definition_is_rule_zone(definition->zone));
-    codec_check(codec, definition->incarnation % 2 == 1);
+    codec_check(codec, incarnation_exists(definition->incarnation));
     // Listings hide a transient job, so it must not be able to start without a run request.
     codec_check(codec, !definition->trigger_count || !transient_is_job(definition->name));
     definition_read_needs(codec, definition);
@@ -477,7 +478,7 @@ CODEC_FUNCTIONS(definition, struct definition, DEFINITION);
 
 static void check_outline(struct codec *codec, void *out)
 {
-    codec_check(codec, ((const struct definition *)out)->incarnation % 2 == 1);
+    codec_check(codec, incarnation_exists(((const struct definition *)out)->incarnation));
 }
 
 // Every version must derive the same bytes, so a field that definitions already have can never be added.

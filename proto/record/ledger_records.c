@@ -4,6 +4,7 @@
 
 #include "proto/codec/protobuf_codec.h"
 #include "proto/record/body_compression.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/ledger_records.pb-c.h"
 #include "proto/record/step_values.h"
 
@@ -162,7 +163,7 @@ static const struct codec_record EPOCH = {CODEC_ROWS(EPOCH_FIELDS, struct ledger
 static void ledger_check_occurrence(struct codec *codec, void *out)
 {
     const struct ledger_occurrence *occurrence = out;
-    codec_check(codec, occurrence->incarnation % 2 == 1);
+    codec_check(codec, incarnation_exists(occurrence->incarnation));
     // A manual run must have no due time. The due time is hashed into the occurrence id, so one request could
     // otherwise have several ids.
     codec_check(codec, occurrence->trigger != UINT16_MAX || occurrence->due_ms == 0);
@@ -363,7 +364,7 @@ LEDGER_LIST(skip, SKIP);
 static void ledger_check_cursor(struct codec *codec, void *out)
 {
     const struct ledger_cursor *cursor = out;
-    codec_check(codec, cursor->incarnation % 2 == 1);
+    codec_check(codec, incarnation_exists(cursor->incarnation));
 }
 
 static const struct codec_field CURSOR_FIELDS[] = {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/codec/protobuf_codec.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/secret_record.pb-c.h"
 
 _Static_assert((int)SECRET_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
@@ -21,7 +22,7 @@ static void secret_check(struct codec *codec, void *out)
 {
     const struct secret *secret = out;
     const struct secret_selection *selection = &secret->selection;
-    codec_check(codec, secret->incarnation % 2 == 1 && secret->recipient_count > 0);
+    codec_check(codec, incarnation_exists(secret->incarnation) && secret->recipient_count > 0);
     codec_check(codec,
                 secret->page.bits <= SECRET_PAGE_BITS_MAX && secret->page.number >> secret->page.bits == 0);
     codec_check(codec, secret->ciphertext.size > SECRET_TAG_SIZE &&

@@ -5,6 +5,7 @@
 
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
+#include "proto/record/incarnation.h"
 
 int job_view_name(const char *typed, char ret_job[NAME_JOB_SIZE])
 {
@@ -24,7 +25,7 @@ static int verify_reply(const struct trust *trust, const struct control_reply *r
     *ret_view = (struct job_view){.reply = *reply};
     const struct control_job *row = &ret_view->reply.is.job;
     snprintf(ret_view->job, sizeof ret_view->job, "%s", row->job);
-    if (row->definition.size == 0 && row->incarnation % 2 == 0) {
+    if (row->definition.size == 0 && !incarnation_exists(row->incarnation)) {
         ret_view->dead_incarnation = row->incarnation;
         return COMMAND_DONE;
     }

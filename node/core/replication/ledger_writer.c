@@ -8,6 +8,7 @@
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/circuit_breaker.h"
 #include "proto/base/limits.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/ledger_records.h"
 
 #include <stdlib.h>
@@ -111,7 +112,6 @@ void ledger_writer_apply_skip(const struct jobs *jobs, struct job *job, const st
 
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor)
 {
-    assert(cursor->incarnation % 2 ==
-           1); // an even incarnation number means that the job is deleted, and peers would reject its cursor
+    assert(incarnation_exists(cursor->incarnation)); // peers reject any other cursor
     *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) = *cursor;
 }

@@ -18,6 +18,7 @@
 #include "node/runner/authorize/start_check.h"
 #include "node/runner/watch/line_seal.h"
 #include "node/runner/watch/watchers_supervisor.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/job_outline.h"
 
 // Verifies a start caused by a boot trigger.
@@ -376,7 +377,7 @@ static int verify_upstream_signer(struct check *check, const struct proofs_resul
         name_split_job(result->job, namespace_name, name)
             ? rollback_find_newest(&verified->rollback, namespace_name, name)
             : (struct rollback_newest){0};
-    const bool exists = latest.incarnation % 2;
+    const bool exists = incarnation_exists(latest.incarnation);
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition current;
     if (exists && !decode_upstream(verified, &verified->outlines, &latest.id, &arena, &current))

@@ -9,6 +9,7 @@
 #include "node/ledger/guarantee.h"
 #include "node/runner/exec/environment.h"
 #include "node/runner/watch/line_secrets.h"
+#include "proto/record/incarnation.h"
 #include "proto/record/transient_job.h"
 
 enum { RERUN_COUNT_MAX = 2 }; // extra attempts allowed after a lost run, on top of the configured retries
@@ -162,7 +163,7 @@ static int rule_definition(struct check *check)
     uint64_t incarnation = latest ? rollback_incarnation(latest) : 0;
     if (incarnation == 0)
         return check_deny(check, REASON_DEFINITION_MISSING, check->occurrence.job);
-    if (incarnation % 2 == 0)
+    if (!incarnation_exists(incarnation))
         return check_deny(check, REASON_DEFINITION_DELETED, check->occurrence.job);
     if (!hash_equal(&latest->definition.by.id, &check->start->definition) && !is_listed(check, latest))
         return check_deny(check, REASON_DEFINITION_DIFFERS, check->occurrence.job);

@@ -3,6 +3,7 @@
 #include <sodium.h>
 
 #include "node/runner/disk/runner_key.h"
+#include "proto/record/incarnation.h"
 
 static bool decrypt(const struct verified_records *verified, const struct secret *secret,
                     struct secret_value *ret_value)
@@ -19,7 +20,7 @@ enum secret_lookup_outcome secret_lookup(struct verified_records *verified, stru
 {
     const struct rollback_entry *entry =
         rollback_find_secret(&verified->rollback, lookup->namespace_name, lookup->name);
-    if (!entry || rollback_incarnation(entry) % 2 == 0)
+    if (!entry || !incarnation_exists(rollback_incarnation(entry)))
         return SECRET_LOOKUP_UNKNOWN;
     lookup->needed = entry->definition.by.id;
     const struct definition_cache_entry *cached = definition_cache_find(&verified->secrets, &lookup->needed);
