@@ -26,6 +26,7 @@
 #include "node/core/triggers/sources/targeted_chain.h"
 #include "node/ledger/history_node_runs.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 #include "proto/record/transient_job.h"
@@ -231,7 +232,7 @@ struct run_task api_task_of(const struct api *api, const struct history_item *ro
     const struct node_id *node = &row->key.target;
     if (task.status == LEDGER_OPEN && is_abandoned(api, row))
         return (struct run_task){.status = LEDGER_LOST};
-    if (task.status != LEDGER_OPEN || node_id_is_zero(node) || jobs_is_task(job, node))
+    if (task.status != LEDGER_OPEN || run_target_of(node) == RUN_ANY_NODE || jobs_is_task(job, node))
         return task;
     task.is_offline = fleet_is_offline(api->fleet, node);
     if (fleet_is_expelled(api->fleet, node))

@@ -18,6 +18,7 @@
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/stored_joins.h"
 #include "node/ledger/row_accessors.h"
+#include "node/ledger/run_kind.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
@@ -186,7 +187,8 @@ static void move_causes_to_claims(struct runs *runs, struct ledger_writer *write
     for (size_t i = 0; i < writer->claim_count; i++) {
         struct ledger_claim *claim = &writer->claims[i];
         const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
-        const bool has_copy = !hash_is_zero(&key.cause) && !spread_task_of(&key.target).number &&
+        const bool has_copy = run_kind_of_key(&key) != RUN_CALENDAR &&
+                              run_target_of(&key.target) != RUN_NUMBERED &&
                               completions_may_reach_worker(runs->sources, claim->occurrence.job);
         claim->cause_record = has_copy ? cause_find_record(runs->sources, &key) : (struct bytes){0};
     }

@@ -4,6 +4,7 @@
 #include "node/io/store/delivery_table.h"
 #include "node/io/store/schema.h"
 #include "node/ledger/backlog_row.h"
+#include "node/ledger/run_kind.h"
 
 #define PLACE(job, row)                                                                                      \
     SQL_TEXT(job), SQL_NUMBER(backlog_row_lane(&(row))), SQL_NUMBER((row).stamp), SQL_ID((row).key.cause)
@@ -42,7 +43,7 @@ int backlog_table_settle(struct database *database, const struct series *outcome
 #define OF_TRIGGER " WHERE job = ?1 AND version = ?3 AND trigger = ?4 AND target = ?5"
     static const char one[] = "DELETE FROM backlog INDEXED BY backlog_cause" OF_TRIGGER " AND cause = ?6";
     static const char range[] = "DELETE FROM backlog" OF_TRIGGER " AND stamp BETWEEN ?7 << 16 AND ?8 << 16";
-    return database_run(database, hash_is_zero(&outcome->first.cause) ? range : one,
+    return database_run(database, run_kind_of(&outcome->first) == RUN_CALENDAR ? range : one,
                         SQL_VALUES(SERIES_VALUES(outcome)));
 }
 

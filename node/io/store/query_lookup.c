@@ -18,6 +18,7 @@
 #include "node/ledger/history_page.h"
 #include "node/ledger/history_seek.h"
 #include "node/ledger/row_accessors.h"
+#include "node/ledger/run_kind.h"
 
 #pragma GCC diagnostic ignored "-Woverlength-strings" // one statement has more than 4,095 characters
 
@@ -232,8 +233,8 @@ static int gather_series(struct result_set *set, const struct series *series)
         "SELECT ledger, position, run FROM item WHERE" SERIES_ANY_TARGET "AND" SERIES_NEAR
         "UNION ALL SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES_ANY_TARGET
         "AND" SERIES_FAR;
-    sqlite3_stmt *statement =
-        prepare_series(set, node_id_is_zero(&series->first.target) ? with_tasks : SERIES_ITEMS, series);
+    sqlite3_stmt *statement = prepare_series(
+        set, run_target_of(&series->first.target) == RUN_ANY_NODE ? with_tasks : SERIES_ITEMS, series);
     return count_work(set, statement, result_set_gather(set, statement));
 }
 
@@ -278,7 +279,7 @@ struct walk {
 static struct series run_of(const struct series *item)
 {
     struct series run = *item;
-    if (!node_id_is_zero(&item->first.target))
+    if (run_target_of(&item->first.target) != RUN_ANY_NODE)
         run.first.due_ms = item->last_ms;
     run.first.target = (struct node_id){{0}};
     return run;
@@ -315,7 +316,8 @@ static int list(struct result_set *set, struct walk *walk, const struct series *
                 const struct series *series)
 {
     bool ok = false;
-    int outcome = walk->query->failed && !node_id_is_zero(&item->first.target) ? is_ok(set, item, &ok) : 0;
+    int outcome =
+        walk->query->failed && run_target_of(&item->first.target) != RUN_ANY_NODE ? is_ok(set, item, &ok) : 0;
     if (!outcome && !ok && walk->query->failed)
         outcome = is_ok(set, series, &ok);
     if (outcome || ok || walk->listed_count++ == walk->query->limit)
@@ -346,7 +348,8 @@ static int walk_items(struct result_set *set, struct walk *walk, sqlite3_stmt *s
             listed->result_ms = end_ms;
         }
         if (is_new && set->count > LOOKUP_TASK_ITEM_COUNT_MAX &&
-            walk->time_count >= HISTORY_PAGE_TIME_COUNT_MIN && !node_id_is_zero(&item.first.target))
+            walk->time_count >= HISTORY_PAGE_TIME_COUNT_MIN &&
+            run_target_of(&item.first.target) != RUN_ANY_NODE)
             walk->listed_count = walk->query->limit;
         if (is_new)
             outcome = list(set, walk, &item, &series);

@@ -15,6 +15,7 @@
 #include "node/io/store/tombstone_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
+#include "node/ledger/run_kind.h"
 
 // The columns of a claim, result or skip record.
 struct item {
@@ -76,7 +77,8 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
 // the run get the time of the first one stored, so they count as one due time.
 static int assign_due_time(struct database *database, struct item *item)
 {
-    if (hash_is_zero(&item->series.first.cause) || item->series.first.due_ms != 0)
+    const enum run_kind kind = run_kind_of(&item->series.first);
+    if (kind == RUN_CALENDAR || kind == RUN_BACKFILL)
         return 0;
     int64_t moment_ms = item->at_ms;
     int outcome =
@@ -119,7 +121,7 @@ static int add_item(struct database *database, const struct decoded_record *reco
         outcome =
             content_table_add_result(database, item.series.first.job, &item.files, &item.node, item.at_ms);
     const bool settles_cause =
-        item.has_run ? item.status != LEDGER_OPEN && !hash_is_zero(&item.series.first.cause) : true;
+        item.has_run ? item.status != LEDGER_OPEN && run_kind_of(&item.series.first) != RUN_CALENDAR : true;
     return outcome || !settles_cause ? outcome : backlog_table_settle(database, &item.series);
 }
 

@@ -7,9 +7,9 @@
 #include "node/io/store/series.h"
 #include "node/ledger/attempts_and_outcomes.h"
 #include "node/ledger/history_seek.h"
+#include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
-#include "proto/record/spread_settings.h"
 
 enum {
     STEP_COUNT_MAX = BOUND(128 * 1024, 16), // due times of items that one seek examines
@@ -46,7 +46,7 @@ static bool root_may_match(const struct run_filter *filter, sqlite3_stmt *row, c
     const int64_t root_ms = sqlite3_column_int64(row, ROOT);
     if (root_ms)
         return filter->value <= root_ms && root_ms <= filter->last;
-    if (hash_is_zero(&series->first.cause)) // a due time is its own root
+    if (run_kind_of(&series->first) == RUN_CALENDAR) // a due time is its own root
         return filter->value <= series->last_ms && series->first.due_ms <= filter->last;
     const int64_t latest_ms = MAX_OF(series->last_ms, sqlite3_column_int64(row, AT));
     return !filter->value || (filter->value <= latest_ms && series->first.due_ms <= filter->last);
@@ -58,8 +58,7 @@ static bool item_may_match(const struct run_filter *filter, sqlite3_stmt *row, c
     const struct node_id *target = &series->first.target;
     const int32_t node = sqlite3_column_int(row, NODE);
     if (filter->kind == RUN_FILTER_NODE) // a run on every node also lists the nodes that wrote nothing
-        return !node || node == run_seek_node_tag(&filter->node) ||
-               (!node_id_is_zero(target) && !spread_task_of(target).number);
+        return !node || node == run_seek_node_tag(&filter->node) || run_target_of(target) == RUN_ONE_NODE;
     if (filter->kind == RUN_FILTER_ROOT)
         return !node || root_may_match(filter, row, series);
     if (filter->kind == RUN_FILTER_ACTIVE)
@@ -68,7 +67,7 @@ static bool item_may_match(const struct run_filter *filter, sqlite3_stmt *row, c
                                                 sqlite3_column_int64(row, OUTPUT) > filter->value))
         return true;
     return filter->kind >= RUN_FILTER_IRREGULAR &&
-           (!node_id_is_zero(target) || !hash_is_zero(&series->first.cause) ||
+           (run_target_of(target) != RUN_ANY_NODE || run_kind_of(&series->first) != RUN_CALENDAR ||
             sqlite3_column_int(row, KIND) == ENVELOPE_SKIP);
 }
 
