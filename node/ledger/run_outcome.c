@@ -205,7 +205,6 @@ void run_outcome_add(struct run_outcome *run, struct run_task task)
         run->offline_count++;
     } else {
         run->open_count++;
-        run->retrying_count += task.is_retrying;
     }
     if (run->open_count)
         run->status = LEDGER_OPEN;

@@ -37,7 +37,6 @@ struct run_outcome { // a zeroed struct is a run without tasks
     uint32_t unrun_count;  // missed, skipped, blocked or cancelled
     uint32_t open_count;   // waiting, running or awaiting a retry
     uint32_t offline_count;
-    uint32_t retrying_count;  // open tasks that await a retry or run one
     enum ledger_status unrun; // the most serious status among the tasks that did not run
 };
 

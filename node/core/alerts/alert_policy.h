@@ -22,8 +22,6 @@
 #include "proto/record/ledger_records.h"
 
 enum {
-    // How long a node must be offline, or a job blocked, before an alert; longer than a reboot
-    ALERT_GRACE_MS_DEFAULT = 600 * 1000,
     // Interval between reminders about a lasting failure. Each alert is sent by a run of the channel's job,
     // and those runs are the only record of what was sent. The interval must therefore be shorter than the
     // time for which past runs stay in memory (ledger/attempts_and_outcomes.h).

@@ -1,7 +1,6 @@
 // test_job_keys.c - checks that the table of job-file keys agrees with the constants that the agent uses.
 #include "node/cli/jobfile/job_keys.h"
 #include "node/cli/jobfile/job_set_loader.h"
-#include "node/core/alerts/alert_policy.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -41,7 +40,7 @@ static void documented_defaults_match_the_constants(void **state)
     assert_int_equal(job->output_limit_bytes, LIMIT_OUTPUT_SIZE_DEFAULT);
     assert_int_equal(job->priority - 1, DEFINITION_PRIORITY_DEFAULT);
     assert_int_equal(job->wait_limit_ms, DEFINITION_WAIT_LIMIT_MS_MAX);
-    assert_int_equal(job->triggers[0].delay_ms, ALERT_GRACE_MS_DEFAULT);
+    assert_int_equal(job->triggers[0].delay_ms, 600 * 1000);
     buffer_deinit(&text);
     job_set_deinit(&set);
 }
