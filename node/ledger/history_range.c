@@ -134,7 +134,8 @@ static struct span *find_covered(struct history *history, struct neighbours near
         if (other == range || !overlap(other, range) || !takes_precedence(other, range))
             continue;
         *APPEND(covered, count, capacity) = (struct span){other->key.due_ms, other->last_due_ms};
-        if (other->count == 1)
+        if (other->count == 1 &&
+            run_kind_of_key(&other->key) != RUN_BACKFILL) // that has an outcome of its own
             raise_skip(other, range);
     }
     if (count)

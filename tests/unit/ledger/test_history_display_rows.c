@@ -119,6 +119,20 @@ static void open_claim_takes_the_status_of_its_range(void **state)
     assert_rows(&gather, "10-10 lost, 11-11 lost, 12-12 lost");
 }
 
+static void waiting_backfill_does_not_take_the_status_of_the_range_that_it_repeats(void **state)
+{
+    (void)state;
+    struct history gather = {0};
+    struct event_row row = {.kind = EVENT_ROW_CLAIM, .signer = anna};
+    row.is.claim =
+        (struct ledger_claim){.occurrence = occurrence_at(11000), .executor = anna, .attempt = 1, .count = 1};
+    row.is.claim.occurrence.cause.b[0] = 1;
+    history_row(&gather, &row, &row.signer);
+    add_skip(&gather, &bert, LEDGER_MISSED, 10000, 12000);
+    history_split(&gather, know_no_trigger, NULL);
+    assert_rows(&gather, "10-10 missed, 11-11 open, 12-12 missed");
+}
+
 // After a stall, two nodes have claimed one due time, and one of them may have given it up.
 static void running_command_decides_over_claims_and_presumptions(void **state)
 {
@@ -572,6 +586,7 @@ int main(void)
         cmocka_unit_test(provisional_copy_and_range_give_the_same_usage_in_any_order),
         cmocka_unit_test(duplicate_run_within_a_range_is_detected),
         cmocka_unit_test(every_repeat_but_a_retry_is_a_duplicate),
+        cmocka_unit_test(waiting_backfill_does_not_take_the_status_of_the_range_that_it_repeats),
         cmocka_unit_test(copies_count_nodes_with_the_deciding_record),
         cmocka_unit_test(skip_before_schedule_start_is_not_merged),
         cmocka_unit_test(history_status_matches_the_attempt_table),
