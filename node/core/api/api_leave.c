@@ -196,6 +196,7 @@ void api_leave_replicate(struct api *api, struct answer *answer)
     coalesce_write_all(api->runs);
     if (!has_handed_files_over(api, answer))
         return;
+    answer->is_unsynced = !is_done && has_others(api) && !fleet_is_out(api->fleet);
     fleet_leave(api->fleet);
     answer->stage = ANSWER_LEAVING;
     answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_LEAVE_MS);
@@ -213,6 +214,10 @@ void api_leave_more(struct api *api, struct answer *answer)
                      "the latest changes and this node's departure may not have reached any peer; if other "
                      "nodes still list it, run `katydid expel %s` there",
                      fleet_node_name(api->fleet, &api->self->id));
+    else if (answer->is_unsynced)
+        answer_close(api->answers, answer, 0,
+                     "the other nodes have not confirmed their copies of this node's run history and webhook "
+                     "requests, so some may be lost; check `katydid runs` on a peer");
     else if (unfinished)
         answer_close(api->answers, answer, 0,
                      "lines of the stream of %s were still waiting on this node, and no other node runs them",

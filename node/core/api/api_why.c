@@ -24,13 +24,11 @@
 
 enum {
     ANSWER_WHY_AROUND_MS = 120 * 1000, // event-log entries this close to the due time are included
-    ANSWER_WHY_LINE_MAX = 400,
+    ANSWER_WHY_LINE_MAX = 400, // entries of the event log; the lines about the run itself are added to them
 };
 
 static void add_line(struct answer *answer, const struct answer_line *fields, const char *entry)
 {
-    if (answer->line_count >= ANSWER_WHY_LINE_MAX)
-        return;
     struct answer_line *line = APPEND(answer->lines, answer->line_count, answer->line_capacity);
     *line = *fields;
     line->what = base_copy_text(entry);
@@ -50,7 +48,9 @@ void api_why_row(struct answer *answer, const struct event_row *row)
                                        .stamp = entry->stamp,
                                        .node = entry->node,
                                        .is_node_wide = !entry->job[0]};
-    add_line(answer, &fields, entry->what);
+    answer->is_truncated |= answer->line_count == ANSWER_WHY_LINE_MAX;
+    if (!answer->is_truncated)
+        add_line(answer, &fields, entry->what);
 }
 
 // Finds the nearest due times before and after `at_ms`. `job` may be NULL.
@@ -81,7 +81,7 @@ static void query_event_log(struct api *api, struct answer *answer)
                                  .job = answer->job,
                                  .since_ms = answer->at_ms - ANSWER_WHY_AROUND_MS,
                                  .until_ms = answer->at_ms + ANSWER_WHY_AROUND_MS,
-                                 .limit = ANSWER_WHY_LINE_MAX};
+                                 .limit = ANSWER_WHY_LINE_MAX + 1};
     peer_query_fleet(api->ingest, answer, &query);
 }
 

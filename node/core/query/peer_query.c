@@ -193,8 +193,9 @@ void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effec
     query->query = answer->query;
     answer->waiting = 1;
     answer->is_seeking = query->filter.kind != RUN_FILTER_NONE;
-    if (!answer->search.filter.kind &&
-        !answer->page) // a search or page is incomplete if any of its queries was
+    // A request is incomplete if any of its queries was, unless it starts over or keeps its own account
+    if (answer->kind == CONTROL_WAIT || answer->counter ||
+        (answer->kind == CONTROL_LOGS && !answer->search.filter.kind))
         answer->unreachable_count = 0;
     answer->live_count = 0;
     if (answer->kind == CONTROL_LOGS && looks_for_runs(query->kind))

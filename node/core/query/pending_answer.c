@@ -207,6 +207,15 @@ void answer_remove_peer(struct answers *answers, size_t at)
     answer_check_peers_by(answers, answers->self->now_ms); // the window has room for another
 }
 
+static const char *explain_truncation(const struct answer *answer)
+{
+    if (!answer->is_truncated)
+        return "";
+    return answer->kind == CONTROL_WHY
+               ? "the event log has too many entries around that time; some are left out"
+               : "too many runs in one millisecond to list; query one job at a time";
+}
+
 static void finish(struct answers *answers, struct answer *answer, uint32_t exit_status)
 {
     const char *names[LIMIT_TARGET_COUNT_MAX];
@@ -215,20 +224,18 @@ static void finish(struct answers *answers, struct answer *answer, uint32_t exit
         names[i] = answer->unreachable[i];
     const struct reason end =
         answer->reaches_end ? history_end_reason(&answer->history_end) : (struct reason){0};
-    struct control_reply reply = {
-        .kind = CONTROL_REPLY_END,
-        .last = true,
-        .exit_status = exit_status,
-        .text =
-            answer->is_truncated ? "too many runs in one millisecond to list; query one job at a time" : "",
-        .next_ms = answer->next_ms,
-        .history_end = end.packed,
-        .complete =
-            count == 0 && !answer->is_truncated && !answer->is_own_only && !answer->targets.unasked_count,
-        .unasked_count = (uint32_t)answer->targets.unasked_count,
-        .is_own_only = answer->is_own_only,
-        .unreachable = names,
-        .unreachable_count = count};
+    struct control_reply reply = {.kind = CONTROL_REPLY_END,
+                                  .last = true,
+                                  .exit_status = exit_status,
+                                  .text = explain_truncation(answer),
+                                  .next_ms = answer->next_ms,
+                                  .history_end = end.packed,
+                                  .complete = count == 0 && !answer->is_truncated && !answer->is_own_only &&
+                                              !answer->targets.unasked_count,
+                                  .unasked_count = (uint32_t)answer->targets.unasked_count,
+                                  .is_own_only = answer->is_own_only,
+                                  .unreachable = names,
+                                  .unreachable_count = count};
     answer_reply(answers, answer->client, &reply);
     answer_end(answers, answer);
 }

@@ -188,8 +188,9 @@ struct answer {
     bool is_overview;   // see control_request.overview
     // For a COUNTS request: the jobs are taken from the disk's list, and that list may go on
     bool lists_disk, has_more_jobs;
-    bool has_run;    // for a LOGS request: true once the run has been chosen
-    bool has_result; // for a LOGS request: the run's result is known
+    bool is_unsynced; // for a LEAVE request: the wait for the replicas has timed out
+    bool has_run;     // for a LOGS request: true once the run has been chosen
+    bool has_result;  // for a LOGS request: the run's result is known
     // For a LOGS request that follows a run in progress: how many more times to look for its result
     uint8_t result_polls;
     struct node_id executor; // for a LOGS request: the only node that may sign the output
@@ -233,7 +234,7 @@ struct answer {
     // current page holds the runs after at_ms.
     struct history_page *page;
     int64_t next_ms;           // position of the next page, or 0 if this is the last
-    bool is_truncated;         // true if more runs had the same millisecond timestamp than fit on one page
+    bool is_truncated;         // a millisecond had more rows than fit on a page, or `why` has too many lines
     bool is_own_only;          // this node is a worker and did not query other nodes
     bool is_about_own_tasks;   // a worker may ask its peers for those
     struct answer_line *lines; // owned; event-log entries for `why`

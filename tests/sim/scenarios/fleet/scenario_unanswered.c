@@ -107,6 +107,44 @@ static void node_that_answers_only_probes_is_named_with_its_jobs(void **state)
     end(sim);
 }
 
+// `why` asks for the run first, and for the event log once that has timed out.
+static void node_that_answers_only_the_last_query_of_a_request_is_named(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, NULL);
+    sim_node_stop(sim->nodes[MUTE]);
+    struct sim_answer *answer = sim_client_send(
+        sim, sim->nodes[0], &(struct control_request){.kind = CONTROL_WHY, .job = "main/backup", .run = ""});
+    sim_run(sim, QUERY_TIMEOUT_MS + 100);
+    sim_node_continue(sim->nodes[MUTE]);
+    sim_run(sim, SECONDS(10));
+    assert_int_equal(answer->exit_status, 5);
+    sim_client_hang_up(sim, answer);
+    end(sim);
+}
+
+static void leaving_node_warns_if_it_could_not_compare_its_history(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(8, 2, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "beat",
+                                                     .every_ms = HOURS(1),
+                                                     .anchor_ms = scenario_time("2026-09-22 10:01:00")});
+    sim_run(sim, SECONDS(5));
+    sim_node_power_cut(sim->nodes[1]);
+    sim_run(sim, SECONDS(90));
+    sim_node_kill_network(sim->nodes[0]); // only the disk has the run now
+    sim_net_block_tcp(sim, 1);
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, SECONDS(20));
+    struct sim_answer *answer =
+        sim_client_send(sim, sim->nodes[0], &(struct control_request){.kind = CONTROL_LEAVE});
+    sim_run(sim, SECONDS(30));
+    assert_true(answer->is_done && answer->text[0]);
+    sim_client_hang_up(sim, answer);
+    scenario_end(sim);
+}
+
 static void status_just_after_a_start_waits_for_the_other_nodes(void **state)
 {
     (void)state;
@@ -177,6 +215,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(node_that_answers_only_probes_is_named_with_its_jobs),
+        cmocka_unit_test(node_that_answers_only_the_last_query_of_a_request_is_named),
+        cmocka_unit_test(leaving_node_warns_if_it_could_not_compare_its_history),
         cmocka_unit_test(status_just_after_a_start_waits_for_the_other_nodes),
         cmocka_unit_test(failure_on_a_node_without_tcp_raises_an_alert),
         cmocka_unit_test(queries_are_mostly_complete_under_heavy_loss),

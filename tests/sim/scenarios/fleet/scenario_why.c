@@ -1,4 +1,6 @@
 // scenario_why.c - the `why` command: the reason, who paused the job, node events, and the nearest due times.
+#include "node/core/core_state.h"
+#include "node/core/job/event_log.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 
@@ -207,6 +209,23 @@ static void why_finds_manual_run_that_was_claimed_again(void **state)
     }
 }
 
+static void why_shows_the_run_and_says_so_if_the_event_log_is_cut(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 10:00:20");
+    scenario_define(sim->nodes[0], &minutely);
+    scenario_until(sim, "2026-09-22 10:01:30");
+    for (uint64_t i = 0; i < 500; i++)
+        event_log_add(&sim->nodes[0]->core->self, NULL, NULL, REASON_LOG_SLEPT, i);
+    sim_run(sim, SECONDS(5));
+    expect_text(why(sim->nodes[0], "main/job", "2026-09-22 10:01:00").lines, "started run");
+    struct sim_answer *answer = sim_client_request(
+        sim, sim->nodes[0], &(struct control_request){.kind = CONTROL_WHY, .job = "main/job", .run = ""});
+    expect_text(answer->text, "event log");
+    sim_answer_free(answer);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +234,7 @@ int main(void)
         cmocka_unit_test(why_explains_no_eligible_node),
         cmocka_unit_test(why_lists_events_of_the_jobs_nodes),
         cmocka_unit_test(why_reports_restart),
+        cmocka_unit_test(why_shows_the_run_and_says_so_if_the_event_log_is_cut),
         cmocka_unit_test(why_distinguishes_repeated_takeover),
         cmocka_unit_test(why_finds_manual_run_that_was_claimed_again),
     };
