@@ -22,7 +22,8 @@
 //
 // Triggers without due times are covered by retired_causes.c and retired_joins.c.
 //
-// No run of a retired schedule is ever started; the runner would refuse it.
+// This module only writes records. A run that was claimed under the old schedule, or waits in the backlog,
+// may still start (rule 4 in docs/design/protocol.md, job/run_version.h).
 #ifndef NODE_CORE_RECONCILE_RETIRED_SCHEDULES_H
 #define NODE_CORE_RECONCILE_RETIRED_SCHEDULES_H
 

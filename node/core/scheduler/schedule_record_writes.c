@@ -128,13 +128,18 @@ void schedule_write_skip(struct schedule *schedule, struct job *job, const struc
     skip_write(schedule->runs, job, skip_of(schedule, job, first, last_ms, fields), (struct skip_options){0});
 }
 
+// Returns the end of the range for its skip record. The signed format was made for due times, and is valid
+// only with a millisecond for each run that it counts. Several causes can share one.
+static int64_t padded_last_ms(const struct skip_range *range)
+{
+    return MAX_OF(range->last_ms, range->first_ms + (int64_t)range->count - 1);
+}
+
 void schedule_write_range(struct schedule *schedule, struct job *job, struct trigger_state *state,
                           struct skip_range *range, const struct ledger_skip *fields)
 {
     const struct attempts_key first = schedule_key(schedule, job, state, range->first_ms);
-    // The format of a skip record needs a millisecond for each run that it counts
-    const int64_t last_ms = MAX_OF(range->last_ms, range->first_ms + (int64_t)range->count - 1);
-    struct ledger_skip record = skip_of(schedule, job, &first, last_ms, fields);
+    struct ledger_skip record = skip_of(schedule, job, &first, padded_last_ms(range), fields);
     record.count = range->count;
     skip_write(schedule->runs, job, record, (struct skip_options){.replaced_count = range->written_count});
     range->written_count = range->count;
