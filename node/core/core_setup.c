@@ -14,7 +14,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/join/join_sessions.h"
 #include "node/core/query/peer_query.h"
-#include "node/core/query/peer_reply_gathering.h"
+#include "node/core/query/peer_reply.h"
 #include "node/core/reconcile/reconciler.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/replication/anti_entropy.h"

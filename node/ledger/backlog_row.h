@@ -3,7 +3,7 @@
 #ifndef NODE_LEDGER_BACKLOG_ROW_H
 #define NODE_LEDGER_BACKLOG_ROW_H
 
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/base/bytes.h"
 
 #define BACKLOG_META "backlog" // under this key, the load at startup delivers one row of each lane

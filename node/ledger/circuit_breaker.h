@@ -11,7 +11,7 @@
 #ifndef NODE_LEDGER_CIRCUIT_BREAKER_H
 #define NODE_LEDGER_CIRCUIT_BREAKER_H
 
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 
 struct definition;
 

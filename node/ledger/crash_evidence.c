@@ -1,6 +1,6 @@
 #include "node/ledger/crash_evidence.h"
 
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/run_outcome.h"
 
 struct tally {

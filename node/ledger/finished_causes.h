@@ -7,7 +7,7 @@
 #ifndef NODE_LEDGER_FINISHED_CAUSES_H
 #define NODE_LEDGER_FINISHED_CAUSES_H
 
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 
 enum {
     FINISHED_VERSION_COUNT = 1 << 9,

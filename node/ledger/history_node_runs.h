@@ -9,7 +9,7 @@
 #ifndef NODE_LEDGER_HISTORY_NODE_RUNS_H
 #define NODE_LEDGER_HISTORY_NODE_RUNS_H
 
-#include "node/ledger/history_display_rows.h"
+#include "node/ledger/history_rows.h"
 
 struct history_nodes {
     const void *context;

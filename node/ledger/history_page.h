@@ -14,7 +14,7 @@
 #ifndef NODE_LEDGER_HISTORY_PAGE_H
 #define NODE_LEDGER_HISTORY_PAGE_H
 
-#include "node/ledger/history_display_rows.h"
+#include "node/ledger/history_rows.h"
 
 enum {
     HISTORY_PAGE_BUCKETS = BOUND(64, 2),

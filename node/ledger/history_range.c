@@ -1,4 +1,4 @@
-#include "node/ledger/history_display_rows.h"
+#include "node/ledger/history_rows.h"
 
 #include "node/calendar/due_times.h"
 #include "proto/base/ids.h"

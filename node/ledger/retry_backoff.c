@@ -1,7 +1,7 @@
 #include "node/ledger/retry_backoff.h"
 
 #include "crdt/hlc_stamp.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/time_units.h"
 #include "proto/record/definition.h"

@@ -11,7 +11,7 @@
 #ifndef NODE_LEDGER_ROLLOUT_BATCHES_H
 #define NODE_LEDGER_ROLLOUT_BATCHES_H
 
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/run_outcome.h"
 
 struct definition;

@@ -1,7 +1,7 @@
 // row_accessors.h - uniform accessors for ledger items of any kind.
 //
 // Claims, results, skip records and cursors keep their job, due times and timestamp in different fields. The
-// attempt table (attempts_and_outcomes.h), the history (history_display_rows.h) and the store all read them
+// attempt table (attempt_table.h), the history (history_rows.h) and the store all read them
 // through these functions.
 #ifndef NODE_LEDGER_ROW_ACCESSORS_H
 #define NODE_LEDGER_ROW_ACCESSORS_H

@@ -1,6 +1,6 @@
 #include "node/ledger/run_kind.h"
 
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/spread_settings.h"
 

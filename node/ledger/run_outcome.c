@@ -1,8 +1,8 @@
 #include "node/ledger/run_outcome.h"
 
 #include "crdt/hlc_stamp.h"
-#include "node/ledger/attempts_and_outcomes.h"
-#include "node/ledger/history_display_rows.h"
+#include "node/ledger/attempt_table.h"
+#include "node/ledger/history_rows.h"
 #include "proto/local/control_protocol.h"
 #include "proto/record/definition.h"
 

@@ -24,7 +24,7 @@
 enum {
     // Interval between reminders about a lasting failure. Each alert is sent by a run of the channel's job,
     // and those runs are the only record of what was sent. The interval must therefore be shorter than the
-    // time for which past runs stay in memory (ledger/attempts_and_outcomes.h).
+    // time for which past runs stay in memory (ledger/attempt_table.h).
     ALERT_REMINDER_MS = 24 * 3600 * 1000,
     // A failure older than this is not reported if the job has recovered since
     ALERT_FRESH_MS = 12 * 3600 * 1000,

@@ -15,7 +15,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"
 #include "proto/record/transient_job.h"

@@ -8,8 +8,8 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
-#include "node/ledger/history_display_rows.h"
 #include "node/ledger/history_page.h"
+#include "node/ledger/history_rows.h"
 
 #include <stdio.h>
 #include <string.h>

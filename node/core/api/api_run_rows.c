@@ -12,7 +12,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
-#include "node/ledger/history_display_rows.h"
+#include "node/ledger/history_rows.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
 

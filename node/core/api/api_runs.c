@@ -7,7 +7,7 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
-#include "node/ledger/history_display_rows.h"
+#include "node/ledger/history_rows.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>

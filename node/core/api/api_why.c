@@ -15,7 +15,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/interval_fill_in.h"
 #include "node/core/triggers/manual_runs.h"
-#include "node/ledger/history_display_rows.h"
+#include "node/ledger/history_rows.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 

@@ -3,7 +3,7 @@
 //             queue entry created               granted                 queue entry removed
 //   (none) ---------------------> wanted -----------------> held -----------------------------> (none)
 //
-// A permit is the gate of a run queue entry (queue/run_queue_and_preemption.h) and lives as long as that
+// A permit is the gate of a run queue entry (queue/run_queue.h) and lives as long as that
 // entry: from when the attempt is due until its run ends. Other modules see a run that waits for a permit as
 // simply queued. An adopted run holds a permit without requesting one.
 //

@@ -28,7 +28,7 @@
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/triggers.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 
 enum {
     INTERVAL_MS = 1000,

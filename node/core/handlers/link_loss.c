@@ -1,7 +1,7 @@
 #include "node/core/handlers/link_loss.h"
 
 #include "node/core/core_state.h"
-#include "node/core/query/peer_reply_gathering.h"
+#include "node/core/query/peer_reply.h"
 #include "node/core/transport/link_monitor.h"
 #include "node/core/transport/links.h"
 

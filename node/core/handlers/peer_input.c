@@ -25,7 +25,7 @@
 #include "node/core/join/join_server.h"
 #include "node/core/ownership/remote_executor.h"
 #include "node/core/query/peer_query.h"
-#include "node/core/query/peer_reply_gathering.h"
+#include "node/core/query/peer_reply.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/catch_up_turns.h"
 #include "node/core/replication/replication.h"

@@ -46,7 +46,7 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/core/triggers/triggers.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/definition_validator.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"

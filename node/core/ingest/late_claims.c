@@ -13,7 +13,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_outcome.h"
 

@@ -1,6 +1,6 @@
 // late_claims.h - keeps claims that arrive late from looking open when their due times are long finished.
 //
-// The attempt table (ledger/attempts_and_outcomes.h) holds only recent history. A late claim may find its
+// The attempt table (ledger/attempt_table.h) holds only recent history. A late claim may find its
 // result already evicted, its skip record already applied to a table without that due time, or, during a
 // catch-up, its result still to come. Every claim that looks open makes the owner repeat its takeover and is
 // listed in all later takeovers. So the disk, which has the whole history, decides what is open:

@@ -6,7 +6,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 
 #include <stdio.h>
 #include <string.h>

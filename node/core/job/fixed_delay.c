@@ -4,7 +4,7 @@
 #include "node/core/job/live_runs.h"
 #include "node/core/job/services.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"

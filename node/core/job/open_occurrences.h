@@ -11,7 +11,7 @@
 #ifndef NODE_CORE_JOB_OPEN_OCCURRENCES_H
 #define NODE_CORE_JOB_OPEN_OCCURRENCES_H
 
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/peer/message.h"
 #include "proto/reason/reason.h"
 

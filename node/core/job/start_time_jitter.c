@@ -5,7 +5,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 

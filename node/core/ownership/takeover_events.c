@@ -9,7 +9,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/sorted_array.h"

@@ -9,7 +9,7 @@
 #include "node/core/scheduler/remote_dispatch.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 
 // --- peers that do not reply ---
 

@@ -2,7 +2,7 @@
 //
 // A client's query goes to the local disk and to every node that may know more. Rows come back as signed
 // records, so they are as trustworthy as local ones. Nodes that time out are reported to the client. Replies
-// are handled by query/peer_reply_gathering.h.
+// are handled by query/peer_reply.h.
 #ifndef NODE_CORE_QUERY_PEER_QUERY_H
 #define NODE_CORE_QUERY_PEER_QUERY_H
 

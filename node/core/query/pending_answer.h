@@ -9,8 +9,8 @@
 
 #include "node/core/query/subscriptions.h"
 #include "node/core/state/timer_queue.h"
-#include "node/ledger/history_display_rows.h"
 #include "node/ledger/history_end.h"
+#include "node/ledger/history_rows.h"
 #include "node/ledger/history_seek.h"
 #include "node/ledger/output_chain.h"
 #include "proto/base/base.h"

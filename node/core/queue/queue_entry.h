@@ -4,7 +4,7 @@
 //   WAITING -----------------> RUNNING <--------------> FROZEN          queue_remove: from any state
 //                                          QUEUE_THAW
 //
-// Times are monotonic milliseconds. Only run_queue_and_preemption.c modifies an entry, except for `owner` and
+// Times are monotonic milliseconds. Only run_queue.c modifies an entry, except for `owner` and
 // the predictions.
 #ifndef NODE_CORE_QUEUE_QUEUE_ENTRY_H
 #define NODE_CORE_QUEUE_QUEUE_ENTRY_H

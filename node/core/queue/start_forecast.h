@@ -6,7 +6,7 @@
 #ifndef NODE_CORE_QUEUE_START_FORECAST_H
 #define NODE_CORE_QUEUE_START_FORECAST_H
 
-#include "node/core/queue/run_queue_and_preemption.h"
+#include "node/core/queue/run_queue.h"
 
 enum { FORECAST_COUNT_MAX = BOUND(1024, 2) };
 

@@ -15,7 +15,7 @@
 #include "node/core/job/open_occurrences.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/arena.h"
 #include "proto/base/sorted_array.h"

@@ -20,7 +20,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/state/time_zones.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/base/arena.h"
 #include "proto/base/time_units.h"
 #include "proto/reason/reason.h"

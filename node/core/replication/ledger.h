@@ -10,7 +10,7 @@
 //   retention      prunes old history
 //   contents       stores and fetches the data that records name by its hash
 //
-// The in-memory view of local and received records is in ledger/attempts_and_outcomes.h.
+// The in-memory view of local and received records is in ledger/attempt_table.h.
 #ifndef NODE_CORE_REPLICATION_LEDGER_H
 #define NODE_CORE_REPLICATION_LEDGER_H
 

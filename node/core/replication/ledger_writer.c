@@ -5,7 +5,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/circuit_breaker.h"
 #include "proto/base/limits.h"
 #include "proto/record/incarnation.h"

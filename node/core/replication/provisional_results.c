@@ -8,7 +8,7 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 #include "proto/peer/message.h"

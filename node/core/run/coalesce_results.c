@@ -7,7 +7,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/base/sorted_array.h"
 #include "proto/record/signed_envelope.h"
 

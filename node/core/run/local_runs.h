@@ -10,7 +10,7 @@
 #include "node/core/job/attempt_state.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/output_log.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
 #include "proto/local/runner_frame.h"

@@ -8,7 +8,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/rollout_batches.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/local/runner_frame.h"

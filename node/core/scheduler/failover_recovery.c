@@ -22,7 +22,7 @@
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
 #include "node/ledger/rollout_batches.h"

@@ -14,7 +14,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/run_cause.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"

@@ -9,7 +9,7 @@
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/base/time_units.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"

@@ -15,7 +15,7 @@
 #include "node/core/scheduler/run_events.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/base/arena.h"
 #include "proto/base/bytes.h"

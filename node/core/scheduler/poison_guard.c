@@ -6,7 +6,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
 

@@ -1,5 +1,5 @@
 // queue_dispatch.h - the dispatcher: starts, freezes and thaws runs as the run queue
-// (queue/run_queue_and_preemption.h) decides.
+// (queue/run_queue.h) decides.
 //
 // It runs last in each step, so everything that became due (up to SCHEDULE_STEP_JOBS jobs) or ended at the
 // same instant is in the queue before the discipline chooses. The discipline is the one this node was started

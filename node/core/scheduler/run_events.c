@@ -28,7 +28,7 @@
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/upstream_proof.h"
 #include "node/core/voting/vote_round.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/cause_data.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"

@@ -21,7 +21,7 @@
 #include "node/core/scheduler/queue_dispatch.h"
 #include "node/core/scheduler/remote_dispatch.h"
 #include "node/core/scheduler/task_backlog.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/local/runner_frame.h"
 #include "proto/record/ledger_records.h"
 

@@ -1,7 +1,7 @@
 #include "node/core/state/inquiries.h"
 
 #include "node/core/state/self.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 
 #include <stdlib.h>
 #include <string.h>

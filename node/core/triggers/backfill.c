@@ -9,7 +9,7 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/unclaimed_request.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/run_kind.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"

@@ -17,7 +17,7 @@
 #include "node/core/triggers/sources/targeted_chain.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/finished_causes.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"

@@ -14,7 +14,7 @@
 #include "node/core/triggers/sources/custom_events.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
 #include "proto/base/sorted_array.h"

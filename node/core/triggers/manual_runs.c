@@ -18,7 +18,7 @@
 #include "node/core/triggers/backfill.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/unclaimed_request.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/ids.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "node/io/store/series.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/history_seek.h"
 #include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"

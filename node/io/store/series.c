@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 
 struct series series_of(const struct ledger_occurrence *occurrence, int64_t last_ms)
 {

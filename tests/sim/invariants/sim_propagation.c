@@ -2,7 +2,7 @@
 
 #include "node/core/core_state.h"
 #include "node/core/job/jobs.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/base/ids.h"
 #include "proto/record/ledger_records.h"
 #include "tests/sim/invariants/sim_check.h"

@@ -1,6 +1,6 @@
 // test_retry_backoff.c - tests which attempt follows a failed one and when, based only on the ledger and the
 // definition.
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/crash_evidence.h"
 #include "node/ledger/retry_backoff.h"
 #include "node/ledger/run_outcome.h"

@@ -1,5 +1,5 @@
 // test_run_outcome.c - tests how attempts fold into tasks, and tasks into the state of a run.
-#include "node/ledger/history_display_rows.h"
+#include "node/ledger/history_rows.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/record/definition.h"
 

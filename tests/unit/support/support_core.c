@@ -7,7 +7,7 @@
 #include "node/core/ingest/ledger_receive.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/query/peer_query.h"
-#include "node/core/query/peer_reply_gathering.h"
+#include "node/core/query/peer_reply.h"
 #include "node/core/reconcile/reconciler.h"
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/triggers/triggers.h"

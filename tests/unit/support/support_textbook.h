@@ -1,7 +1,7 @@
 // support_textbook.h - a reference scheduler as in an operating systems textbook: a ready list, processors
 // and a clock that advances tick by tick. It shares no code with the run queue.
 //
-// Where textbooks leave ties open, it follows run_queue_and_preemption.h and discipline_setting.h.
+// Where textbooks leave ties open, it follows run_queue.h and discipline_setting.h.
 #ifndef TESTS_UNIT_SUPPORT_SUPPORT_TEXTBOOK_H
 #define TESTS_UNIT_SUPPORT_SUPPORT_TEXTBOOK_H
 

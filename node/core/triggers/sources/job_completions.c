@@ -9,7 +9,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"

@@ -8,7 +8,7 @@
 #include "node/core/job/owner_ranking.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 
 enum {
     GATHER_MS = 200,              // tasks tend to end together, and one query then sees them all

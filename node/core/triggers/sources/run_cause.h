@@ -6,7 +6,7 @@
 #ifndef NODE_CORE_TRIGGERS_SOURCES_RUN_CAUSE_H
 #define NODE_CORE_TRIGGERS_SOURCES_RUN_CAUSE_H
 
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/local/runner_frame.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"

@@ -4,7 +4,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/node_chain.h"
 #include "node/core/triggers/sources/retried_task.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/record/change_records.h"
 
 // Returns the id of the request that limits the item's run to some nodes, or zero.

@@ -15,7 +15,7 @@
 #include "node/core/triggers/sources/retried_task.h"
 #include "node/core/triggers/sources/targeted_chain.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/local/runner_frame.h"
 

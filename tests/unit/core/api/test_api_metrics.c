@@ -1,5 +1,5 @@
 // test_api_metrics.c - tests collecting metrics from peers that are outdated, slow or malicious.
-#include "node/core/query/peer_reply_gathering.h"
+#include "node/core/query/peer_reply.h"
 #include "node/core/query/pending_answer.h"
 #include "proto/peer/message.h"
 #include "proto/reason/reason.h"

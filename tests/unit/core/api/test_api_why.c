@@ -1,7 +1,7 @@
 // test_api_why.c - tests `why`, which explains whether a due time ran and lists the relevant event-log
 // entries in order.
 #include "node/core/event.h"
-#include "node/core/query/peer_reply_gathering.h"
+#include "node/core/query/peer_reply.h"
 #include "node/core/query/pending_answer.h"
 #include "proto/peer/message.h"
 #include "proto/reason/reason.h"

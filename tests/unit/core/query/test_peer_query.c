@@ -4,7 +4,7 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/query/peer_query.h"
-#include "node/core/query/peer_reply_gathering.h"
+#include "node/core/query/peer_reply.h"
 #include "proto/base/arena.h"
 #include "tests/unit/support/support_client.h"
 #include "tests/unit/support/support_core.h"

@@ -1,5 +1,5 @@
 // test_start_forecast.c - the `behind` and `is_guess` fields of forecasts, and termination on large queues.
-// The predicted times are checked in test_discipline.c and test_run_queue_and_preemption.c.
+// The predicted times are checked in test_discipline.c and test_run_queue.c.
 #include "node/core/queue/start_forecast.h"
 
 #include <setjmp.h>

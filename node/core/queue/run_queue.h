@@ -1,4 +1,4 @@
-// run_queue_and_preemption.h - a node's run queue: due runs wait here until enough resources are free.
+// run_queue.h - a node's run queue: due runs wait here until enough resources are free.
 //
 // The queue knows nothing about jobs or processes. The caller adds and removes entries and asks for moves:
 // start, freeze or thaw. The discipline (discipline_setting.h) sets the order. These rules always apply:
@@ -21,8 +21,8 @@
 //
 // Entries with equal demands and quotas share a lane (a sorted tree), so a move costs O(lanes * log n).
 // Report all arrivals and completions of one instant before asking for a move.
-#ifndef NODE_CORE_QUEUE_RUN_QUEUE_AND_PREEMPTION_H
-#define NODE_CORE_QUEUE_RUN_QUEUE_AND_PREEMPTION_H
+#ifndef NODE_CORE_QUEUE_RUN_QUEUE_H
+#define NODE_CORE_QUEUE_RUN_QUEUE_H
 
 #include "node/core/queue/discipline_setting.h"
 #include "proto/record/resources.h"

@@ -1,6 +1,6 @@
-// test_attempts_and_outcomes.c - tests that the attempt table reaches the same state whatever order records
+// test_attempt_table.c - tests that the attempt table reaches the same state whatever order records
 // arrive in.
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_outcome.h"
 

@@ -1,4 +1,4 @@
-#include "node/core/queue/run_queue_and_preemption.h"
+#include "node/core/queue/run_queue.h"
 
 #include "proto/base/limits.h"
 #include "proto/base/sorted_array.h"

@@ -1,4 +1,4 @@
-// offload_to_idle_nodes.c - offers a busy owner's queued attempts to nodes with a free slot.
+// offload.c - offers a busy owner's queued attempts to nodes with a free slot.
 #include "node/core/scheduler/remote_dispatch.h"
 
 #include "node/core/job/executor_placement.h"

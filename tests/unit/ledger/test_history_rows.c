@@ -1,12 +1,12 @@
-// test_history_display_rows.c - tests merging the history records of several nodes into one row per due time.
+// test_history_rows.c - tests merging the history records of several nodes into one row per due time.
 #include "crdt/hlc_stamp.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
 #include "node/core/event.h"
-#include "node/ledger/attempts_and_outcomes.h"
-#include "node/ledger/history_display_rows.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/history_node_runs.h"
+#include "node/ledger/history_rows.h"
 #include "node/ledger/run_outcome.h"
 
 #include <setjmp.h>
@@ -475,7 +475,7 @@ static void skip_before_schedule_start_is_not_merged(void **state)
     due_free(trigger);
 }
 
-// attempts_and_outcomes.c and history_display_rows.c store different data for a due time, but they must
+// attempt_table.c and history_rows.c store different data for a due time, but they must
 // always agree on its status.
 static void history_status_matches_the_attempt_table(void **state)
 {

@@ -1,4 +1,4 @@
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 
 #include "node/ledger/failure_receipts.h"
 #include "node/ledger/finished_causes.h"

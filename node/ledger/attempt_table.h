@@ -1,4 +1,4 @@
-// attempts_and_outcomes.h - the attempt table: one job's recent occurrences, their attempts and their
+// attempt_table.h - the attempt table: one job's recent occurrences, their attempts and their
 // outcomes.
 //
 // Claims, results and skip records may arrive in any order, from this node, its disk or peers; the same set
@@ -12,8 +12,8 @@
 // another executor (scheduler/remote_dispatch.h).
 //
 // The tasks of a fan-out run (proto/record/spread_settings.h) are kept until that run is settled.
-#ifndef NODE_LEDGER_ATTEMPTS_AND_OUTCOMES_H
-#define NODE_LEDGER_ATTEMPTS_AND_OUTCOMES_H
+#ifndef NODE_LEDGER_ATTEMPT_TABLE_H
+#define NODE_LEDGER_ATTEMPT_TABLE_H
 
 #include "node/ledger/run_kind.h"
 #include "proto/base/ids.h"

@@ -1,10 +1,10 @@
-// peer_reply_gathering.h - handles peers' replies to history and status queries.
+// peer_reply.h - handles peers' replies to history and status queries.
 //
 // The queries are sent by query/peer_query.h. Rows arrive as signed records and are verified here. A query
 // whose link is lost before the reply has begun is sent again. A peer that times out is reported to the
 // client as unreachable.
-#ifndef NODE_CORE_QUERY_PEER_REPLY_GATHERING_H
-#define NODE_CORE_QUERY_PEER_REPLY_GATHERING_H
+#ifndef NODE_CORE_QUERY_PEER_REPLY_H
+#define NODE_CORE_QUERY_PEER_REPLY_H
 
 #include "node/core/state/timer_queue.h"
 #include "proto/base/bytes.h"

@@ -1,4 +1,4 @@
-#include "node/ledger/history_display_rows.h"
+#include "node/ledger/history_rows.h"
 
 #include "node/core/event.h"
 #include "node/ledger/row_accessors.h"

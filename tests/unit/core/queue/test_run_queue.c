@@ -1,6 +1,6 @@
-// test_run_queue_and_preemption.c - invariants of the run queue under all disciplines, tested one by one and
+// test_run_queue.c - invariants of the run queue under all disciplines, tested one by one and
 // in random simulations.
-#include "node/core/queue/run_queue_and_preemption.h"
+#include "node/core/queue/run_queue.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-// history_display_rows.h - merges claims, results and skip records into a run history with one row per due
+// history_rows.h - merges claims, results and skip records into a run history with one row per due
 // time, for display.
 //
 // Records may arrive in any order and more than once, from the local disk and from peers. Each row shows the
@@ -6,10 +6,10 @@
 // each record are tracked, so that users can see the number of copies.
 //
 // A fan-out run (proto/record/spread_settings.h) has one row for the run and one for each task.
-#ifndef NODE_LEDGER_HISTORY_DISPLAY_ROWS_H
-#define NODE_LEDGER_HISTORY_DISPLAY_ROWS_H
+#ifndef NODE_LEDGER_HISTORY_ROWS_H
+#define NODE_LEDGER_HISTORY_ROWS_H
 
-#include "node/ledger/attempts_and_outcomes.h"
+#include "node/ledger/attempt_table.h"
 #include "proto/base/hash_index.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"

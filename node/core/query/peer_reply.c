@@ -1,4 +1,4 @@
-#include "node/core/query/peer_reply_gathering.h"
+#include "node/core/query/peer_reply.h"
 
 #include "gossip/gossip.h"
 #include "node/core/api/api.h"
