@@ -84,24 +84,38 @@ void content_put_chunk(struct contents *contents, const struct content_request *
 
 struct destination {
     struct contents *contents;
-    const char *job;
-    struct content_ref ref;
+    const struct content_request *of;
 };
 
 static void on_cut(void *context, struct bytes chunk)
 {
     const struct destination *to = context;
-    content_put_chunk(to->contents,
-                      &(struct content_request){.job = to->job, .whole = to->ref.hash, .is_payload = true},
-                      chunk);
+    content_put_chunk(to->contents, to->of, chunk);
+}
+
+static struct content_ref put_all(struct destination to, struct bytes data)
+{
+    struct content_builder builder = {.on_chunk = on_cut, .context = &to};
+    content_builder_add(&builder, data);
+    return content_builder_finish(&builder);
 }
 
 struct content_ref content_put(struct contents *contents, const struct job *job, struct bytes data)
 {
-    struct destination to = {contents, job->name, content_ref_of(data)};
-    struct content_builder builder = {.on_chunk = on_cut, .context = &to};
-    content_builder_add(&builder, data);
-    return content_builder_finish(&builder);
+    const struct content_request of = {
+        .job = job->name, .whole = content_ref_of(data).hash, .is_payload = true};
+    return put_all((struct destination){contents, &of}, data);
+}
+
+struct content_ref content_put_files(struct contents *contents, const struct job *job, struct bytes data)
+{
+    const struct content_ref ref = content_ref_of(data);
+    const struct content_request of = {
+        .job = job->name, .ref = ref, .whole = ref.hash, .hint = contents->self->id};
+    content_state_write(contents, EFFECT_WRITE_CONTENT, &of);
+    put_all((struct destination){contents, &of}, data);
+    content_state_write(contents, EFFECT_WRITE_CONTENT_COMPLETE, &of);
+    return ref;
 }
 
 // --- transfers ---

@@ -26,8 +26,10 @@ typedef void content_callback(void *context, const struct content_result *result
 void content_init(struct contents *contents, struct net *net, struct jobs *jobs);
 void content_deinit(struct contents *contents); // calls no callback
 
-// These two store data, which is not empty. It is durable when the outbox's present ticket is.
+// These store a payload, files that this node has collected, and one chunk. The data is not empty, and is
+// durable when the outbox's present ticket is.
 struct content_ref content_put(struct contents *contents, const struct job *job, struct bytes data);
+struct content_ref content_put_files(struct contents *contents, const struct job *job, struct bytes data);
 void content_put_chunk(struct contents *contents, const struct content_request *of, struct bytes chunk);
 // Makes a durable local copy. Returns an id, which is not 0.
 uint64_t content_fetch(struct contents *contents, const struct content_request *request,

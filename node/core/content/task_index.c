@@ -37,17 +37,6 @@ void task_index_add(struct task_index *index, const struct node_id *target, cons
     add_entry(index, files, folder, node ? node->name : "");
 }
 
-struct destination {
-    struct contents *contents;
-    struct content_request request;
-};
-
-static void on_cut(void *context, struct bytes chunk)
-{
-    const struct destination *to = context;
-    content_put_chunk(to->contents, &to->request, chunk);
-}
-
 struct content_ref task_index_store(struct task_index *index, const struct attempts_key *run,
                                     const struct ledger_root *root)
 {
@@ -62,16 +51,7 @@ struct content_ref task_index_store(struct task_index *index, const struct attem
     CLEANUP(buffer_deinit) struct buffer data = index->data;
     if (!index->has_files || transient_is_job(index->job->name))
         return (struct content_ref){0};
-
-    const struct content_ref ref = content_ref_of(buffer_view(&data));
-    struct destination to = {
-        contents, {.job = index->job->name, .ref = ref, .whole = ref.hash, .hint = contents->self->id}};
-    struct content_builder builder = {.on_chunk = on_cut, .context = &to};
-    content_state_write(contents, EFFECT_WRITE_CONTENT, &to.request);
-    content_builder_add(&builder, buffer_view(&data));
-    (void)content_builder_finish(&builder);
-    content_state_write(contents, EFFECT_WRITE_CONTENT_COMPLETE, &to.request);
-    return ref;
+    return content_put_files(contents, index->job, buffer_view(&data));
 }
 
 static bool read_name(struct reader *entries, char ret[NAME_SIZE])
