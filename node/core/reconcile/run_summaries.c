@@ -65,11 +65,21 @@ static struct content_ref store_index(struct api *api, const struct job *job, co
     return task_index_store(&index, &run->key, &run->root);
 }
 
+static bool has_files(const struct history_item *run)
+{
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        const struct history_run *attempt = history_deciding_run(task);
+        if (attempt && attempt->files.size_bytes)
+            return true;
+    }
+    return false;
+}
+
 static void write_summary(struct api *api, const struct job *job, const struct inquiry *inquiry,
                           const struct history_item *run, const struct run_outcome *outcome)
 {
     const struct occurrence_id id = occurrence_id_of(&inquiry->subject);
-    const struct reason reason = run_outcome_explain(outcome, "nodes");
+    struct reason reason = run_outcome_explain(outcome, "nodes");
     struct ledger_result result = {.occurrence = inquiry->subject,
                                    .root = inquiry->subject.due_ms ? (struct ledger_root){0} : run->root,
                                    .run = run_id_of(&id, &api->self->id, api->self->generation, 1),
@@ -90,6 +100,9 @@ static void write_summary(struct api *api, const struct job *job, const struct i
     }
     if (is_selected(api, job, &api->self->id)) // no other node may name files
         result.files = store_index(api, job, run);
+    else if (has_files(run))
+        reason_append(&reason,
+                      reason_make(REASON_COLLECT_FAILED, "no node of the job is online to list them").packed);
     ledger_writer_write_result(api->ledger, &result);
 }
 

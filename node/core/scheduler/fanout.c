@@ -616,11 +616,14 @@ void fanout_advance(struct schedule *schedule, struct job *job)
 
 void fanout_abandon(struct schedule *schedule, struct job *job, const char *reason)
 {
-    const struct ledger_result result = {.status = job->row ? LEDGER_MISSED : LEDGER_SKIPPED,
-                                         .reason = job->row ? REASON_CONST(VERSION_UNUSABLE) : reason};
+    struct ledger_result result = {.status = job->row ? LEDGER_MISSED : LEDGER_SKIPPED,
+                                   .reason = job->row ? REASON_CONST(VERSION_UNUSABLE) : reason};
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
-        if (attempts_find_fanout(due))
-            schedule_close_attempt(schedule, job, due, attempts_find_fanout(due), &result);
+        if (!attempts_find_fanout(due))
+            continue;
+        if (job->row)
+            result.files = store_index(&(struct fanout){.schedule = schedule, .job = job, .key = due->key});
+        schedule_close_attempt(schedule, job, due, attempts_find_fanout(due), &result);
     }
 }

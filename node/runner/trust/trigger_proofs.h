@@ -47,8 +47,9 @@ struct proofs_result {
     // Result of the job that was depended on. `upstream.job` is NULL; the job's name is in the `job` field
     // above.
     struct upstream_result upstream;
-    struct content_ref files; // what the run has collected
-    struct buffer values;     // owned; what the run wrote to $KATYDID_OUTPUT
+    struct content_ref files;   // what the run has collected
+    bool has_failed_collection; // so `files` lacks some or all of what the command has left
+    struct buffer values;       // owned; what the run wrote to $KATYDID_OUTPUT
 };
 
 struct proofs_cause {

@@ -342,6 +342,9 @@ static struct proofs_result result_of(const struct event_row *row)
     if (row->kind == EVENT_ROW_RESULT) {
         result.run = row->is.result.run;
         result.files = row->is.result.files;
+        result.has_failed_collection = reason_find(row->is.result.reason, REASON_COLLECT_FAILED) ||
+                                       reason_find(row->is.result.reason, REASON_COLLECT_NO_SPACE) ||
+                                       reason_find(row->is.result.reason, REASON_COLLECT_INTERRUPTED);
         result.definition = row->is.result.definition;
         buffer_add(&result.values, row->is.result.values.data, row->is.result.values.size);
     }

@@ -228,6 +228,13 @@ class Collecting(FilesCase):
             self.assertEqual((row["outcome"], row["files_bytes"] > 0), (outcome, has_files), row)
             self.assertIn(code, codes_of(row) or [None])
 
+    def test_a_downstream_run_does_not_take_a_failed_collection_for_an_empty_one(self):
+        one = self.fleet.first_node()
+        one.add("up", "--attach", self.write("data", b"1"), "--collect", "out", "--shell", "mkfifo out")
+        one.add("down", "--after", "up", "--outcome", "any", "--upstream-files", "--", "true")
+        one.run("run", "up")
+        self.assertEqual(self.await_end(one, "down")["reason_code"], "files_not_unpacked")
+
     def test_files_are_read_as_the_user_of_the_job(self):
         self.need_root()
         one = self.fleet.first_node()
