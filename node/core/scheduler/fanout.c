@@ -512,6 +512,28 @@ static bool is_stopped(const struct fanout *fanout)
     return rollout_is_stopped(row_of(fanout), resumed_ms);
 }
 
+// Returns true if a rollout's open tasks are all on offline nodes. With files, such a task may stay open for
+// minutes, because its node can resume the transfer (failover_recovery.c).
+static bool awaits_only_reboots(const struct fanout *fanout, const struct definition *current)
+{
+    const struct attempt_table *table = &fanout->job->attempts;
+    if (!definition_has_files(current))
+        return false;
+    for (const struct attempts_row *task = NULL; (task = attempts_next_task(table, &fanout->key, task));)
+        if (run_task_of_attempts(current, task).status == LEDGER_OPEN &&
+            !fleet_is_offline(fanout->schedule->fleet, &task->key.target))
+            return false;
+    return true;
+}
+
+// Returns true if a rollout would go on with an online node even if all its open tasks were lost.
+static bool can_spare_open_tasks(const struct fanout *fanout)
+{
+    struct rollout worst = fanout->rollout;
+    worst.fresh_count += worst.tasks.open_count;
+    return !fanout->rest[0].is_offline && !rollout_must_stop(&worst, &fanout->parts, fanout->count);
+}
+
 static void step_fanout(struct fanout *fanout, bool is_cancelled)
 {
     const struct reason why = find_stop_reason(fanout);
@@ -521,7 +543,7 @@ static void step_fanout(struct fanout *fanout, bool is_cancelled)
         task_backlog_update(fanout->schedule, fanout->job, &fanout->key, may_start ? deadline_ms(fanout) : 0);
     if (has_more && fanout->parts.kind != SPREAD_ROLLING)
         claim_tasks(fanout, fanout->rest_count);
-    else if (fanout->rollout.tasks.open_count)
+    else if (fanout->rollout.tasks.open_count && !(has_more && can_spare_open_tasks(fanout)))
         return;
     else if (is_cancelled)
         end_fanout(fanout, status_of(fanout, LEDGER_CANCELLED), REASON_CONST(FANOUT_CANCELLED));
@@ -585,7 +607,8 @@ static void advance(struct schedule *schedule, struct job *job, struct attempts_
                          recovery_is_cancelled(schedule, job, row_of(&fanout), fanout.rollout.started_ms));
     if (is_cancelled)
         cancel_tasks(&fanout);
-    if (fanout.rollout.tasks.open_count && fanout.parts.kind == SPREAD_ROLLING)
+    if (fanout.rollout.tasks.open_count && fanout.parts.kind == SPREAD_ROLLING &&
+        !awaits_only_reboots(&fanout, current))
         return;
     list_remaining(&fanout);
     if (was_rolling(&fanout))

@@ -225,6 +225,64 @@ static void collected_files_reach_the_replicas_before_their_node_leaves(void **s
     scenario_end(sim);
 }
 
+static void a_summary_that_cannot_list_the_files_says_so(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 3, "2026-09-22 10:00:00");
+    int64_t count = 0;
+    for (size_t i = 1; i < 3; i++)
+        scenario_relabel(sim->nodes[0], sim->nodes[i], false, EDGE);
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "a",
+                                      .waits = &EVENT,
+                                      .where = {&EDGE, 1},
+                                      .spread = DEFINITION_SPREAD_ALL,
+                                      .files = {.collect = (const char *[]){"out"}, .collect_count = 1}});
+    const struct definition_trigger after = {.kind = DEFINITION_AFTER,
+                                             .jobs = (const char *[]){"main/a"},
+                                             .job_count = 1,
+                                             .outcome = DEFINITION_OUTCOME_ANY};
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "b", .waits = &after});
+    sim_run(sim, SECONDS(10));
+    sim_node_power_cut(sim->nodes[2]);
+    sim->nodes[1]->runner.collected = upload(sim->nodes[1], "a", 1);
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_run_within(sim, "a", MINUTES(2))),
+                     SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(30));
+    sim_node_power_cut(sim->nodes[1]);
+    sim_run(sim, MINUTES(10));
+    assert_int_equal(database_number(&sim->nodes[0]->disk.database,
+                                     "SELECT count(*) FROM ledger WHERE instr(envelope, ?1)",
+                                     SQL_VALUES(SQL_BYTES(bytes_of_text("COLLECT_FAILED"))), &count),
+                     0);
+    assert_int_equal(count, 1);
+    scenario_end(sim);
+}
+
+// The first node dies during its task, and may have been waiting for the files.
+static void a_rollout_goes_on_without_a_dead_node_whose_loss_it_can_bear(void **state)
+{
+    (void)state;
+    for (int can_bear = 0; can_bear < 2; can_bear++) {
+        struct sim *sim = scenario_begin(1, 4, "2026-09-22 10:00:00");
+        const struct spread parts = {
+            .kind = SPREAD_ROLLING, .batch_count = 1, .failed_percent = can_bear ? 25 : 0};
+        scenario_define(sim->nodes[1], &(struct sim_job){.name = "a",
+                                                         .waits = &EVENT,
+                                                         .parts = parts,
+                                                         .work = {"for=10000"},
+                                                         .on_lost = DEFINITION_ON_LOST_REPORT,
+                                                         .files.attached = upload(sim->nodes[1], "a", 1)});
+        sim_run(sim, SECONDS(10));
+        scenario_run_now(sim->nodes[1], "a");
+        sim_run(sim, SECONDS(5));
+        sim_node_power_cut(sim->nodes[sim->check->starts[0].node]);
+        sim_run(sim, MINUTES(3));
+        assert_int_equal(scenario_starts(sim, "a"), can_bear ? 4 : 1);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -232,6 +290,8 @@ int main(void)
         cmocka_unit_test(any_peer_reports_what_a_node_cannot_get),
         cmocka_unit_test(a_command_is_kept_until_its_last_node_has_run_it),
         cmocka_unit_test(collected_files_reach_the_replicas_before_their_node_leaves),
+        cmocka_unit_test(a_summary_that_cannot_list_the_files_says_so),
+        cmocka_unit_test(a_rollout_goes_on_without_a_dead_node_whose_loss_it_can_bear),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
