@@ -154,8 +154,5 @@ const char *validator_find_unused(const struct definition *definition)
         return "setting `rate` requires an event, stream, after or member trigger";
     if (definition->event_input && !has_events)
         return "`stdin: event` requires an event trigger or a stream";
-    const struct definition_trigger *stream = definition_find_stream(definition);
-    if (stream && definition->files.source_count && strstr(stream->command, "KATYDID_FILES"))
-        return "a stream's command gets no attached files; install them with `katydid cp`";
     return NULL;
 }

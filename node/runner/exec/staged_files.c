@@ -85,15 +85,6 @@ static bool has_served(const struct staged_copy *copy)
     return copy->state == COPY_USED || copy->state == COPY_CHANGED;
 }
 
-static bool is_in_use(const struct staged_files *staged, const struct staged_copy *copy)
-{
-    for (size_t i = 0; i < staged->processes->count; i++)
-        for (size_t k = 0; k < FILES_FOLDER_COUNT; k++)
-            if (run_id_equal(&staged->processes->items[i]->files.copies[k], &copy->id))
-                return true;
-    return false;
-}
-
 // Counts the helpers that unpack for `signer`, or if that is NULL, those that remove.
 static size_t count_helpers(const struct staged_files *staged, const struct node_id *signer)
 {
@@ -148,7 +139,8 @@ static bool make_space(struct staged_files *staged, uint64_t now_ms)
         assert(copy);
         const bool is_idle = has_served(copy) || (copy->state == COPY_DISCARDED && !copy->remove_ms) ||
                              (copy->state == COPY_FRESH && now_ms >= copy->wanted_ms + OBSOLETE_MS);
-        if (is_idle && (!oldest || copy->wanted_ms < oldest->wanted_ms) && !is_in_use(staged, copy))
+        if (is_idle && (!oldest || copy->wanted_ms < oldest->wanted_ms) &&
+            !staged->is_in_use(staged->context, &copy->id))
             oldest = copy;
     }
     if (oldest)
@@ -161,7 +153,8 @@ static void remove_discarded(struct staged_files *staged, uint64_t now_ms)
     for (size_t i = staged->count; i-- > 0;) {
         struct staged_copy *copy = &staged->items[i];
         struct stat status;
-        if (copy->state != COPY_DISCARDED || copy->helper.child || is_in_use(staged, copy))
+        if (copy->state != COPY_DISCARDED || copy->helper.child ||
+            staged->is_in_use(staged->context, &copy->id))
             continue;
         if (unlinkat(staged->directory, name_of(&copy->id).text, AT_REMOVEDIR) == 0 ||
             fstatat(staged->directory, name_of(&copy->id).text, &status, AT_SYMLINK_NOFOLLOW) != 0) {
@@ -182,7 +175,8 @@ void staged_tick(struct staged_files *staged)
     const uint64_t now_ms = clock_now_ms();
     for (size_t i = 0; i < staged->count; i++) {
         struct staged_copy *copy = &staged->items[i];
-        if (copy->state == COPY_DISCARDED || !has_expired(staged, copy, now_ms) || is_in_use(staged, copy))
+        if (copy->state == COPY_DISCARDED || !has_expired(staged, copy, now_ms) ||
+            staged->is_in_use(staged->context, &copy->id))
             continue;
         copy->state = COPY_DISCARDED;
         if (copy->helper.child)
@@ -293,7 +287,8 @@ static struct staged_copy *get_copy(struct staged_files *staged, const struct st
         struct staged_copy *copy = &staged->items[i];
         if (copy->state == COPY_DISCARDED || !hash_equal(&copy->wish.key, &wish->key))
             continue;
-        if ((wish->is_exclusive || copy->state == COPY_CHANGED) && is_in_use(staged, copy))
+        if ((wish->is_exclusive || copy->state == COPY_CHANGED) &&
+            staged->is_in_use(staged->context, &copy->id))
             continue;
         if (!best || copy->state > best->state || (copy->state == best->state && copy->helper.child))
             best = copy;

@@ -8,13 +8,14 @@
 
 #include <limits.h>
 
-#include "node/runner/exec/supervised_processes.h"
+#include "node/runner/exec/files_helper.h"
 #include "node/runner/trust/rollback_guard.h"
 
 struct staged_files {
     // Borrowed, and set by the caller
     struct files_launcher launcher;
-    const struct processes *processes;
+    bool (*is_in_use)(const void *context, const struct run_id *copy); // by a run or a stream
+    const void *context;
     const struct rollback_guard *jobs;
     int directory; // DIR
 

@@ -194,7 +194,8 @@ static int open_all(struct runner *runner)
         return fail("cannot supervise child processes", strerror(-r));
     runner->staged =
         (struct staged_files){.launcher = {.children = &runner->children, .network = &runner->child},
-                              .processes = &runner->processes,
+                              .is_in_use = start_files_is_in_use,
+                              .context = runner,
                               .jobs = &runner->verified.rollback,
                               .directory = runner->dir.directory};
     staged_open(&runner->staged);

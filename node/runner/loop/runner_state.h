@@ -174,6 +174,10 @@ int start_check_votes(struct runner *runner, struct check *check) WARN_UNUSED;
 // Has the run's files staged (start_files.c). Returns as start_check_conditions() does; a run whose files
 // cannot be had may start, and then fails.
 int start_files_check(struct runner *runner, struct check *check) WARN_UNUSED;
+// Has the attached files staged for a stream's command. Returns true if they are ready. Otherwise
+// `check->reason` says why not, unless the wait will be short.
+bool start_files_for_stream(struct runner *runner, struct check *check);
+bool start_files_is_in_use(const void *context, const struct run_id *copy); // the context is the runner
 void start_files_describe(const struct runner *runner, const struct check *check,
                           struct environment *environment);
 const char *start_files_directory(const struct check *check,

@@ -21,17 +21,22 @@ static void spawn_command(struct runner *runner, struct streams_item *item, cons
     CLEANUP(environment_deinit) struct environment environment = {0};
     clock_entropy(run.run.b, sizeof run.run.b);
     environment_init(&environment, &check->definition, &check->user, &run);
+    start_files_describe(runner, check, &environment);
     // The cast is safe, because exec does not modify the strings.
     const struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
                                           .environment = environment.entries,
                                           .path = environment_find(&environment, "PATH"),
                                           .account = &check->user,
-                                          .directory = check->definition.directory,
+                                          .directory = start_files_directory(check, &environment),
                                           .env_file = check->env_file,
                                           .secrets = check->secrets,
                                           .forwarding.masks_only_errors = true,
                                           .limits.may_gain =
                                               check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
+    item->attached = check->definition.files.attached.hash;
+    item->copy = check->copies[FILES_ATTACHED];
+    // No check follows this command, so its copy counts as changed from the start.
+    staged_verify(&runner->staged, &item->copy, &(struct hash){{0}});
     masker_free(item->masker);
     item->masker = opened_secrets_new_masker(&check->secrets);
     stream_command_start(&item->command, &runner->children, &run.run, &request);
@@ -58,7 +63,9 @@ static int enable(struct runner *runner, struct streams_item *item, struct check
     const struct line_seal_origin origin = {line_seal_hash_settings(&check->definition),
                                             check->entry->signer};
     const bool is_edited = !hash_equal(&origin.settings, &item->window.origin.settings);
-    if (is_edited) {
+    const bool has_old_files = stream_command_is_active(&item->command) &&
+                               !hash_equal(&item->attached, &check->definition.files.attached.hash);
+    if (is_edited || has_old_files) {
         stream_command_stop(&item->command);
         item->too_long_until_ms = 0;
     }
@@ -74,6 +81,10 @@ static int enable(struct runner *runner, struct streams_item *item, struct check
         return 0;
     if (check_share(runner, &item->owner.id, check))
         return CHECK_DENIED;
+    if (!start_files_for_stream(runner, check)) {
+        reason_copy(item->refusal, sizeof item->refusal, check->reason.packed);
+        return 0;
+    }
     const int outcome = check_secrets(check);
     if (outcome == 0)
         spawn_command(runner, item, check, trigger->command);

@@ -133,12 +133,35 @@ int start_files_check(struct runner *runner, struct check *check)
     return CHECK_DENIED;
 }
 
+bool start_files_for_stream(struct runner *runner, struct check *check)
+{
+    if (check->definition.files.attached.size_bytes && request_copy(runner, check, FILES_ATTACHED))
+        return false;
+    check->reason = check->files_failure;
+    return !check->reason.packed[0];
+}
+
+bool start_files_is_in_use(const void *context, const struct run_id *copy)
+{
+    const struct runner *runner = context;
+    for (size_t i = 0; i < runner->processes.count; i++)
+        for (size_t k = 0; k < FILES_FOLDER_COUNT; k++)
+            if (run_id_equal(&runner->processes.items[i]->files.copies[k], copy))
+                return true;
+    for (size_t i = 0; i < runner->streams.count; i++) {
+        const struct streams_item *stream = runner->streams.items[i];
+        if (stream_command_is_active(&stream->command) && run_id_equal(&stream->copy, copy))
+            return true;
+    }
+    return false;
+}
+
 void start_files_describe(const struct runner *runner, const struct check *check,
                           struct environment *environment)
 {
-    if (check->definition.files.takes_upstream)
-        environment_set(environment, ENVIRONMENT_UPSTREAM_FILES,
-                        staged_path(&runner->staged, &check->copies[FILES_UPSTREAM]).text);
+    const struct staged_path upstream = staged_path(&runner->staged, &check->copies[FILES_UPSTREAM]);
+    if (upstream.text[0])
+        environment_set(environment, ENVIRONMENT_UPSTREAM_FILES, upstream.text);
     if (!check->definition.files.attached.size_bytes)
         return;
     environment_set(environment, ENVIRONMENT_FILES,

@@ -236,6 +236,10 @@ static void stream_section(struct wire *wire, struct streams_item *item, struct 
     stream_activity_wire(wire, &command->activity);
     masker(wire, &item->masker);
     (void)supervision(wire, child);
+    if (wire->out || wire->reader.rest.size) {
+        WIRE_BYTES(wire, item->attached.b);
+        WIRE_BYTES(wire, item->copy.b);
+    }
 }
 
 // ---- writing ----

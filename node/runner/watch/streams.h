@@ -27,6 +27,8 @@ struct streams_item { // the stream of one job, which `window` names
     enum streams_state state;
     struct stream_command command;
     struct line_window window;
+    struct hash attached;    // the files that the latest command has started with, or zero
+    struct run_id copy;      // of these (exec/staged_files.h)
     struct masker *masker;   // owned; for the lines of the latest command, or NULL if it has no secrets
     struct buffer inherited; // owned; lines from a runner of version 1.0, each with its newline
 

@@ -29,7 +29,6 @@ class Attachments(fleet_case.FleetCase):
     def test_job_files(self):
         (self.here / "src/j.yaml").write_text("katydid: 1\njobs:\n  j: {attach: data, shell: cat $KATYDID_FILES/data/f}\n")
         self.assertIn("only a job file on disk", self.sh("cd src; katydid apply $U - <j.yaml", 1))
-        self.assertIn("gets no attached", self.sh("katydid add s $U --node a --attach src --stream 'ls $KATYDID_FILES' -- true", 2))
         self.assertIn("carry no files", self.sh("katydid apply $U --print-records src/j.yaml", 1))
         self.sh("katydid apply $U src/j.yaml; touch src/data/f; cd src; katydid apply $U --dry-run --exit-code j.yaml")
         self.sh("echo two >src/data/f; katydid apply $U --dry-run --exit-code src/j.yaml", 6)

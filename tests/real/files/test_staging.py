@@ -144,6 +144,17 @@ class Staging(FilesCase):
         one.run("set", "s", "--attach", self.write("data", b"2"))
         fleet.wait_until(lambda: log.read_bytes() == b"112" and len(self.copies(one)) == 1, 60, "it restarts with the new files")
 
+    def test_a_stream_keeps_its_files_until_it_gets_new_ones(self):
+        one = self.fleet.first_node()
+        log = pathlib.Path(self.write("log", b""))
+        feed = self.write("feed", f'trap "cat $KATYDID_FILES/data >> {log}; exit" TERM; cat data >> {log}; echo; sleep 999 & wait'.encode())
+        one.add("s", "--node", "one", "--stream", "sh feed", "--attach", feed, "--attach", self.write("data", b"1"), "--", "rm", "data")
+        self.assertEqual(self.await_end(one, "s")["outcome"], "ok")
+        one.run("restart")
+        fleet.wait_until(lambda: len(self.copies(one)) == 1, 60, "only the run's copy is removed")
+        one.run("set", "s", "--attach", feed, "--attach", self.write("data", b"2"))
+        fleet.wait_until(lambda: log.read_bytes() == b"112", 60, "the command restarts with the new files")
+
     def test_files_that_do_not_fit_displace_idle_ones_or_fail_the_run(self):
         one = self.fleet.first_node()
         folder = os.path.join(one.directory, "files")
