@@ -101,9 +101,15 @@ static bool save(const struct upgrade_state *state)
     return true;
 }
 
-// Adds the runs whose command is running to the checkpoint. One that is starting or ending may be half
-// updated, so the old program takes it from the journal, as after any crash. This is not async-signal-safe.
-// If it crashes or deadlocks, the handler runs again and skips it.
+static bool is_running(const struct children_entry *child)
+{
+    return child && child->report.phase == SUPERVISOR_RUNNING;
+}
+
+// Adds the runs whose command is running or whose files are being collected to the checkpoint, and then the
+// streams. A run that is starting or ending may be half updated, so the old program takes it from the
+// journal, as after any crash. This is not async-signal-safe. If it crashes or deadlocks, the handler runs
+// again and uses what was saved until then.
 static void rescue_runs(void)
 {
     struct upgrade_state state = *trial.state;
@@ -113,12 +119,17 @@ static void rescue_runs(void)
     alarm(RESCUE_S);
     for (size_t i = 0; i < processes->count; i++) {
         struct processes_run *run = processes->items[i];
-        if (run->frame.pid && run->child && run->child->report.phase == SUPERVISOR_RUNNING)
+        if (run->frame.pid && (is_running(run->child) || processes_is_finishing(run)))
             processes->items[count++] = run;
     }
     processes->count = count;
     processes_thaw_all(processes, clock_now_ms());
     state.streams = trial.saved.streams;
+    (void)save(&state);
+    struct streams *streams = state.streams = trial.state->streams;
+    for (size_t i = 0; i < streams->count; i++)
+        if (children_is_starting(streams->items[i]->command.child))
+            streams->items[i]->command.child = NULL; // its lines are kept, and the command starts again
     (void)save(&state);
 }
 
