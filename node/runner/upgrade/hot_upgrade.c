@@ -107,7 +107,9 @@ static void send_offer(struct hot_upgrade *upgrade)
 {
     const struct number format = number_of(UPGRADE_STATE_FORMAT_MAX),
                         store = number_of(upgrade->store_version);
-    const char *const head[] = {format.text, format.text, store.text, upgrade->build, ""};
+    char running[PATH_MAX] = "?";
+    (void)!readlink("/proc/self/exe", running, sizeof running - 1);
+    const char *const head[] = {format.text, format.text, store.text, upgrade->build, running, ""};
     struct hot_upgrade_message line = load_command_line();
     AUTO_FREE const char **words = base_alloc(COUNT_OF(head) + line.count, sizeof *words);
     memcpy(words, head, sizeof head);

@@ -6,7 +6,7 @@
 //
 //     runner                                           new program
 //     OFFER    state formats (upgrade_state.h), database ->  checks that it is compatible
-//              version, build, command line
+//              version, build, its path, command line
 //                                                  <-  REQUEST  format, its path, optional command line
 //     stops the network process, waits for pending
 //     starts, writes the upgrade state, calls exec
@@ -40,7 +40,8 @@ enum {
     HOT_UPGRADE_NEWEST,
     HOT_UPGRADE_STORE,
     HOT_UPGRADE_BUILD,
-    HOT_UPGRADE_OFFER_COUNT
+    HOT_UPGRADE_OFFER_COUNT,
+    HOT_UPGRADE_RUNNING = HOT_UPGRADE_OFFER_COUNT, // path of the runner's program; "" from 1.0
 };
 enum { HOT_UPGRADE_FORMAT, HOT_UPGRADE_PROGRAM, HOT_UPGRADE_REQUEST_COUNT };
 // Positions of the strings in the runner's answer to an upgrade request. On success, the status is

@@ -127,6 +127,34 @@ class Upgrade(fleet_case.FleetCase):
                 self.assertEqual((answer["nodes"][0]["exit_code"], version_of(canary)), (1, OLD))
         other.run("exec", *fleet.USER, "--", "true")
 
+    def test_a_late_crash_spares_streams_and_collections(self):
+        one, log, data = self.fleet.first_node(), Path(self.fleet.path("log")), Path(self.fleet.path("data"))
+        data.write_bytes(bytes(16 << 20))
+        one.add("stream", "--node", "one", "--stream", f"echo start >> {log}; until [ -e {log}.go ]; do sleep 0.1; done; echo; sleep 999", "--", "true")
+        one.add("collect", "--collect", str(data), "--", "true")
+        wait_until(log.exists, 60, "the stream starts")
+        command = self.begin_trial(one, one)
+        one.run("run", "collect")
+        while not (helpers := [pid for pid in processes.descendants_of(one.runner) if processes.name_of(pid) == "katydid-files"]):
+            if one.ended("collect"):
+                one.run("run", "collect")
+        processes.send(helpers[0], signal.SIGSTOP)
+        os.kill(one.runner, signal.SIGSEGV)
+        command.communicate()
+        Path(f"{log}.go").touch()
+        wait_until(lambda: one.ended("stream", "ok") and all(row["outcome"] for row in one.runs("collect")), 60, "the runs end")
+        self.assertEqual(({row["outcome"] for row in one.runs("collect")}, log.read_text()), ({"ok"}, "start\n"))
+
+    def test_a_returning_node_ends_on_the_latest_of_several_upgrades(self):
+        one = self.fleet.first_node()
+        worker = self.fleet.join("worker", one, "--worker", start=False)
+        versions = [digit + NEW[1:] for digit in "78"]
+        for version in versions:
+            one.run("upgrade", self.release((NEW, version)), "--node", "worker", "--within", "1h", status=fleet.PARTIAL)
+        worker.start()
+        rows = wait_until(lambda: len(rows := [row for row in one.ended(None) if row["outcome"] != "missed"]) == 2 and rows, 120, "both end")
+        self.assertEqual(([row["outcome"] for row in rows], version_of(worker)), (["ok", "ok"], versions[1]))
+
     def test_an_undone_migration_is_a_failed_upgrade_and_no_damage(self):
         one = self.fleet.first_node()
         command = self.begin_trial(one, one, MIGRATES)

@@ -7,12 +7,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "node/cli/files/content_stream.h"
+#include "node/cli/files/request_order.h"
 #include "node/cli/output/print.h"
 #include "node/io/store/schema.h"
 #include "node/os/agent_program.h"
@@ -21,8 +23,9 @@
 #include "node/os/file.h"
 #include "node/runner/upgrade/hot_upgrade.h"
 
+#define LOCK      "upgrade.lock" // in DIR/bin; has the time of the latest request that has succeeded
 #define REHEARSAL "KATYDID_REHEARSAL"
-#define UNCHANGED "; " KATYDID_VERSION " keeps running"
+#define UNCHANGED "; the agent keeps its version"
 
 enum {
     REHEARSAL_S = HOT_UPGRADE_REQUEST_MS / 2000,
@@ -33,11 +36,11 @@ enum {
 
 struct step {
     struct client client;
-    int folder, socket; // DIR/bin; the connection to the runner
-    char *program;      // owned; the path of PROGRAM_TRIAL
+    int folder, lock, socket; // DIR/bin; LOCK; the connection to the runner
+    char *program;            // owned; the path of PROGRAM_TRIAL
     struct buffer binary;
     struct hot_upgrade_message message; // the runner's latest
-    char version[32];                   // of the new program
+    char old_version[32], version[32];  // of the agent, and of the new program
     bool migrates;                      // its database version is newer
 };
 
@@ -115,23 +118,34 @@ static int download(struct step *step, char **content, char **range)
     }
 }
 
-static bool is_own_program(struct bytes binary)
+// The agent's program is not this one if another upgrade has ended meanwhile.
+static bool is_running(const struct step *step)
 {
-    CLEANUP(buffer_deinit) struct buffer own = {0};
-    return file_load("/proc/self/exe", binary.size, &own) == 0 && bytes_equal(buffer_view(&own), binary);
+    CLEANUP(buffer_deinit) struct buffer running = {0};
+    return step->message.count > HOT_UPGRADE_RUNNING &&
+           file_load(step->message.words[HOT_UPGRADE_RUNNING], step->binary.size, &running) == 0 &&
+           bytes_equal(buffer_view(&running), buffer_view(&step->binary));
 }
 
-static int write_binary(struct step *step)
+// Waits until no other step uses DIR/bin.
+static int lock_folder(struct step *step)
 {
     AUTO_FREE char *folder = print_new("%s/" PROGRAM_FOLDER, step->client.directory);
     umask(022);
     (void)mkdir(folder, 0755);
     step->folder = program_open_folder(step->client.directory);
-    if (step->folder < 0)
+    if (step->folder >= 0)
+        step->lock = openat(step->folder, LOCK, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (step->lock < 0 || flock(step->lock, LOCK_EX) != 0)
         return print_failure("%s: %s" UNCHANGED, folder, strerror(errno));
+    step->program = print_new("%s/" PROGRAM_TRIAL, folder);
+    return COMMAND_DONE;
+}
+
+static int write_binary(const struct step *step)
+{
     struct file_update update = {.directory = step->folder, .path = PROGRAM_TRIAL, .is_sole_writer = true};
     const int error = file_update_write(&update, buffer_view(&step->binary), 0755, (uid_t)-1, (gid_t)-1);
-    step->program = print_new("%s/" PROGRAM_TRIAL, folder);
     return error ? print_failure("cannot write %s: %s" UNCHANGED, step->program, strerror(-error))
                  : COMMAND_DONE;
 }
@@ -199,29 +213,30 @@ static int run_trial(struct step *step, bool needs_contact)
             waitpid(checker, NULL, 0);
     }
     if (strcmp(answer, HOT_UPGRADE_HEALTHY) == 0) {
-        print_line("upgraded from " KATYDID_VERSION " to %s", step->version);
+        print_line("upgraded from %s to %s", step->old_version, step->version);
         return COMMAND_DONE;
     }
     const bool has_reason = answer[0] && strcmp(answer, HOT_UPGRADE_DONE) != 0;
-    const int status = print_failure("%s failed, so the node stays on " KATYDID_VERSION ": %s", step->version,
-                                     has_reason ? step->message.words[HOT_UPGRADE_DETAIL]
-                                                : "it crashed, hung or did not start; see the agent's log");
+    const int status =
+        print_failure("%s failed, so the node stays on %s: %s", step->version, step->old_version,
+                      has_reason ? step->message.words[HOT_UPGRADE_DETAIL]
+                                 : "it crashed, hung or did not start; see the agent's log");
     (void)receive(step); // until the old program is back
     return status;
 }
 
-static int upgrade(struct step *step)
+static int switch_program(struct step *step)
 {
     struct control_reply before;
-    if (is_own_program(buffer_view(&step->binary))) {
-        print_line("already runs this binary of " KATYDID_VERSION);
-        return COMMAND_DONE;
-    }
     RETURN_IF_ERROR(client_query_self(&step->client, &before));
-    // The runner serves one connection at a time, which makes that the lock of DIR/bin.
+    snprintf(step->old_version, sizeof step->old_version, "%s", before.is.status.version);
     if (client_connect(step->client.directory, HOT_UPGRADE_SOCKET, SOCK_SEQPACKET, &step->socket) ||
         !*receive(step))
         return print_failure("the agent is busy with another restart or upgrade; try again");
+    if (is_running(step)) {
+        print_line("already runs this binary of %s", step->old_version);
+        return COMMAND_DONE;
+    }
     RETURN_IF_ERROR(write_binary(step));
     if (rehearse(step) == COMMAND_DONE)
         return run_trial(step, has_contact(&before.is.status));
@@ -229,10 +244,28 @@ static int upgrade(struct step *step)
     return COMMAND_FAILED;
 }
 
+static int upgrade(struct step *step)
+{
+    char latest[INSTANT_TEXT_SIZE];
+    const char *own = request_order_own();
+    RETURN_IF_ERROR(lock_folder(step));
+    if (request_order_is_later(file_read_text(step->folder, LOCK, 0, latest, sizeof latest))) {
+        print_line("left alone: it has the later upgrade of %s", latest);
+        return COMMAND_DONE;
+    }
+    RETURN_IF_ERROR(switch_program(step));
+    if (file_write(step->lock, bytes_of_text(own)) != 0 || fsync(step->lock) != 0)
+        print_notice("cannot write " PROGRAM_FOLDER "/" LOCK
+                     ", so an earlier upgrade that still waits may follow: %s",
+                     strerror(errno));
+    return COMMAND_DONE;
+}
+
 static void step_close(struct step *step)
 {
     client_close(&step->client);
     file_close_fd(&step->folder);
+    file_close_fd(&step->lock);
     file_close_fd(&step->socket);
     free(step->program);
     buffer_deinit(&step->binary);
@@ -241,7 +274,7 @@ static void step_close(struct step *step)
 
 int upgrade_step_main(int argc, char **argv)
 {
-    CLEANUP(step_close) struct step step = {.folder = -1, .socket = -1};
+    CLEANUP(step_close) struct step step = {.folder = -1, .lock = -1, .socket = -1};
     const enum features_platform platform = program_platform();
     RETURN_IF_ERROR(client_open(&(struct command_line){0}, &step.client));
     step.client.no_timeout = true;

@@ -1,0 +1,15 @@
+// request_order.h - lets the steps of `cp` and `upgrade` keep the order in which operators gave the commands.
+//
+// A node that was offline gets all waiting commands at once, and a short one overtakes a long one. So a step stores the
+// time of its run request with its work, and leaves the work of a later request alone.
+#ifndef NODE_CLI_FILES_REQUEST_ORDER_H
+#define NODE_CLI_FILES_REQUEST_ORDER_H
+
+#include "proto/base/time_text.h"
+
+const char *request_order_own(void); // returns this run's time, of less than INSTANT_TEXT_SIZE bytes, or ""
+// Returns true if `other`, a time that another run has stored, is later. A time far in the future does not
+// count.
+bool request_order_is_later(const char *other);
+
+#endif
