@@ -11,10 +11,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
+#include "node/cli/files/request_order.h"
 #include "node/os/atomic_file_update.h"
 #include "node/os/file.h"
+
+#define REQUEST_ATTRIBUTE "user.katydid.requested" // see request_order.h
 
 enum { VERSION = 1, HEADER_SIZE = 12, BLOCK_SIZE = 64 * 1024, MODE_MASK = 0777 };
 enum { TYPE_END = 0, TYPE_FILE = 'f', TYPE_FOLDER = 'd', TYPE_LINK = 'l' };
@@ -413,6 +417,8 @@ static int open_temporary(struct archive_target *target, const struct level *lev
     if (error)
         return error;
     unfinished = &unpacker->update;
+    if (target->keeps_order) // not all file systems have attributes
+        (void)fsetxattr(fd, REQUEST_ATTRIBUTE, request_order_own(), strlen(request_order_own()), 0);
     mode_t mode = old ? old->st_mode & MODE_MASK : unpacker->mode & ~unpacker->umask;
     if (old && fchown(fd, old->st_uid, old->st_gid) != 0 && fchown(fd, (uid_t)-1, old->st_gid) != 0)
         mode &= ~(mode_t)S_IRWXG | mode << 3;                    // the new group gains no rights
@@ -460,6 +466,30 @@ static int close_file(struct archive_unpacker *unpacker, int error)
     unpacker->update.path = NULL;
     file_close_fd(&unpacker->fd);
     return error;
+}
+
+static bool has_later_file(const struct level *level)
+{
+    char other[INSTANT_TEXT_SIZE] = "";
+    CLEANUP(file_close_fd)
+    int fd = openat(level->fd, level->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    return fd >= 0 && fgetxattr(fd, REQUEST_ATTRIBUTE, other, sizeof other - 1) > 0 &&
+           request_order_is_later(other);
+}
+
+static bool end_file(struct archive_target *target, const struct level *level)
+{
+    struct archive_unpacker *unpacker = target->unpacker;
+    // Syncing first leaves another process almost no time between the check and the rename.
+    int error = target->keeps_order && fsync(unpacker->fd) != 0 ? -errno : 0;
+    if (!error && target->keeps_order && has_later_file(level)) {
+        close_file(unpacker, -ECANCELED);
+        target->superseded_count++;
+    } else {
+        error = close_file(unpacker, error);
+        target->file_count += !error;
+    }
+    return error ? fail(target, strerror(-error)) : expect(unpacker, AT_HEADER, HEADER_SIZE);
 }
 
 static bool make_link(struct archive_target *target, const struct level *level, const char *text)
@@ -537,11 +567,8 @@ static bool on_field(struct archive_target *target)
     struct level *level = &unpacker->levels[unpacker->depth];
     if (unpacker->state == AT_HEADER)
         return on_header(target, level);
-    if (unpacker->state == AT_CONTENTS) {
-        const int error = close_file(unpacker, 0);
-        target->file_count += !error;
-        return error ? fail(target, strerror(-error)) : expect(unpacker, AT_HEADER, HEADER_SIZE);
-    }
+    if (unpacker->state == AT_CONTENTS)
+        return end_file(target, level);
     buffer_add_u8(&unpacker->field, 0);
     const char *text = (const char *)unpacker->field.data;
     if (unpacker->state == AT_END || strlen(text) + 1 != unpacker->field.size)

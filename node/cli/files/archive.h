@@ -55,8 +55,9 @@ struct archive_target {
     const char *rename;          // NULL, or the name for the archive's top entry, which must be the only one
     const char *const *patterns; // if there are any, each top entry must match one; "" matches all
     size_t pattern_count;
+    bool keeps_order; // with ARCHIVE_REPLACE: a file from a later request stays (request_order.h)
     // Results
-    size_t file_count;
+    size_t file_count, superseded_count;
     char error[ARCHIVE_ERROR_SIZE]; // "PATH: cause"
     struct archive_unpacker *unpacker;
 };

@@ -116,9 +116,13 @@ static int install(const char *files, const char *path)
     CLEANUP(place_close) struct place place = {0};
     AUTO_FREE char *contents = print_new("%s/.", files);
     struct archive_source source = {.paths = (const char *[]){contents}, .path_count = 1};
-    RETURN_IF_ERROR(
-        place_open(&place, &(struct destination){.path = path, .target.policy = ARCHIVE_REPLACE}));
+    RETURN_IF_ERROR(place_open(
+        &place,
+        &(struct destination){.path = path, .target = {.policy = ARCHIVE_REPLACE, .keeps_order = true}}));
     archive_pack(&source, archive_unpack, &place.target);
+    if (place.target.superseded_count)
+        print_line("left %s alone that a later `katydid cp` has written",
+                   print_count(place.target.superseded_count, "file").text);
     return place_finish(&place, source.error);
 }
 

@@ -1,4 +1,5 @@
 # test_attachments.py - the commands that move files: --attach in options and job files, `fetch` and `cp`.
+import os
 import pathlib
 
 import fleet
@@ -110,6 +111,16 @@ class Attachments(fleet_case.FleetCase):
         self.sh("katydid cp $U g b:$PWD/late --within 1h", 5)
         b.start()
         fleet.wait_until((self.here / "late").exists, 60, "b gets the file on return")
+
+    def test_a_slow_copy_does_not_replace_a_later_one(self):
+        try:
+            os.setxattr(self.here, "user.test", b"")
+        except OSError:
+            self.skipTest("needs extended attributes")
+        self.join("b")
+        self.sh("katydid cp $U src/data/f :$PWD/to --rolling 1 --rolling-wait 2s & until test -e to; do sleep 0.05; done; "
+                "echo later >g; katydid cp $U g b:$PWD/to; wait $!")
+        self.assertEqual((self.here / "to").read_text(), "later\n")
 
     def test_worker_receives_but_does_not_send(self):
         worker = self.join("w", "--worker")
