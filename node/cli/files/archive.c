@@ -145,11 +145,24 @@ static int is_glob_error(const char *path, int error)
     return error != ENOENT && error != ENOTDIR;
 }
 
+// As in a shell, a pattern without matches may still be the name of a file, such as "[id].js".
+static int expand(const char *pattern, glob_t *found)
+{
+    return glob(pattern, GLOB_NOSORT | (file_exists(AT_FDCWD, pattern) ? GLOB_NOCHECK : 0), is_glob_error,
+                found);
+}
+
+bool archive_has_match(const char *pattern)
+{
+    CLEANUP(globfree) glob_t found = {0};
+    return expand(pattern, &found) == 0;
+}
+
 static bool add_matches(struct packer *packer, const char *pattern, struct items *items)
 {
     CLEANUP(items_deinit) struct items normal = {0};
     CLEANUP(globfree) glob_t found = {0};
-    const int outcome = glob(pattern, GLOB_NOSORT, is_glob_error, &found);
+    const int outcome = expand(pattern, &found);
     if (outcome && outcome != GLOB_NOMATCH)
         return refuse(packer, pattern, "a folder on this path cannot be read");
     const char *text = add_item(&normal, pattern)->path, *wildcard = text + strcspn(text, "*?[\\");

@@ -37,6 +37,7 @@ struct archive_source {
 };
 
 bool archive_names_contents(const char *path); // true if only the contents of this folder are stored
+bool archive_has_match(const char *pattern);   // false also if a folder on its path cannot be read
 content_stream_producer archive_pack;          // the context is a struct archive_source
 
 enum archive_policy {

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -135,8 +134,7 @@ int destination_main(int argc, char **argv)
     if (argc < 2 || strcmp(argv[0], "find") != 0)
         return print_usage(DESTINATION_ARGUMENT " is only for the jobs of `katydid cp`");
     for (int i = 1; i < argc; i++) {
-        CLEANUP(globfree) glob_t found = {0};
-        if (glob(argv[i], GLOB_NOSORT, NULL, &found) != 0)
+        if (!archive_has_match(argv[i]))
             status = print_failure("%s: %s", argv[i], strerror(access(argv[i], F_OK) ? errno : ENOENT));
     }
     return status;

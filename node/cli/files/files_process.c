@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <glob.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -294,11 +293,9 @@ static void stage(struct client *client, const char *folder, const char *const *
 
 static const char *find_unmatched(const char *const *globs, size_t count)
 {
-    for (size_t i = 0; i < count; i++) {
-        CLEANUP(globfree) glob_t found = {0};
-        if (glob(globs[i], GLOB_NOSORT, NULL, &found) == GLOB_NOMATCH)
+    for (size_t i = 0; i < count; i++)
+        if (!archive_has_match(globs[i]))
             return globs[i];
-    }
     return "";
 }
 
