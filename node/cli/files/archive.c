@@ -78,13 +78,20 @@ static bool refuse(struct packer *packer, const char *path, const char *cause)
     return false;
 }
 
-// Like refuse(), for an entry of which nothing has been written. Returns true if the packing goes on without
-// it.
+// Like refuse(), where the archive stays well-formed. Returns true if the packing goes on.
 static bool omit(struct packer *packer, const char *path, const char *cause)
 {
     if (!packer->source->omitted_count++)
         refuse(packer, path, cause);
     return packer->source->may_omit;
+}
+
+// Like omit(), for the cause in errno. Where entries may be omitted, one that was deleted since it was found
+// is no error.
+static bool omit_unreadable(struct packer *packer, const struct item *item)
+{
+    return (errno == ENOENT && !item->is_named && packer->source->may_omit) ||
+           omit(packer, item->path, strerror(errno));
 }
 
 static void items_deinit(struct items *items)
@@ -233,11 +240,12 @@ static bool put_file(struct packer *packer, const struct item *item, int fd, con
     const bool is_at_end = read(fd, block, 1) == 0;
     if (fstat(fd, &after) != 0)
         return refuse(packer, item->path, strerror(errno));
-    if (packer->source->sizes && after.st_size)
+    if ((packer->source->sizes && after.st_size) ||
+        (packer->source->may_omit && after.st_size > before->st_size))
         return true;
     if (after.st_size != before->st_size || after.st_mtim.tv_sec != before->st_mtim.tv_sec ||
         after.st_mtim.tv_nsec != before->st_mtim.tv_nsec)
-        return refuse(packer, item->path, CHANGED);
+        return omit(packer, item->path, CHANGED);            // it is stored, but may be a mix of two versions
     return is_at_end || refuse(packer, item->path, SPECIAL); // as in /proc
 }
 
@@ -245,7 +253,7 @@ static bool put_link(struct packer *packer, const struct item *item, int parent,
 {
     AUTO_FREE char *target = base_alloc(PATH_MAX, 1);
     if (readlinkat(parent, path, target, PATH_MAX - 1) < 0)
-        return refuse(packer, item->path, strerror(errno));
+        return omit_unreadable(packer, item);
     if (!stays_within(target, packer->depth - packer->floor))
         return omit(packer, item->path, LINK_LEAVES);
     return put_header(packer, TYPE_LINK, 0, bytes_of_text(item->name), strlen(target)) &&
@@ -261,7 +269,7 @@ static bool put_item(struct packer *packer, int parent, const struct item *item)
     const char *path = parent == AT_FDCWD ? item->path : item->name;
     struct stat status;
     if (fstatat(parent, path, &status, item->is_named ? 0 : AT_SYMLINK_NOFOLLOW) != 0)
-        return omit(packer, item->path, strerror(errno));
+        return omit_unreadable(packer, item);
     if (S_ISLNK(status.st_mode))
         return put_link(packer, item, parent, path);
     if (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode))
@@ -270,7 +278,7 @@ static bool put_item(struct packer *packer, int parent, const struct item *item)
     int fd = openat(parent, path,
                     O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | (item->is_named ? 0 : O_NOFOLLOW));
     if (fd < 0 || fstat(fd, &status) != 0)
-        return omit(packer, item->path, strerror(errno));
+        return omit_unreadable(packer, item);
     if (S_ISREG(status.st_mode))
         return put_file(packer, item, fd, &status);
     CLEANUP(items_deinit) struct items contents = {0};

@@ -25,10 +25,10 @@ struct archive_source {
     const char *const *paths; // relative to the working directory
     size_t path_count;
     bool is_globs; // a pattern without matches is not an error
-    bool may_omit; // leaves out the entries that cannot be opened or stored
+    bool may_omit; // for files in use: leaves out the entries that cannot be opened or stored, and lets files
+                   // grow
     // NULL, or where the first pass notes the sizes of files. Later passes stop there, so that a log may
-    // grow. The caller
-    // must then compare the passes to notice other changes.
+    // grow. The caller must then compare the passes to notice other changes.
     struct buffer *sizes;
     // Results
     size_t omitted_count;           // after a success, `error` describes the first of them

@@ -18,7 +18,9 @@
 #include "node/os/file.h"
 #include "proto/base/sorted_array.h"
 
-#define INDEX "index" // beside a complete tree; has its stamps
+#define SNAPSHOT_FOLDER "/var/tmp"
+#define NO_SNAPSHOT     "they keep changing, and a copy cannot be written to " SNAPSHOT_FOLDER
+#define INDEX           "index" // beside a complete tree; has its stamps
 
 enum {
     SOURCE_WORD_COUNT = 5,
@@ -74,8 +76,6 @@ static void require(int outcome, const char *error)
         end(FILES_UNREACHABLE, "");
     case CONTENT_STREAM_STOPPED:
         end(FILES_FAILED, error);
-    case CONTENT_STREAM_CHANGED:
-        end(FILES_FAILED, "they kept changing while they were read");
     case CONTENT_STREAM_TOO_LARGE:
         end(FILES_FAILED, "they are larger than 64 GiB");
     default:
@@ -299,22 +299,53 @@ static const char *find_unmatched(const char *const *globs, size_t count)
     return "";
 }
 
+static bool add_to_snapshot(void *snapshot, struct bytes data)
+{
+    const int fd = *(int *)snapshot;
+    if (files_space_bytes(fd) < data.size || file_write(fd, data) != 0)
+        end(FILES_FAILED, NO_SNAPSHOT);
+    return true;
+}
+
+static bool read_snapshot(void *snapshot, content_stream_consumer *consume, void *sink)
+{
+    uint8_t block[SLICE_BYTES];
+    ssize_t size;
+    for (off_t at = 0; (size = pread(*(int *)snapshot, block, sizeof block, at)) > 0; at += size)
+        if (!consume(sink, bytes_of(block, (size_t)size)))
+            return false;
+    return size == 0;
+}
+
+// An upload reads the files twice, and needs the same bytes both times. Files that change are therefore read
+// once, into a file without a name.
+static int upload_snapshot(struct content_stream *stream, struct archive_source *source)
+{
+    CLEANUP(file_close_fd) int snapshot = open(SNAPSHOT_FOLDER, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (snapshot < 0)
+        end(FILES_FAILED, NO_SNAPSHOT);
+    source->sizes = NULL;
+    if (!archive_pack(source, add_to_snapshot, &snapshot))
+        return CONTENT_STREAM_STOPPED;
+    const int outcome = content_stream_hash(read_snapshot, &snapshot, &stream->ref);
+    return outcome ? outcome : content_stream_upload(stream, read_snapshot, &snapshot);
+}
+
 static void collect(struct client *client, const char *job, const char *const *globs, size_t count)
 {
     struct content_stream stream = {.client = client, .job = job};
     CLEANUP(buffer_deinit) struct buffer sizes = {0};
     struct archive_source source = {
         .paths = globs, .path_count = count, .is_globs = true, .may_omit = true, .sizes = &sizes};
-    int outcome = CONTENT_STREAM_CHANGED;
-    for (int i = 0; i < COLLECT_TRY_COUNT && outcome == CONTENT_STREAM_CHANGED; i++) {
-        buffer_clear(&sizes);
-        require(content_stream_hash(archive_pack, &source, &stream.ref), source.error);
-        if (!source.entry_count && source.omitted_count)
-            end(FILES_FAILED, source.error);
-        if (!source.entry_count)
-            end(FILES_DONE, globs[0]);
+    int outcome = content_stream_hash(archive_pack, &source, &stream.ref);
+    if (!outcome && !source.entry_count)
+        end(source.omitted_count ? FILES_FAILED : FILES_DONE, source.omitted_count ? source.error : globs[0]);
+    if (!outcome)
         outcome = content_stream_upload(&stream, archive_pack, &source);
-    }
+    for (int i = 1;
+         i < COLLECT_TRY_COUNT && (outcome == CONTENT_STREAM_CHANGED || outcome == CONTENT_STREAM_STOPPED);
+         i++)
+        outcome = upload_snapshot(&stream, &source);
     require(outcome, source.error);
     report.collected = stream.ref;
     if (source.omitted_count)

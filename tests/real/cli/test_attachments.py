@@ -95,6 +95,7 @@ class Attachments(fleet_case.FleetCase):
         self.sh('katydid cp $U ":$PWD/to/*/f" back; katydid cp $U b:$PWD/link back/renamed')
         self.assertEqual(self.tree("back"), {"a/data/f": "one", "b/data/f": "one", "renamed": "two"})
         self.assertIn("No such file", self.sh("katydid cp $U b:$PWD/none back", 1))
+        self.sh("echo x >'[id].js'; katydid cp $U b:$PWD/'[id].js' odd/; grep x 'odd/[id].js'")
         self.assertIn("2 failed", self.sh("katydid cp $U :$PWD/g g", 1))
         self.sh("katydid cp $U a:x b:y", 2)
         self.assertIn("all but 2", self.sh("ln -s /etc src/a; mkfifo src/b; katydid cp $U b:$PWD/src rest", 1))
@@ -111,6 +112,10 @@ class Attachments(fleet_case.FleetCase):
         self.sh("katydid cp $U g b:$PWD/late --within 1h", 5)
         b.start()
         fleet.wait_until((self.here / "late").exists, 60, "b gets the file on return")
+
+    def test_a_busy_folder_is_copied_without_its_vanished_files(self):
+        self.sh("head -c 3M /dev/urandom >src/kept; (for ((i = 0;; i++)); do : >src/t$i; rm -f src/t$((i - 9)); done) & "
+                "trap 'kill $!' EXIT; katydid cp $U a:$PWD/src to; cmp src/kept to/kept")
 
     def test_a_slow_copy_does_not_replace_a_later_one(self):
         try:
