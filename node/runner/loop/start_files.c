@@ -135,10 +135,13 @@ int start_files_check(struct runner *runner, struct check *check)
 
 bool start_files_for_stream(struct runner *runner, struct check *check)
 {
-    if (check->definition.files.attached.size_bytes && request_copy(runner, check, FILES_ATTACHED))
-        return false;
-    check->reason = check->files_failure;
-    return !check->reason.packed[0];
+    const bool waits =
+        check->definition.files.attached.size_bytes && request_copy(runner, check, FILES_ATTACHED);
+    if (!waits)
+        check->reason = check->files_failure;
+    else if (reason_code(check->reason.packed) == REASON_WAITS_FOR_FILES)
+        check->reason = reason_make(REASON_FILES_NOT_UNPACKED, "they are still on their way");
+    return !waits && !check->reason.packed[0];
 }
 
 bool start_files_is_in_use(const void *context, const struct run_id *copy)
