@@ -1,8 +1,9 @@
 #include "node/cli/files/content_stream.h"
-#include "node/os/idle_memory.h"
 
 #include <string.h>
 #include <unistd.h>
+
+#include "node/os/idle_memory.h"
 
 enum { TRY_COUNT = 8, PAUSE_US = 100 * 1000, BATCH_SIZE_MAX = LIMIT_CONTROL_FRAME_SIZE_MAX - 4096 };
 

@@ -13,7 +13,6 @@ enum {
     CONTENT_STREAM_CHANGED,       // the producer's bytes are not those of `ref`
     CONTENT_STREAM_CORRUPT,       // nor are the agent's
     CONTENT_STREAM_TOO_LARGE,     // above CONTENT_SIZE_MAX
-
 };
 
 // Takes the next bytes of a stream. Returns false to stop it.

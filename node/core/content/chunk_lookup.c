@@ -64,7 +64,6 @@ static void add_want(struct contents *contents, struct chunk_source *source, str
         MIN_OF(source->window_bytes, MIN_OF(lookup->chunk.size_bytes + 1, (uint64_t)CONTENT_PACKED_SIZE_MAX));
     source->sent_bytes += lookup->slice_bytes;
     struct chunk_message want = {.number = lookup->number,
-
                                  .hash = lookup->chunk.hash,
                                  .offset = (uint16_t)lookup->slices.size,
                                  .size = (uint16_t)lookup->slice_bytes};
@@ -243,7 +242,6 @@ void chunk_lookup_start(struct contents *contents, struct chunk_lookup *lookup)
                         (struct effect_query){.kind = EFFECT_QUERY_CHUNK,
                                               .job = request->job,
                                               .cause = lookup->chunk.hash,
-
                                               .target = request->owner},
                         on_read, lookup);
 }

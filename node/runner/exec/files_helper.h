@@ -4,9 +4,9 @@
 // Its standard output is a socket to the network process, and SPAWN_VALUES_FD takes its report. Its standard
 // input has one of these lists of words:
 //
-//     stage FOLDER [JOB HASH SIZE NODE SUBFOLDER]...      restores FOLDER/tree or unpacks it, asking NODE
-//     first finish TREE TREE JOB HOME DIRECTORY [GLOB]...       fingerprints the trees, which may be "", and
-//     collects
+//     stage FOLDER [JOB HASH SIZE NODE SUBFOLDER]...  restores FOLDER/tree or unpacks it, asking NODE first
+//     finish TREE TREE JOB HOME DIRECTORY [GLOB]...   fingerprints the trees, which may be "", and collects
+//     clear FOLDER                                    removes a copy
 #ifndef NODE_RUNNER_EXEC_FILES_HELPER_H
 #define NODE_RUNNER_EXEC_FILES_HELPER_H
 

@@ -17,7 +17,7 @@
 // Environment variable that tells the new program which descriptor holds the old runner's state
 static const char VARIABLE[] = "KATYDID_BEQUEST";
 
-// --- messages ----------------------------------------------------------------
+// --- messages ---
 
 struct number {
     char text[24];
@@ -133,7 +133,6 @@ static void accept_request(struct hot_upgrade *upgrade, const char *format, cons
     } else {
         process_log(EFFECT_INFO, "restarting with the program %s", program);
         upgrade->program = program;
-        upgrade->until_ms = UINT64_MAX;
     }
 }
 
@@ -212,7 +211,8 @@ static int exec_program(struct hot_upgrade *upgrade)
     setenv(VARIABLE, number_of((size_t)file).text, 1);
     upgrade_state_keep_open(&upgrade->state, true);
     alarm(0); // that of a trial would outlive the exec
-              // The cast is safe, because exec does not modify the strings.
+
+    // The cast is safe, because exec does not modify the strings.
     execv(upgrade->program, (char *const *)(uintptr_t)words);
     int error = errno;
     upgrade_state_keep_open(&upgrade->state, false);

@@ -24,8 +24,7 @@ bool trial_begin(const struct upgrade_state *state, int file, const char *const 
 bool trial_is_open(void);
 const char *trial_old_program(void);
 // Saves what the old program inherits after a crash, and restarts the watchdog. Runs are included only until
-// the main loop begins, because each turn outdates them. `network` is the network process,
-// or 0.
+// the main loop begins, because each turn outdates them. `network` is the network process, or 0.
 void trial_checkpoint(bool has_runs, pid_t network);
 // Executes the old program with the last checkpoint and the runs that can be saved. Returns if there is no
 // trial.

@@ -10,10 +10,10 @@
 
 #include "proto/record/features.h"
 
-const char *
-upgrade_step_binary(enum features_platform platform); // returns the name that tools/package gives it, or ""
-const char *
-upgrade_step_excuse(enum features_platform platform); // says why a node without a binary is left alone
+// Returns the name that tools/package gives the platform's binary, or "".
+const char *upgrade_step_binary(enum features_platform platform);
+// Returns why a node without a binary is left alone.
+const char *upgrade_step_excuse(enum features_platform platform);
 int upgrade_step_main(int argc, char **argv);
 // Call when `katydid agent` has accepted its options. In a rehearsal, prints the answer and returns true.
 bool upgrade_step_answer_rehearsal(void);
