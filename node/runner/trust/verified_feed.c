@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "crdt/scope_match.h"
+#include "node/ledger/collection_failure.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "node/runner/trust/verified_records.h"
@@ -342,9 +343,7 @@ static struct proofs_result result_of(const struct event_row *row)
     if (row->kind == EVENT_ROW_RESULT) {
         result.run = row->is.result.run;
         result.files = row->is.result.files;
-        result.has_failed_collection = reason_find(row->is.result.reason, REASON_COLLECT_FAILED) ||
-                                       reason_find(row->is.result.reason, REASON_COLLECT_NO_SPACE) ||
-                                       reason_find(row->is.result.reason, REASON_COLLECT_INTERRUPTED);
+        result.has_failed_collection = collection_failure_find(row->is.result.reason) != NULL;
         result.definition = row->is.result.definition;
         buffer_add(&result.values, row->is.result.values.data, row->is.result.values.size);
     }

@@ -100,6 +100,7 @@ class Attachments(fleet_case.FleetCase):
         self.sh("katydid cp $U a:x b:y", 2)
         self.assertIn("all but 2", self.sh("ln -s /etc src/a; mkfifo src/b; katydid cp $U b:$PWD/src rest", 1))
         self.assertEqual(self.tree("rest"), {"data/f": "one"})
+        self.assertIn("all but 2", self.sh("katydid add part $U --collect $PWD/src -- true; ! katydid run part --wait &>/dev/null; katydid fetch part rest", 1))
         self.sh("(while :; do echo line; sleep 0.001; done >log) & trap 'kill $!' EXIT; katydid cp $U b:$PWD/log copy; grep -q line copy")
 
         answer = self.a.ask("exec", *fleet.USER, "--directory", self.here, "--collect", "$KATYDID_NODE/./n",

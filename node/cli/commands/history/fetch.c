@@ -9,6 +9,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
 #include "node/cli/output/task_rows.h"
+#include "node/ledger/collection_failure.h"
 #include "node/ledger/run_outcome.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
@@ -32,14 +33,23 @@ static int read_rows(struct client *client, const char *job, const char *run, st
 static void fetch_row(struct fetching *fetching, const struct control_run *row, const char *subfolder)
 {
     fetching->destination.subfolder = subfolder;
-    if (!row || run_status_of_reply(row) == LEDGER_OPEN)
+    if (!row || run_status_of_reply(row) == LEDGER_OPEN) {
         fetching->open_count++;
-    else if (!row->files.size_bytes)
-        fetching->empty_count++;
-    else if (destination_download(&fetching->destination, fetching->client, row) != COMMAND_DONE)
+        return;
+    }
+    const char *failure = collection_failure_find(row->reason);
+    int status = failure
+                     ? print_failure("%s: %s", subfolder ? subfolder : row->node, reason_text(failure).text)
+                     : COMMAND_DONE;
+    if (row->files.size_bytes &&
+        destination_download(&fetching->destination, fetching->client, row) != COMMAND_DONE)
+        status = COMMAND_FAILED;
+    if (status != COMMAND_DONE)
         fetching->failed_count++;
-    else
+    else if (row->files.size_bytes)
         fetching->fetched_count++;
+    else
+        fetching->empty_count++;
 }
 
 // Returns the named run or task, or else the newest run of which a command has ended, or NULL.

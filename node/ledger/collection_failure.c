@@ -1,0 +1,13 @@
+#include "node/ledger/collection_failure.h"
+
+#include "proto/reason/reason.h"
+
+const char *collection_failure_find(const char *reason)
+{
+    static const enum reason_code CODES[] = {REASON_COLLECT_FAILED, REASON_COLLECT_NO_SPACE,
+                                             REASON_COLLECT_INTERRUPTED};
+    const char *clause = NULL;
+    for (size_t i = 0; !clause && i < COUNT_OF(CODES); i++)
+        clause = reason_find(reason, CODES[i]);
+    return clause;
+}
