@@ -1,7 +1,7 @@
 // request_order.h - lets the steps of `cp` and `upgrade` keep the order in which operators gave the commands.
 //
-// A node that was offline gets all waiting commands at once, and a short one overtakes a long one. So a step stores the
-// time of its run request with its work, and leaves the work of a later request alone.
+// A node that was offline gets all waiting commands at once, and a short one overtakes a long one. So a step
+// stores the time of its run request with its work, and leaves the work of a later request alone.
 #ifndef NODE_CLI_FILES_REQUEST_ORDER_H
 #define NODE_CLI_FILES_REQUEST_ORDER_H
 
