@@ -138,8 +138,7 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     struct bytes values;      // for downstream jobs (step_values.h); empty if the result covers several runs
     struct content_ref files; // the archive of what the run has collected
     // A copy of the event, run request or membership change that triggered the run, if that has data or did
-    // not
-    // succeed. The original expires, and `katydid why` and `retry` need it.
+    // not succeed. The original expires, and `katydid why` and `retry` need it.
     struct bytes cause_record;
     uint64_t output_bytes;
     struct hash log; // hash of the last log segment, or zero if there was no output

@@ -21,8 +21,7 @@ struct schedule;
 
 enum {
     // The default grace is the schedule's period within these bounds, plus the job's wait limit if it sets
-    // one,
-    // plus OVERDUE_DURATION_COUNT times its usual duration
+    // one, plus OVERDUE_DURATION_COUNT times its usual duration
     OVERDUE_GRACE_MS_MIN = 600 * 1000,
     OVERDUE_GRACE_MS_MAX = 3600 * 1000,
     OVERDUE_DURATION_COUNT = 3,

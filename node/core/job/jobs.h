@@ -193,8 +193,7 @@ struct job_takeover {
     struct job_early_takeover *early; // owned array of JOBS_EARLY_MAX entries, or NULL
     uint64_t retry_ms;                // monotonic time at which to retry a refused takeover, or 0
     // If another node has owned the job since this node last did, the Unix time up to which this node may
-    // have
-    // missed its records; otherwise 0
+    // have missed its records; otherwise 0
     int64_t unseen_ms;
     bool has_inherited_gap; // that node has reported its own gap (low_water_mark.h)
     // Number of times that this takeover was repeated because the replies revealed claims that this node did

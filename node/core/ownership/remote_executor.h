@@ -23,8 +23,7 @@ enum {
     // as they may be stale
     EXECUTOR_AWAKE_MS = 2000,
     // Per job, at most this many attempts are closed without a start in EXECUTOR_UNSTARTED_MS. Further
-    // dispatches
-    // wait, so that a hostile owner cannot make this node sign results at any rate.
+    // dispatches wait, so that a hostile owner cannot make this node sign results at any rate.
     EXECUTOR_UNSTARTED_COUNT_MAX = BOUND(2048, 2),
     EXECUTOR_UNSTARTED_MS = BOUND(300 * 1000, 300),
 };

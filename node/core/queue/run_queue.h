@@ -10,14 +10,12 @@
 //   different demands. An entry waiting for memory or a named resource reserves no slot.
 // - A run that demands zero slots, as an alert does, does not wait behind others.
 // - Runs of keys with limits together hold all slots but one, and each key at most its quota. Frozen runs
-// count
-//   towards both. An entry that waits for either limit reserves no slot, so other keys' runs pass it.
+//   count towards both. An entry that waits for either limit reserves no slot, so other keys' runs pass it.
 // - Runs are frozen only if that lets another run. The victim is the one whose preemption has been due
 //   longest, then the lowest-ranked, then the one that has run longest without a break.
 // - A frozen run may hold a lock that a running one waits for, so it gets extra turns: it is thawed for a
-// tenth
-//   of the time that it was frozen, even though that exceeds the slots and cpu. Only one run has an extra
-//   turn at a time, and it keeps its place in the queue.
+//   tenth of the time that it was frozen, even though that exceeds the slots and cpu. Only one run has an
+//   extra turn at a time, and it keeps its place in the queue.
 //
 // Entries with equal demands and quotas share a lane (a sorted tree), so a move costs O(lanes * log n).
 // Report all arrivals and completions of one instant before asking for a move.
