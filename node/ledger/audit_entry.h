@@ -57,7 +57,9 @@ struct audit_range {
 bool audit_range_decode(struct bytes body, struct audit_range *ret) WARN_UNUSED;
 void audit_range_encode(const struct audit_range *range, struct buffer *out);
 
-struct audit_gap { // entries of a share that were dropped for lack of space
+// Entries of a share that were dropped for lack of space. With a zero `signer`: a repair or an undone upgrade
+// may have lost any entry up to `last`.
+struct audit_gap {
     struct node_id signer;
     uint8_t class;
     struct audit_key last;

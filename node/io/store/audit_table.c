@@ -7,8 +7,16 @@
 #include "node/ledger/audit_entry.h"
 
 #define GAPS "SELECT CAST(share || key AS BLOB) FROM audit_gap"
+#define KEPT " FROM meta WHERE key = '" AUDIT_META "'"
+// While this key exists, the log may lack the rows of `record` up to its value.
+#define UNCOPIED_META "audit-uncopied"
+#define UNCOPIED      " FROM meta WHERE key = '" UNCOPIED_META "'"
 
-enum { KEY_COUNT = BOUND(1024, 2), PAGE_BYTES = BOUND(48 * 1024, 512) };
+enum {
+    KEY_COUNT = BOUND(1024, 2),
+    PAGE_BYTES = BOUND(48 * 1024, 512),
+    STEP_BYTES = BOUND(256 * 1024, 512), // of records that one call of audit_table_copy() reads
+};
 
 static int evict(struct database *database)
 {
@@ -36,42 +44,84 @@ static int add(struct database *database, struct bytes record, bool is_copy)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct audit_entry entry;
-    if (!audit_entry_read(record, &scratch, &entry))
-        return 0;
+    int64_t is_kept = 0;
+    int outcome = database_number(database, "SELECT 1" KEPT, NULL, &is_kept);
+    if (!is_kept || !audit_entry_read(record, &scratch, &entry))
+        return outcome;
     if (is_copy && entry.class == AUDIT_REDACTED)
         entry.class = AUDIT_UNPROVEN;
     const struct audit_gap share = {.signer = entry.envelope.signer, .class = (uint8_t)entry.class};
-    const int outcome = database_run(
-        database,
-        "INSERT OR IGNORE INTO audit SELECT NULL, ?1, ?2, ?3, ?4, ?5, ?6 FROM meta WHERE key = '" AUDIT_META
-        "'",
-        SQL_VALUES(SQL_ID(entry.key), SQL_TEXT(entry.subject),
-                   SQL_BYTES(bytes_of(&share, offsetof(struct audit_gap, last))), SQL_NUMBER(entry.role),
-                   SQL_NUMBER(is_copy ? 0 : database->wall_ms), SQL_BYTES(entry.envelope.raw)));
+    outcome = database_run(database, "INSERT OR IGNORE INTO audit VALUES (NULL, ?1, ?2, ?3, ?4, ?5, ?6)",
+                           SQL_VALUES(SQL_ID(entry.key), SQL_TEXT(entry.subject),
+                                      SQL_BYTES(bytes_of(&share, offsetof(struct audit_gap, last))),
+                                      SQL_NUMBER(entry.role), SQL_NUMBER(is_copy ? 0 : database->wall_ms),
+                                      SQL_BYTES(entry.envelope.raw)));
     return outcome || !sqlite3_changes(database->connection) ? outcome : evict(database);
 }
 
-// Adds records that are older than the log, up to a part of the budget that one transaction can hold.
-static int add_stored(struct database *database, const char *sql, const struct sql_value *values)
+// --- records that are older than the log ---
+
+int audit_table_resume(struct database *database)
 {
-    sqlite3_stmt *rows = database_prepare(database, sql, values);
+    int64_t is_behind = 0;
+    const int outcome = database_number(database, "SELECT 1" UNCOPIED, NULL, &is_behind);
+    database->is_audit_behind = is_behind;
+    return outcome;
+}
+
+int audit_table_copy(struct database *database)
+{
+    static const char next[] =
+        "SELECT envelope, row FROM record WHERE row <= (SELECT value" UNCOPIED ") ORDER BY row DESC";
+    const uint64_t step_bytes = MIN_OF((database->audit_bytes - 1) / 16, (uint64_t)STEP_BYTES);
+    sqlite3_stmt *rows = database_prepare(database, next, NULL);
     uint64_t size_bytes = 0;
+    int64_t row = 0;
     int outcome = 0;
-    while (!outcome && size_bytes <= (database->audit_bytes - 1) / 16 &&
-           database_next(database, rows, &outcome)) {
+    while (!outcome && size_bytes <= step_bytes && database_next(database, rows, &outcome)) {
         size_bytes += database_column_bytes(rows, 0).size;
+        row = sqlite3_column_int64(rows, 1);
         outcome = add(database, database_column_bytes(rows, 0), false);
     }
     sqlite3_reset(rows);
-    return outcome;
+    if (!outcome)
+        outcome = database_run(database,
+                               size_bytes > step_bytes
+                                   ? "UPDATE meta SET value = ?1 - 1 WHERE key = '" UNCOPIED_META "'"
+                                   : "DELETE" UNCOPIED,
+                               SQL_VALUES(SQL_NUMBER(row)));
+    return outcome ? outcome : audit_table_resume(database);
+}
+
+int audit_table_copy_again(struct database *database)
+{
+    return database_execute(database, "INSERT OR REPLACE INTO meta SELECT '" UNCOPIED_META
+                                      "', (SELECT ifnull(max(row), 0) FROM record)" KEPT);
 }
 
 static int begin(struct database *database)
 {
-    const int outcome =
-        database_execute(database, "INSERT OR IGNORE INTO meta VALUES ('" AUDIT_META "', x'01')");
-    return outcome ? outcome : add_stored(database, "SELECT envelope FROM record ORDER BY row DESC", NULL);
+    int outcome = database_execute(database, "INSERT OR IGNORE INTO meta VALUES ('" AUDIT_META "', x'01')");
+    if (!outcome)
+        outcome = audit_table_copy_again(database);
+    return outcome ? outcome : audit_table_copy(database);
 }
+
+static int copy_before_drop(struct database *database, const struct effect_write *write)
+{
+    static const char sql[] =
+        "SELECT envelope FROM record WHERE id = ?1 AND stamp IN (0, ?2) AND +row <= (SELECT value" UNCOPIED
+        ")";
+    sqlite3_stmt *rows =
+        database_prepare(database, sql, SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp)));
+    int outcome = 0;
+    if (database_next(database, rows, &outcome))
+        outcome = add(database, database_column_bytes(rows, 0), false);
+    sqlite3_reset(rows);
+    return outcome;
+}
+
+// --- writes ---
 
 // An entry must be old by its arrival too, because its signer chooses the stamp.
 static int expire(struct database *database, int64_t before_ms)
@@ -93,15 +143,15 @@ int audit_table_on_write(struct database *database, const struct effect_write *w
     case EFFECT_WRITE_AUDIT:
         return add(database, write->envelope, write->kind == EFFECT_WRITE_AUDIT);
     case EFFECT_WRITE_RECORD_DROP:
-        return add_stored(database, "SELECT envelope FROM record WHERE id = ?1 AND stamp IN (0, ?2)",
-                          SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp)));
+        return copy_before_drop(database, write);
     case EFFECT_WRITE_AUDIT_EXPIRE:
         return expire(database, write->before_ms);
     case EFFECT_WRITE_META:
         if (strcmp(write->key, AUDIT_META) != 0)
             return 0;
-        return write->value.size ? begin(database)
-                                 : database_execute(database, "DELETE FROM audit; DELETE FROM audit_gap");
+        return write->value.size
+                   ? begin(database)
+                   : database_execute(database, "DELETE FROM audit; DELETE FROM audit_gap; DELETE" UNCOPIED);
     default:
         return 0;
     }
@@ -125,9 +175,7 @@ static void emit_range(struct result_set *set, struct audit_range range, const s
 // Also lists the gaps, because what was dropped would be fetched and dropped again.
 static int list_keys(struct result_set *set, const struct effect_query *query)
 {
-
     CLEANUP(buffer_deinit) struct buffer keys = {0};
-
     struct audit_range range = {.until = audit_key_at(UINT64_MAX)};
     int outcome = 0;
     assert(query->ids.size == sizeof range.after);
@@ -218,6 +266,16 @@ static int list_page(struct result_set *set, const char *sql, const struct effec
     return outcome;
 }
 
+static int list_gaps(struct result_set *set, const struct effect_query *query)
+{
+    int64_t lost_ms = 0;
+    const int outcome = database_number(set->database, "SELECT lost_at FROM state", NULL, &lost_ms);
+    const struct audit_gap loss = {.last = audit_key_at(stamp_of_wall_ms(lost_ms))};
+    if (lost_ms)
+        emit_list(set, bytes_of(&loss, sizeof loss));
+    return outcome ? outcome : list_page(set, GAPS, query);
+}
+
 int audit_table_read(struct result_set *set, const struct effect_query *query)
 {
     static const char of_all[] = "SELECT envelope FROM audit WHERE key < ?1 ORDER BY key DESC";
@@ -229,7 +287,7 @@ int audit_table_read(struct result_set *set, const struct effect_query *query)
     case EFFECT_QUERY_AUDIT_MISSING:
         return list_missing(set, query->ids);
     case EFFECT_QUERY_AUDIT_GAPS:
-        return list_page(set, GAPS, query);
+        return list_gaps(set, query);
     default:
         return list_page(set, query->job[0] ? of_one : of_all, query);
     }

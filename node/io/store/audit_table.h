@@ -11,6 +11,11 @@
 
 // Call before each write. Also performs EFFECT_WRITE_AUDIT and EFFECT_WRITE_AUDIT_EXPIRE.
 int audit_table_on_write(struct database *database, const struct effect_write *write) WARN_UNUSED;
+// The records that were stored before the log began are copied in steps, each inside a transaction, for as
+// long as `is_audit_behind` is set.
+int audit_table_copy(struct database *database) WARN_UNUSED;
+int audit_table_resume(struct database *database) WARN_UNUSED;     // sets that flag after opening
+int audit_table_copy_again(struct database *database) WARN_UNUSED; // starts over, after a loss of entries
 int audit_table_read(struct result_set *set,
                      const struct effect_query *query) WARN_UNUSED; // EFFECT_QUERY_AUDIT*
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/io/store/audit_table.h"
 #include "node/io/store/chunk_table.h"
 #include "node/io/store/content_table.h"
 #include "node/io/store/erasure.h"
@@ -440,8 +441,22 @@ static int review_cache(struct commit *commit)
     return outcome ? outcome : content_table_review(commit->database, clock_wall_ms());
 }
 
+static int copy_to_audit_log(struct commit *commit)
+{
+    int outcome = transaction_begin(&commit->transaction);
+    commit->database->wall_ms = clock_wall_ms();
+    outcome =
+        transaction_end(&commit->transaction, outcome ? outcome : audit_table_copy(commit->database), false);
+    commit->database->is_audit_behind |= outcome != 0;
+    if (!outcome)
+        outcome = report_space(commit, commit->space.size_max_bytes);
+    return outcome ? outcome : limit_wal(commit);
+}
+
 void commit_tick(struct commit *commit)
 {
+    if (commit->state == EVENT_STORAGE_OK && commit->database->is_audit_behind)
+        check(commit, copy_to_audit_log(commit));
     if (commit->state != EVENT_STORAGE_FAILED && clock_now_ms() >= commit->collect_ms)
         check(commit, collect_content(commit));
     if (commit->state != EVENT_STORAGE_FAILED && commit->packs.newest &&
@@ -468,6 +483,8 @@ void commit_start(struct commit *commit)
     plan_scrub(commit);
     int outcome = transaction_restore(&commit->transaction);
     if (!outcome)
+        outcome = audit_table_resume(commit->database);
+    if (!outcome)
         outcome = report_space(commit, size_limit_bytes(commit));
     if (!outcome)
         outcome = plan_collection(commit, COMMIT_COLLECT_MS);
@@ -482,7 +499,8 @@ void commit_sweep(struct commit *commit)
 
 bool commit_has_tasks(const struct commit *commit)
 {
-    return (commit->task_count > 0 || commit->sweep.is_unfinished || commit->database->files.has_garbage) &&
+    return (commit->task_count > 0 || commit->sweep.is_unfinished || commit->database->files.has_garbage ||
+            commit->database->is_audit_behind) &&
            commit->state == EVENT_STORAGE_OK;
 }
 

@@ -38,6 +38,7 @@ struct database {
     } files;
     uint64_t audit_bytes;         // budget of audit_table.h; 0 for no limit
     uint64_t audit_dropped_count; // entries that it has evicted in the present batch
+    bool is_audit_behind;         // audit_table_copy() has work
     int64_t wall_ms;              // when the present write arrived, or 0 if unknown
     void (*on_progress)(void);    // see store_options; may be NULL
     int64_t scrubbed_bytes;       // where database_scrub goes on

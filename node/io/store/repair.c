@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/io/store/audit_table.h"
 #include "node/io/store/row_writer.h"
 #include "node/io/store/salvage.h"
 #include "node/io/store/schema.h"
@@ -118,6 +119,8 @@ static int note_loss(const struct repair *repair, struct database *database, int
     if (!outcome)
         outcome = database_run(database, "UPDATE state SET lost_at = ?1, lost_jobs = iif(?2, NULL, '')",
                                SQL_VALUES(SQL_NUMBER(at_ms), SQL_NUMBER(is_whole)));
+    if (!outcome)
+        outcome = audit_table_copy_again(database);
     return outcome ? outcome : name_lost_jobs(database);
 }
 

@@ -3,6 +3,7 @@ import pathlib
 
 import fleet
 import fleet_case
+import released
 from guide import follow
 
 
@@ -78,6 +79,23 @@ class History(fleet_case.FleetCase):
         new.start()
         self.assertEqual([change["record"] for change in changes(new, "old")], expected)
         new.run("revert", "old", "v9")
+
+    def test_it_begins_with_all_jobs_of_1_0_and_notes_a_loss(self):
+        one = self.fleet.node("one")
+        one.binary = released.binary("1.0.0")
+        one.init()
+        one.start()
+        jobs = {f"job{number}" for number in range(8)}
+        for name in jobs:
+            one.add(name, "--daily", "03:00", "--shell", f": {'x' * 3000}")
+        one.binary = fleet.BINARY
+        for gaps in [], [None]:
+            one.stop()
+            if gaps:
+                pathlib.Path(one.directory, "net", "katydid.db").write_bytes(b"")
+            one.start("--store-size", "1M")
+            fleet.wait_until(lambda: {change["subject"] for change in changes(one)} >= jobs, 60, "the log has every job")
+            self.assertEqual([gap["by"] for gap in one.ask("history")["gaps"]], gaps)
 
     def test_revert_restores_versions_and_files(self):
         one = self.fleet.first_node()

@@ -142,15 +142,21 @@ static json_t *report_gaps(const struct listing *listing)
         struct audit_gap gap;
         reader_copy(&list, &gap, sizeof gap);
         const int64_t until_ms = stamp_wall_ms(audit_key_stamp(&gap.last));
-        const char *name = change_signer_name(&listing->list.session->trust, &gap.signer),
-                   *what = CLASSES[gap.class % AUDIT_CLASS_COUNT];
-        if (until_ms < listing->since_ms)
+        const bool is_loss = node_id_is_zero(&gap.signer);
+        const char *name = is_loss ? NULL : change_signer_name(&listing->list.session->trust, &gap.signer),
+                   *what = is_loss ? "anything" : CLASSES[gap.class % AUDIT_CLASS_COUNT];
+        if (until_ms < listing->since_ms || (is_loss && until_ms < clock_wall_ms() - AUDIT_KEEP_MS))
             continue;
         json_array_append_new(
-            gaps, json_pack("{s:s, s:s, s:o}", "by", name, "what", what, "until", document_time(until_ms)));
-        print_notice(
-            "this node had no space to keep %s's %s up to %s; a peer with a larger disk may have them", name,
-            what, time_of(until_ms).text);
+            gaps, json_pack("{s:s?, s:s, s:o}", "by", name, "what", what, "until", document_time(until_ms)));
+        if (is_loss)
+            print_notice(
+                "this node lost data at %s; earlier changes may be missing, unless another peer had them",
+                time_of(until_ms).text);
+        else
+            print_notice(
+                "this node had no space to keep %s's %s up to %s; a peer with a larger disk may have them",
+                name, what, time_of(until_ms).text);
     }
     return gaps;
 }

@@ -9,6 +9,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/io/store/audit_table.h"
+#include "node/io/store/row_writer.h"
 #include "node/io/store/store.h"
 #include "node/ledger/audit_entry.h"
 #include "proto/record/change_records.h"
@@ -195,9 +196,47 @@ static void invented_entries_displace_no_witnessed_one(void **state)
     assert_int_equal(number_of("SELECT min(row) FROM audit"), 1);
 }
 
+static void store_record(const char *name, int64_t at_ms)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0}, record = {0};
+    struct pause pause = {.namespace_name = "main", .incarnation = 1, .stamp = stamp_of_wall_ms(at_ms)};
+    snprintf(pause.name, sizeof pause.name, "%s", name);
+    pause_encode(&pause, &body);
+    envelope_write(&(struct envelope){.kind = ENVELOPE_PAUSE, .version = 1, .body = buffer_view(&body)},
+                   &record);
+    const struct effect_write write = {
+        .kind = EFFECT_WRITE_RECORD, .record = {{(uint8_t)at_ms}}, .envelope = buffer_view(&record)};
+    assert_int_equal(writer_perform(&database, &write), 0);
+}
+
+static void keep_log(bool is_kept)
+{
+    const struct effect_write write = {
+        .kind = EFFECT_WRITE_META, .key = AUDIT_META, .value = bytes_of("1", is_kept)};
+    assert_int_equal(writer_perform(&database, &write), 0);
+}
+
+static void a_new_log_gets_all_stored_records_in_steps(void **state)
+{
+    (void)state;
+    database.audit_bytes = 40000;
+    keep_log(false);
+    for (int64_t at_ms = 1; at_ms <= 100; at_ms++)
+        store_record("old", at_ms);
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 0);
+    keep_log(true);
+    assert_in_range(number_of("SELECT count(*) FROM audit"), 1, 50);
+    const struct effect_write drop = {.kind = EFFECT_WRITE_RECORD_DROP, .record = {{1}}};
+    assert_int_equal(writer_perform(&database, &drop), 0);
+    while (database.is_audit_behind)
+        assert_int_equal(audit_table_copy(&database), 0);
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 100);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_new_log_gets_all_stored_records_in_steps, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_backdated_entry_ages_from_its_arrival, set_up, tear_down),
         cmocka_unit_test_setup_teardown(invented_entries_displace_no_witnessed_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_flood_displaces_only_its_own_share, set_up, tear_down),
