@@ -7,6 +7,7 @@
 #include "gossip/members.h"
 #include "node/core/core_state.h"
 #include "node/core/effect.h"
+#include "node/core/handlers/link_loss.h"
 #include "node/core/job/event_log.h"
 #include "node/core/state/outbox.h"
 #include "node/core/transport/links.h"
@@ -71,6 +72,27 @@ static void expel_self(struct core *core)
     takeover_drop_all(&core->takeovers);
 }
 
+bool expulsion_bars(const struct core *core, const struct link *link)
+{
+    if (!link->is_open || link->is_joining || node_id_equal(&link->node, &core->self.id))
+        return false;
+    const struct directory_node *node = directory_find(&core->self.directory, &link->node);
+    return !node || node->is_revoked || fleet_is_stranger(&core->fleet, &link->node);
+}
+
+static void drop_barred_links(struct core *core)
+{
+    // One call may close several links, which reorders the array.
+    for (size_t i = 0; i < core->net.links.count;) {
+        const struct link *link = core->net.links.items[i++];
+        const struct node_id node = link->node;
+        if (expulsion_bars(core, link)) {
+            links_drop(core, &node);
+            i = 0;
+        }
+    }
+}
+
 void expulsion_update(struct core *core)
 {
     directory_resolve_names(&core->self.directory);
@@ -80,6 +102,7 @@ void expulsion_update(struct core *core)
             member->state != MEMBERS_LEFT)
             expel_peer(core, node);
     }
+    drop_barred_links(core);
     takeover_recheck(&core->takeovers);
     if (!core->self.is_expelled && fleet_is_expelled(&core->fleet, &core->self.id))
         expel_self(core);

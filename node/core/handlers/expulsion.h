@@ -8,11 +8,16 @@
 #ifndef NODE_CORE_HANDLERS_EXPULSION_H
 #define NODE_CORE_HANDLERS_EXPULSION_H
 
+#include <stdbool.h>
+
 struct core;
 struct link;
 struct node_id;
 
-// Applies any new expulsions. Called when the directory has changed.
+// Returns true if the link is open to a node whose handshake would now be refused: it was expelled, its
+// admission has become void, or it has become a stranger (fleet_is_stranger()).
+bool expulsion_bars(const struct core *core, const struct link *link);
+// Applies any new expulsions, and closes the links that are barred. Called when the directory has changed.
 void expulsion_update(struct core *core);
 // Sends an expelled node that has connected the proof of its expulsion, then closes the link.
 void expulsion_notify(struct core *core, struct link *link, const struct node_id *id);

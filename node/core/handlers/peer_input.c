@@ -437,6 +437,10 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
 static bool receive_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
 {
     core->self.metrics.received_bytes[metrics_class_of(type)] += body.size;
+    if (expulsion_bars(core, link)) { // by a record that came with the same input
+        link->is_closing = true;
+        return true;
+    }
     if (message_is_known(type) && !node_id_equal(&link->node, &core->self.id) &&
         !worker_may_send(&core->fleet, &link->node, WORKER_MESSAGE, type))
         return true;

@@ -177,6 +177,25 @@ static void worker_sees_nothing_of_other_nodes_work(void **state)
     scenario_end(sim);
 }
 
+static void node_that_left_loses_its_open_link_when_it_is_expelled(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    struct sim_node *peer = sim->nodes[0], *spy = sim->nodes[1];
+    fleet_leave(&spy->core->fleet);
+    sim_run(sim, SECONDS(5));
+    ask_for_everything(spy, peer);
+    sim_run(sim, SECONDS(1));
+    assert_true(links_is_open(&peer->core->net, &spy->identity->id));
+    scenario_expel(peer, spy);
+    scenario_define(peer, &(struct sim_job){.name = "hidden", .node = "n1", .every_ms = HOURS(1)});
+    assert_false(links_is_open(&peer->core->net, &spy->identity->id));
+    ask_for_everything(spy, peer);
+    sim_run(sim, SECONDS(3));
+    assert_int_equal(marker_counts[spy->index], 0);
+    scenario_end(sim);
+}
+
 static void worker_refuses_a_job_whose_name_may_be_taken(void **state)
 {
     (void)state;
@@ -637,6 +656,7 @@ int main(int count, char **arguments)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(worker_sees_nothing_of_other_nodes_work),
+        cmocka_unit_test(node_that_left_loses_its_open_link_when_it_is_expelled),
         cmocka_unit_test(worker_refuses_a_job_whose_name_may_be_taken),
         cmocka_unit_test(peer_that_missed_a_deleted_version_blames_no_worker),
         cmocka_unit_test(event_arrives_although_other_workers_have_filled_the_set),
