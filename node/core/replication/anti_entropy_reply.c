@@ -58,7 +58,8 @@ static void query_disk(struct ledger *ledger, const struct node_id *from,
             query.keep_runs = 0;
         memcpy(scan.digest, job->digest, sizeof scan.digest);
         anti_entropy_begin(ledger, &scan, &query);
-        low_water_note_omitted(ledger->jobs, job->job, job->omitted_ms);
+        if (worker_may_speak(ledger->jobs, from, MESSAGE_COMPARE, job->job))
+            low_water_note_omitted(ledger->jobs, job->job, job->omitted_ms);
     }
 }
 
