@@ -231,6 +231,9 @@
     ROW(FINDING_NAME_CONTESTED, OTHER, \
         "two nodes are named {node}: node {id} was invited by a restricted key and runs no jobs pinned to " \
         "that name; see `katydid members`, and remove the wrong one with `katydid expel ID`") \
+    ROW(FINDING_CHANGES_NOT_FETCHED, OTHER, \
+        "this node cannot fetch the history of changes from {node}, so `katydid history` may be incomplete; " \
+        "run `katydid doctor` on both") \
     ROW(FINDING_TOKEN_OVERUSED, OTHER, \
         "peers that were out of touch admitted more nodes than a token allows, last {node}; check `katydid " \
         "members`, then `katydid expel` the surplus or keep all with `katydid invite --revoke`") \

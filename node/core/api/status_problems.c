@@ -341,6 +341,14 @@ static void find_old_peer(const struct api *api, struct problem_list *found)
                     reason_make(REASON_FINDING_OLD_PEER, peer->name));
 }
 
+static void find_unfetched_changes(const struct api *api, struct problem_list *found)
+{
+    const struct node_id *peer = audit_log_find_silent(&api->ledger->audit);
+    if (peer)
+        problem_add(found, problem_about_node(api, peer),
+                    reason_make(REASON_FINDING_CHANGES_NOT_FETCHED, fleet_node_name(api->fleet, peer)));
+}
+
 static void find_refused_workers(const struct api *api, struct problem_list *found)
 {
     for (size_t i = 0; i < api->fleet->refusals.count; i++) {
@@ -572,6 +580,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     find_silent(api, &found);
     find_ignored(api, &found);
     find_old_peer(api, &found);
+    find_unfetched_changes(api, &found);
     find_refused_workers(api, &found);
     find_full_shares(api, &found);
     find_file_problems(api, &found);

@@ -17,7 +17,8 @@ enum {
     REPLY_MS = 20 * 1000,
     CLIENT_MS = 3000, // a client waits this long for the round
     CLIENT_PULL_COUNT = 3,
-    PAGE_COUNT_MAX = 4096, // more than the largest log needs
+    REPORTED_FAILURE_COUNT = 5, // a round asks a peer up to twice, so this takes at least three
+    PAGE_COUNT_MAX = 4096,      // more than the largest log needs
     NODE_QUERY_COUNT_MAX = 4,
 };
 
@@ -83,22 +84,33 @@ static void ask(struct audit_log *log)
                                       .ids = bytes_of(&log->cursor, sizeof log->cursor)});
 }
 
-// Moves on to the next online peer in the ring of ids. Metered links are used only for a client.
-static bool choose_partner(struct audit_log *log)
+// Metered links are used only for a client.
+static bool may_pull_from(const struct audit_log *log, const struct node_id *node)
 {
     const struct self *self = log->net->self;
     const struct fleet *fleet = log->net->fleet;
-    const struct directory_node *node = directory_find(&self->directory, &log->partner);
-    for (size_t i = 0; i <= self->directory.peers.count; i++) {
-        node = directory_next_peer(&self->directory, node);
-        if (!node || node->is_worker || node_id_equal(&node->id, &self->id) ||
-            fleet_is_offline(fleet, &node->id))
-            continue;
-        const struct features *features = fleet_features(fleet, &node->id);
-        const bool is_metered =
-            self->profile == PROFILE_METERED || fleet_profile(fleet, &node->id) == PROFILE_METERED;
-        if (features && features_has(features, FEATURES_AUDIT) && (log->client_count || !is_metered)) {
-            log->partner = node->id;
+    if (fleet_is_worker(fleet, node) || node_id_equal(node, &self->id) || fleet_is_offline(fleet, node))
+        return false;
+    const struct features *features = fleet_features(fleet, node);
+    const bool is_metered = self->profile == PROFILE_METERED || fleet_profile(fleet, node) == PROFILE_METERED;
+    return features && features_has(features, FEATURES_AUDIT) && (log->client_count || !is_metered);
+}
+
+// Moves on to the next peer in the ring of ids, or for a round's last pull to the one that has failed.
+static bool choose_partner(struct audit_log *log, bool is_last)
+{
+    const struct directory *directory = &log->net->self->directory;
+    if (log->failure_count && !may_pull_from(log, &log->silent))
+        log->failure_count = 0;
+    if (log->failure_count && is_last) {
+        log->partner = log->silent;
+        return true;
+    }
+    const struct directory_node *node = directory_find(directory, &log->turn);
+    for (size_t i = 0; i <= directory->peers.count; i++) {
+        node = directory_next_peer(directory, node);
+        if (node && may_pull_from(log, &node->id)) {
+            log->partner = log->turn = node->id;
             return true;
         }
     }
@@ -110,8 +122,7 @@ static bool choose_partner(struct audit_log *log)
 static void pull(struct audit_log *log, size_t count)
 {
     struct self *self = log->net->self;
-    log->has_failed &= log->pull_count > 0;
-    log->pull_count = count && log->is_kept && choose_partner(log) ? count : 0;
+    log->pull_count = count && log->is_kept && choose_partner(log, count == 1) ? count : 0;
     log->cursor = audit_key_at(0);
     log->page_count = 0;
     if (log->pull_count) {
@@ -123,15 +134,38 @@ static void pull(struct audit_log *log, size_t count)
                                                            .can_wait = true,
                                                            .before_ms = self->wall_ms - AUDIT_KEEP_MS});
     release_clients(log, &log->client_timer);
-    plan(log, log->has_failed ? RESTART_ROUND_MS : ROUND_MS);
+    plan(log, log->is_kept && log->failure_count ? RESTART_ROUND_MS : ROUND_MS);
+}
+
+static void start_round(struct audit_log *log, size_t count)
+{
+    pull(log, count + (log->failure_count > 0));
+}
+
+static void end_pull(struct audit_log *log, bool is_complete)
+{
+    if (!log->failure_count)
+        log->silent = log->partner;
+    if (node_id_equal(&log->silent, &log->partner))
+        log->failure_count = is_complete ? 0 : log->failure_count + 1;
+    pull(log, log->pull_count - 1);
 }
 
 static void on_timer(void *context, struct timeout *timer)
 {
     struct audit_log *log = context;
     (void)timer;
-    log->has_failed = true; // unless this begins a round
-    pull(log, log->pull_count ? log->pull_count - 1 : 1);
+    if (log->pull_count)
+        end_pull(log, false);
+    else
+        start_round(log, 1);
+}
+
+const struct node_id *audit_log_find_silent(const struct audit_log *log)
+{
+    return log->is_kept && log->failure_count >= REPORTED_FAILURE_COUNT && may_pull_from(log, &log->silent)
+               ? &log->silent
+               : NULL;
 }
 
 void audit_log_follow_role(struct audit_log *log)
@@ -144,7 +178,7 @@ void audit_log_follow_role(struct audit_log *log)
     if (has_changed && !is_peer)
         outbox_write_meta(&self->outbox, EFFECT_ERASE_META, bytes_of_text("1"));
     if (is_peer && (has_changed || !timer_is_running(&log->timer))) {
-        log->partner = self->id;
+        log->turn = self->id;
         // Many peers have many copies, and enough to do when they start together.
         plan(log, MAX_OF((uint64_t)(has_changed ? FIRST_ROUND_MS : RESTART_ROUND_MS),
                          (uint64_t)self->directory.peers.count * 1000));
@@ -175,8 +209,9 @@ bool audit_log_on_entries(struct audit_log *log, const struct node_id *from, str
     for (struct reader list = reader_of(range.items); list.rest.size && !list.failed;)
         add_entry(log->net->self, reader_bytes(&list, reader_u32(&list)));
     log->cursor = range.until;
-    if (audit_key_stamp(&range.until) == UINT64_MAX || ++log->page_count == PAGE_COUNT_MAX)
-        pull(log, log->pull_count - 1);
+    const bool is_complete = audit_key_stamp(&range.until) == UINT64_MAX;
+    if (is_complete || ++log->page_count == PAGE_COUNT_MAX)
+        end_pull(log, is_complete);
     else
         ask(log);
     return true;
@@ -224,7 +259,7 @@ void audit_log_on_request(struct audit_log *log, uint64_t client, const struct c
         *APPEND(log->clients, log->client_count, log->client_capacity) = client;
         timer_start(&self->timers, &log->client_timer, self->now_ms + CLIENT_MS, release_clients, log);
         if (!log->pull_count)
-            pull(log, MIN_OF(self->directory.peers.count - 1, (size_t)CLIENT_PULL_COUNT));
+            start_round(log, MIN_OF(self->directory.peers.count - 1, (size_t)CLIENT_PULL_COUNT));
     }
 }
 
@@ -247,7 +282,7 @@ void audit_log_on_rows_done(struct audit_log *log, uint64_t id, bool has_failed)
 {
     struct audit_query *query = FIND_BY(log->queries, log->query_count, id, &id);
     assert(query);
-    const bool is_behind = query->kind == EFFECT_QUERY_AUDIT_GAPS && (log->pull_count || log->has_failed);
+    const bool is_behind = query->kind == EFFECT_QUERY_AUDIT_GAPS && (log->pull_count || log->failure_count);
     if (query->client)
         reply_last(log, query->client, has_failed,
                    has_failed  ? "cannot read the database; see the agent's log"

@@ -14,10 +14,12 @@ struct audit_log {
     struct net *net;
     bool is_kept;            // AUDIT_META is set
     struct node_id partner;  // of the present or last pull
+    struct node_id turn;     // the last partner that was chosen from the ring
     struct audit_key cursor; // how far that has come
     size_t pull_count;       // left in this round, including the present one; 0 between rounds
     size_t page_count;       // of the present pull
-    bool has_failed;         // a pull of this round
+    struct node_id silent;   // a peer whose last pulls have failed; each round ends with it
+    size_t failure_count;    // of those pulls, or 0 if there is no such peer
     struct timeout timer, client_timer;
     struct audit_query *queries; // owned; those that wait for the disk
     size_t query_count, query_capacity;
@@ -27,6 +29,8 @@ struct audit_log {
 
 void audit_log_deinit(struct audit_log *log);
 void audit_log_follow_role(struct audit_log *log); // call when the directory has changed
+// Returns the online peer from which several pulls in a row have failed, or NULL.
+const struct node_id *audit_log_find_silent(const struct audit_log *log);
 void audit_log_on_request(struct audit_log *log, uint64_t client,
                           const struct control_request *request); // CONTROL_AUDIT
 // These handle MESSAGE_AUDIT_WANT and MESSAGE_AUDIT. They return false if it is malformed.

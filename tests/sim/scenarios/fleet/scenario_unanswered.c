@@ -211,9 +211,37 @@ static void query_survives_a_link_that_died_unnoticed(void **state)
     end(sim);
 }
 
+static void count_unfetched(const struct control_reply *reply, void *count)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.problem_count; i++)
+        *(size_t *)count += reason_code(reply->is.status.problems[i]) == REASON_FINDING_CHANGES_NOT_FETCHED;
+}
+
+static size_t unfetched_after(struct sim *sim, uint64_t span_ms)
+{
+    size_t count = 0;
+    sim_run(sim, span_ms);
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .local = true},
+                     count_unfetched, &count);
+    return count;
+}
+
+static void peer_that_never_sends_its_audit_log_is_named(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(6, 2, "2026-09-22 10:00:20");
+    sim_net_block_tcp(sim, MUTE);
+    assert_int_equal(unfetched_after(sim, MINUTES(15)), 0);
+    assert_int_equal(unfetched_after(sim, MINUTES(10)), 1);
+    sim_net_heal_all(sim);
+    assert_int_equal(unfetched_after(sim, MINUTES(11)), 0);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(peer_that_never_sends_its_audit_log_is_named),
         cmocka_unit_test(node_that_answers_only_probes_is_named_with_its_jobs),
         cmocka_unit_test(node_that_answers_only_the_last_query_of_a_request_is_named),
         cmocka_unit_test(leaving_node_warns_if_it_could_not_compare_its_history),
