@@ -140,6 +140,9 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
     }
 }
 
+// A redacted entry has this in place of its signature if it is second-hand, and otherwise zeros.
+static const struct signature SECOND_HAND = {{1}};
+
 bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_entry *ret)
 {
     CLEANUP(buffer_deinit) struct buffer redacted = {0};
@@ -148,6 +151,7 @@ bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_
     if (envelope_parse(record, envelope) || !read_body(&entry, &redacted))
         return false;
     if (redacted.size) {
+        const bool is_second_hand = memcmp(&envelope->signature, &SECOND_HAND, sizeof SECOND_HAND) == 0;
         entry.class = AUDIT_REDACTED;
         envelope_write(&(struct envelope){.kind = envelope->kind,
                                           .version = ENVELOPE_VERSION,
@@ -156,6 +160,8 @@ bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_
                        scratch);
         if (envelope_parse(buffer_view(scratch), envelope))
             return false;
+        if (is_second_hand)
+            audit_entry_mark_second_hand(&entry, scratch);
     }
     struct hasher hasher;
     hasher_start(&hasher, "katydid-audit-1");
@@ -169,11 +175,22 @@ bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_
     return true;
 }
 
+void audit_entry_mark_second_hand(struct audit_entry *entry, struct buffer *scratch)
+{
+    entry->class = AUDIT_SECOND_HAND;
+    memcpy(scratch->data + ENVELOPE_SIGNATURE_OFFSET, &SECOND_HAND, sizeof SECOND_HAND);
+}
+
+bool audit_entry_is_signed(const struct audit_entry *entry)
+{
+    return entry->class < AUDIT_REDACTED;
+}
+
 bool audit_entry_verify(const struct audit_entry *entry, const struct authority_log *log)
 {
     const struct public_key *key = authority_log_find_key(log, &entry->envelope.signer);
     return key &&
-           (entry->class == AUDIT_REDACTED || !envelope_verify(&entry->envelope, &log->fleet, key, NULL));
+           (!audit_entry_is_signed(entry) || !envelope_verify(&entry->envelope, &log->fleet, key, NULL));
 }
 
 bool audit_range_decode(struct bytes body, struct audit_range *ret)

@@ -21,8 +21,9 @@ enum audit_class {
     AUDIT_CHANGES,
     AUDIT_COMMANDS,
     AUDIT_RUNS,
-    AUDIT_REDACTED,
-    AUDIT_UNPROVEN, // only in the store: a redacted entry from another peer, which may have invented it
+    // The last two have no signature.
+    AUDIT_REDACTED,    // this node has verified the whole record
+    AUDIT_SECOND_HAND, // a redacted entry from a backup or another peer, which may have invented it
     AUDIT_CLASS_COUNT
 };
 // A version stays for AUDIT_KEEP_MS after the next version or the removal of its subject.
@@ -41,6 +42,9 @@ struct audit_entry {
 // Returns false if the record does not belong in the log. Verifies no signature. The result points into
 // `record`, or into the empty buffer `scratch` if it had to be redacted.
 bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_entry *ret) WARN_UNUSED;
+// Turns the redacted entry that audit_entry_read() has left in `scratch` into one of AUDIT_SECOND_HAND.
+void audit_entry_mark_second_hand(struct audit_entry *entry, struct buffer *scratch);
+bool audit_entry_is_signed(const struct audit_entry *entry);
 // Returns true if the signer is known and, unless the entry is redacted, has signed it.
 bool audit_entry_verify(const struct audit_entry *entry, const struct authority_log *log) WARN_UNUSED;
 struct audit_key audit_key_at(uint64_t stamp); // the lowest with this stamp

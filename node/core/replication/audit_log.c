@@ -191,7 +191,7 @@ static void add_entry(struct self *self, struct bytes record)
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct audit_entry entry;
     if (audit_entry_read(record, &scratch, &entry) && audit_entry_verify(&entry, &self->authority) &&
-        (entry.class != AUDIT_REDACTED || stamp_wall_ms(entry.stamp) <= self->wall_ms + LIMIT_STAMP_AHEAD_MS))
+        (audit_entry_is_signed(&entry) || stamp_wall_ms(entry.stamp) <= self->wall_ms + LIMIT_STAMP_AHEAD_MS))
         outbox_write(&self->outbox,
                      &(struct effect_write){.kind = EFFECT_WRITE_AUDIT, .envelope = entry.envelope.raw});
     else

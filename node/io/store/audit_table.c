@@ -49,7 +49,12 @@ static int add(struct database *database, struct bytes record, bool is_copy)
     if (!is_kept || !audit_entry_read(record, &scratch, &entry))
         return outcome;
     if (is_copy && entry.class == AUDIT_REDACTED)
-        entry.class = AUDIT_UNPROVEN;
+        audit_entry_mark_second_hand(&entry, &scratch);
+    if (entry.class == AUDIT_REDACTED) // a copy may have come before its record
+        outcome = database_run(database, "DELETE FROM audit WHERE key = ?1 AND envelope <> ?2",
+                               SQL_VALUES(SQL_ID(entry.key), SQL_BYTES(entry.envelope.raw)));
+    if (outcome)
+        return outcome;
     const struct audit_gap share = {.signer = entry.envelope.signer, .class = (uint8_t)entry.class};
     outcome = database_run(database, "INSERT OR IGNORE INTO audit VALUES (NULL, ?1, ?2, ?3, ?4, ?5, ?6)",
                            SQL_VALUES(SQL_ID(entry.key), SQL_TEXT(entry.subject),

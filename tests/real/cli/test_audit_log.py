@@ -140,10 +140,19 @@ class History(fleet_case.FleetCase):
         for number in range(12):
             one.run("set", "old", "--shell", f": audited{number} {'x' * 9000}")
         one.run("rm", "old")
+        for value in "ab":
+            one.run("secret", "set", "token", "--node", "one", stdin=value)
+        one.run("secret", "rm", "token")
         two = self.fleet.join("two", one)
         expected = changes(one, "old")
         self.assertEqual(len(expected), 14)
         fleet.wait_until(lambda: (two.ask("history", "old", status=None) or {}).get("changes") == expected, 60, "two has it all")
+        one.run("secret", "set", "token", "--node", "one", stdin="c")
+
+        def second_hand(node):
+            return [change["second_hand"] for change in changes(node) if change["action"] == "secret set"]
+        fleet.wait_until(lambda: second_hand(two) == [False, True, True], 60, "two tells what it has seen from what it has heard")
+        self.assertEqual(second_hand(one), [False] * 3)
         two.run("role", "one", "worker")
         fleet.wait_until(lambda: one.run("history", status=None).returncode == fleet.FAILED, 60, "one is a worker")
         fleet.wait_until(lambda: not any(b"audited" in path.read_bytes() for path in pathlib.Path(one.directory, "net").iterdir()

@@ -42,7 +42,7 @@ static int add(struct change_list *list, struct bytes record, struct audit_key *
         print_notice("a change is left out, because the authority log lacks the key that signed it");
         return COMMAND_DONE;
     }
-    if (entry->class != AUDIT_REDACTED && envelope_verify(&entry->envelope, &log->fleet, key, &change->id))
+    if (audit_entry_is_signed(entry) && envelope_verify(&entry->envelope, &log->fleet, key, &change->id))
         return print_failure("the agent's history has a forged record; do not trust it");
     size_t at = list->count;
     while (at && compare(&list->items[at - 1]->entry.key, &entry->key) < 0)

@@ -50,20 +50,23 @@ static void add_row(struct listing *listing, const struct change *change, struct
     const struct node_id *signer = &change->entry.envelope.signer;
     const char *name = change_signer_name(&listing->list.session->trust, signer);
     const int64_t at_ms = stamp_wall_ms(change->entry.stamp);
-    const bool is_signed = change->entry.class != AUDIT_REDACTED;
+    const bool is_signed = audit_entry_is_signed(&change->entry),
+               is_second_hand = change->entry.class == AUDIT_SECOND_HAND;
     json_t *detail = document_bytes(buffer_view(&text->detail));
     json_array_append_new(
         listing->rows,
-        json_pack("{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:o, s:o}", "at", document_time(at_ms), "by",
+        json_pack("{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o}", "at", document_time(at_ms), "by",
                   name, "key", document_hex(signer, sizeof *signer), "action", text->action, "subject",
                   text->subject, "version", text->version ? document_number(text->version) : json_null(),
                   "record", is_signed ? document_hex(&change->id, HASH_SIZE) : json_null(), "verified",
-                  is_signed, "detail", detail, "diff", document_text_or_null(text->diff)));
+                  is_signed, "second_hand", is_second_hand, "detail", detail, "diff",
+                  document_text_or_null(text->diff)));
     const struct print_text version = print_format("%llu", (unsigned long long)text->version),
                             when = time_of(at_ms);
     AUTO_FREE char *subject =
         text->version ? print_new("%s v%s", text->subject, version.text) : base_copy_text(text->subject);
-    AUTO_FREE char *words = print_new("%s%s", is_signed ? "" : "(unverified) ", json_string_value(detail));
+    const char *doubt = is_second_hand ? "(unverified, second-hand) " : "(unverified) ";
+    AUTO_FREE char *words = print_new("%s%s", is_signed ? "" : doubt, json_string_value(detail));
     const char *const cells[] = {when.text, name, text->action, subject, words};
     for (size_t i = 0; i < COUNT_OF(cells); i++)
         grid_add(&listing->grid, cells[i]);
