@@ -50,7 +50,6 @@ struct directory_token_uses directory_count_token_uses(const struct directory *d
         if (!record || (except && node_id_equal(&node->id, except)))
             continue;
         uses.count++;
-        uses.member_count += !node->is_revoked && !node->shares_use;
         if (!uses.last || record->body.admission.at_ms > uses.last->body.admission.at_ms)
             uses.last = record;
     }

@@ -134,7 +134,6 @@ const char *directory_outcome_text(int outcome);
 
 struct directory_token_uses {
     uint32_t count;                      // nodes that joined with the token, at any of its peers
-    uint32_t member_count;               // those that are not expelled and have a use of their own
     const struct directory_record *last; // the latest admission, or NULL
 };
 

@@ -140,22 +140,46 @@ static void check_admissions(const struct api *api, struct problem_list *found)
     free(nodes);
 }
 
+// Orders admissions by their token, and then by their node.
+static int compare_token(const void *left, const void *right)
+{
+    const struct directory_record *const *a = left, *const *b = right;
+    const struct invite *one = &(*a)->invite->body.invite, *other = &(*b)->invite->body.invite;
+    int order = memcmp(&one->token_key, &other->token_key, sizeof one->token_key);
+    if (!order)
+        order = memcmp(&(*a)->invite->signer, &(*b)->invite->signer, sizeof(struct node_id));
+    if (!order)
+        order = ORDER_OF(one->uses, other->uses);
+    return order ? order : memcmp(&(*a)->subject, &(*b)->subject, sizeof(struct node_id));
+}
+
 // Reports tokens whose peers together admitted too many nodes, which a partition makes possible.
 static void check_tokens(const struct api *api, struct problem_list *found)
 {
-    for (const struct directory_record *invite = NULL;
-         (invite = join_sessions_next_record(api->net, invite, ENVELOPE_INVITE));) {
-        if (invite->body.invite.uses < 2)
-            continue;
-        const struct directory_token_uses uses =
-            directory_count_token_uses(&api->self->directory, invite, NULL);
-        if (uses.member_count <= invite->body.invite.uses || uses.last->invite != invite ||
-            join_sessions_find_revocation(api->net, invite))
-            continue;
-        const char *name = uses.last->body.admission.name;
-        problem_add(found, problem_about(CONTROL_OF_NODE, name),
-                    reason_make(REASON_FINDING_TOKEN_OVERUSED, name));
+    const struct directory_record **admissions = NULL;
+    size_t count = 0, capacity = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
+        for (const struct directory_record *record = node->records; record && record->invite;
+             record = record->next)
+            if (!node->is_revoked && !node->shares_use && record->invite->body.invite.uses > 1)
+                *APPEND(admissions, count, capacity) = record;
+    if (count)
+        qsort(admissions, count, sizeof(const struct directory_record *), compare_token);
+    for (size_t i = 0; i < count;) {
+        const struct directory_record *last = admissions[i];
+        uint32_t node_count = 1;
+        while (++i < count && directory_record_is_sibling(admissions[i]->invite, last->invite)) {
+            node_count += !node_id_equal(&admissions[i]->subject, &admissions[i - 1]->subject);
+            if (admissions[i]->body.admission.at_ms > last->body.admission.at_ms)
+                last = admissions[i];
+        }
+        const char *name = last->body.admission.name;
+        if (node_count > last->invite->body.invite.uses &&
+            !join_sessions_find_revocation(api->net, last->invite))
+            problem_add(found, problem_about(CONTROL_OF_NODE, name),
+                        reason_make(REASON_FINDING_TOKEN_OVERUSED, name));
     }
+    free(admissions);
 }
 
 static void find_clones(const struct api *api, struct problem_list *found)
