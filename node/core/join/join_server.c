@@ -127,13 +127,15 @@ static bool is_name_refused(struct ingest *ingest, struct link *link, const stru
 {
     const struct node_id by = node_id_of(&admission->node_key);
     const bool may_reuse = directory_record_is_unrestricted(invite, NULL, &ingest->self->authority);
-    for (const struct directory_node *node = NULL; (node = directory_next(&ingest->self->directory, node));) {
+    const struct invite *terms = &invite->body.invite;
+    for (const struct directory_node *node = NULL;
+         (node = directory_next_named(&ingest->self->directory, admission->name, node));) {
         enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
-        // A worker's token lies on every copy of an image, so it must not displace a peer that is offline.
+        // A token for several uses may lie on every copy of an image, so it displaces no node.
         const bool may_replace =
-            may_reuse && state == FLEET_DEAD && (node->is_worker || !invite->body.invite.is_worker);
-        if (strcmp(node->name, admission->name) != 0 || node_id_equal(&node->id, &by) || node->is_revoked ||
-            (may_reuse && state == FLEET_LEFT) || (may_replace && is_chosen))
+            may_reuse && state == FLEET_DEAD && terms->uses == 1 && (node->is_worker || !terms->is_worker);
+        if (node_id_equal(&node->id, &by) || node->is_revoked || (may_reuse && state == FLEET_LEFT) ||
+            (may_replace && is_chosen))
             continue;
         if (may_replace)
             (void)refuse(
@@ -141,8 +143,10 @@ static bool is_name_refused(struct ingest *ingest, struct link *link, const stru
                 "%s is the name of a dead node; use --name %s to replace that node, or choose another name",
                 node->name, node->name);
         else
-            (void)refuse(ingest, link, "a node named %s already exists; choose another name with --name",
-                         node->name);
+            (void)refuse(ingest, link,
+                         "a node named %s already exists; choose another name with --name, or get a token "
+                         "from `katydid invite --replace %s`",
+                         node->name, node->name);
         return true;
     }
     return false;

@@ -62,10 +62,10 @@ class Tokens(Peers):
         self.assertIn("already used by w2", self.join("w3", token, status=fleet.FAILED))
         self.assertIn("no valid invite", self.join("w3", single, "--at", self.b.address, status=fleet.FAILED))
 
-    def test_only_a_token_for_a_peer_takes_the_name_of_an_offline_peer(self):
+    def test_only_a_single_use_token_for_a_peer_takes_the_name_of_an_offline_peer(self):
         self.b.kill()
         fleet.wait_until(lambda: names(self.a, "dead") == ["b"], 90, "b is dead")
-        for options, status in (("--worker",), fleet.FAILED), ((), fleet.DONE):
+        for options, status in (("--worker",), fleet.FAILED), (("--uses", "2"), fleet.FAILED), ((), fleet.DONE):
             self.fleet.node("new").run("join", "-", "--name", "b", stdin=self.a.run("invite", *options).stdout, status=status)
 
     def test_surplus_after_a_partition_is_reported_and_revocation_covers_all_peers(self):
