@@ -1,5 +1,4 @@
 // ensure_trigger.c - starts a job with `ensure` whenever this node owes its current version.
-#include "crdt/secret_reach.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
@@ -15,7 +14,10 @@
 #include "node/ledger/run_outcome.h"
 #include "proto/reason/reason.h"
 
-enum { REPEAT_MS = 10 * 60 * 1000 }; // between the runs of a version that are denied or missed
+enum {
+    REPEAT_MS = 10 * 60 * 1000, // between the runs of a version that are denied or missed
+    HOLD_RECORD_MS = 30 * 1000, // a shorter hold gets no record, since a secret may arrive just after its job
+};
 
 // Skips the waiting attempts of earlier versions, whose retries or files would hold up the current one.
 static void skip_outdated(struct schedule *schedule, struct job *job)
@@ -45,33 +47,44 @@ static bool needs_another_run(struct schedule *schedule, const struct job *job,
     return status != LEDGER_OPEN && version->status == LEDGER_OPEN;
 }
 
-static bool is_held(const struct schedule *schedule, const struct job *job)
+// Returns true if the node may not run the job for now, and fills in the record that says why.
+static bool find_hold(const struct schedule *schedule, const struct job *job, enum ledger_status *ret_status,
+                      struct reason *out)
 {
     const struct self *self = schedule->self;
-    return job->suspension || blackout_reason(job, 0, self->wall_ms) ||
-           secret_find_missing(&self->table, jobs_definition(schedule->jobs, job), &self->id);
+    const struct directory_node *node = directory_find(&self->directory, &self->id);
+    const char *blackout = blackout_reason(job, 0, self->wall_ms);
+    *ret_status = job->suspension ? job->suspension->status : blackout ? LEDGER_SKIPPED : LEDGER_BLOCKED;
+    if (job->suspension || blackout)
+        reason_append(out, job->suspension ? job->suspension->reason : blackout);
+    else if (node)
+        *out = jobs_explain_secrets(schedule->jobs, jobs_definition(schedule->jobs, job), node);
+    return job->suspension || out->packed[0];
 }
 
-static void claim(struct schedule *schedule, struct job *job, struct ensured_version *version,
-                  uint64_t secrets_stamp)
+// Returns true if the version has been owed for `wait_ms`, and no newer one is likely to be on its way.
+static bool is_settled(const struct schedule *schedule, const struct job *job,
+                       struct ensured_version *version, uint64_t wait_ms)
+{
+    const uint64_t now_ms = schedule->self->now_ms;
+    if (!version->owed_ms)
+        version->owed_ms = now_ms;
+    return now_ms - version->owed_ms >= wait_ms &&
+           !sync_may_concern(schedule->net, stamp_wall_ms(job->row->active->stamp), version->owed_ms);
+}
+
+// Gives the current version a new run, and returns its key.
+static struct attempts_key open_run(struct schedule *schedule, struct job *job,
+                                    struct ensured_version *version, uint64_t secrets_stamp)
 {
     struct self *self = schedule->self;
     uint64_t number;
-    if (!version->owed_ms)
-        version->owed_ms = self->now_ms;
-    if (!schedule_can_claim(schedule, job) ||
-        sync_may_concern(schedule->net, stamp_wall_ms(job->row->active->stamp), version->owed_ms)) {
-        jobs_wake(schedule->jobs, job); // a newer version may be on its way
-        return;
-    }
     random_fill(&self->random, &number, sizeof number);
     version->cause = ensure_cause(jobs_definition(schedule->jobs, job), &self->id, number);
     version->secrets_stamp = secrets_stamp;
-    version->repeat_ms = self->now_ms + REPEAT_MS;
     version->owed_ms = 0;
     ensured_store(schedule->sources, version, LEDGER_OPEN);
-    const struct attempts_key key = cause_key(schedule->sources, job, 0, &version->cause);
-    schedule_fire(schedule, job, &key);
+    return cause_key(schedule->sources, job, 0, &version->cause);
 }
 
 void triggers_scan_ensure(struct schedule *schedule, struct job *job)
@@ -88,11 +101,26 @@ void triggers_scan_ensure(struct schedule *schedule, struct job *job)
     }
     if (!is_current)
         skip_outdated(schedule, job);
-    const bool must_wait = is_held(schedule, job);
-    if (must_wait || !is_current)
+    enum ledger_status status;
+    struct reason hold = {0};
+    const bool is_held = find_hold(schedule, job, &status, &hold);
+    if (is_held || !is_current)
         version->repeat_ms = 0;
     if (is_current && !needs_another_run(schedule, job, version))
         return;
-    if (!must_wait && !job->pending.count && !job->run_count && schedule->self->now_ms >= version->repeat_ms)
-        claim(schedule, job, version, secrets_stamp);
+    if ((is_held && is_current) || job->pending.count || job->run_count ||
+        schedule->self->now_ms < version->repeat_ms)
+        return;
+    if (!is_settled(schedule, job, version, is_held ? HOLD_RECORD_MS : 0) ||
+        !(is_held ? schedule_clock_is_settled(schedule, job) : schedule_can_claim(schedule, job))) {
+        jobs_wake(schedule->jobs, job);
+        return;
+    }
+    const struct attempts_key key = open_run(schedule, job, version, secrets_stamp);
+    if (is_held) {
+        schedule_close(schedule, job, &key, status, hold.packed);
+        return;
+    }
+    version->repeat_ms = schedule->self->now_ms + REPEAT_MS;
+    schedule_fire(schedule, job, &key);
 }

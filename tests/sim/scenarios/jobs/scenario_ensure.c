@@ -119,6 +119,30 @@ static void only_the_newest_version_runs_after_a_blackout_or_pause(void **state)
     scenario_end(sim);
 }
 
+static void count_skipped(const struct control_reply *reply, void *count)
+{
+    *(size_t *)count += reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_SKIPPED;
+}
+
+static void a_held_version_gets_one_record(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(6, 1, 1, "2026-09-22 10:00:20");
+    size_t count = 0;
+    scenario_request(sim->nodes[1], &(struct control_request){.kind = CONTROL_DRAIN}, count_skipped, &count);
+    define(sim, 1, (struct sim_job){0});
+    assert_int_equal(starts_after(sim, SECONDS(50)), 0);
+    scenario_request(sim->nodes[0],
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = "main/app", .limit = 10},
+                     count_skipped, &count);
+    assert_int_equal(count, 1);
+    scenario_request(sim->nodes[1], &(struct control_request){.kind = CONTROL_DRAIN, .undo = true},
+                     count_skipped, &count);
+    assert_int_equal(starts_after(sim, SECONDS(20)), 1);
+    assert_false(needs_attention(sim));
+    scenario_end(sim);
+}
+
 static void a_missed_version_gets_another_run(void **state)
 {
     (void)state;
@@ -138,6 +162,7 @@ static void a_missed_version_gets_another_run(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_held_version_gets_one_record),
         cmocka_unit_test(a_missed_version_gets_another_run),
         cmocka_unit_test(a_version_is_repeated_only_if_it_was_interrupted),
         cmocka_unit_test(a_command_that_takes_its_node_down_is_given_up),
