@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <linux/capability.h>
 #include <linux/seccomp.h>
 #include <linux/securebits.h>
@@ -77,6 +78,11 @@ bool confine_clear_capabilities(void)
     return !has_capabilities();
 }
 
+bool confine_become(uid_t user, gid_t group)
+{
+    return setgroups(0, NULL) == 0 && setresgid(group, group, group) == 0 && setresuid(user, user, user) == 0;
+}
+
 static bool drop_capabilities(void)
 {
     for (unsigned long capability = 0; prctl(PR_CAPBSET_READ, capability, 0, 0, 0) >= 0; capability++)
@@ -123,7 +129,7 @@ static int restrict_files(int net_directory, int abi)
     int ruleset = (int)syscall(SYS_landlock_create_ruleset, &rules, sizeof rules, 0);
     if (ruleset < 0)
         return -errno;
-    int r = allow(ruleset, net_directory, wanted & known_rights(abi));
+    int r = net_directory < 0 ? 0 : allow(ruleset, net_directory, wanted & known_rights(abi));
     allow_random(ruleset);
     if (r == 0 && syscall(SYS_landlock_restrict_self, ruleset, 0) != 0)
         r = -errno;

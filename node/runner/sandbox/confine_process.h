@@ -16,6 +16,8 @@
 #ifndef NODE_RUNNER_SANDBOX_CONFINE_PROCESS_H
 #define NODE_RUNNER_SANDBOX_CONFINE_PROCESS_H
 
+#include <sys/types.h>
+
 #include "proto/record/member_records.h"
 
 struct confine_report {
@@ -26,8 +28,11 @@ struct confine_report {
     char missing[256]; // human-readable list of missing protections, or "" if none
 };
 
-// Enters the sandbox irreversibly. `net_directory` is DIR/net. The process must still be single-threaded.
+// Enters the sandbox irreversibly. `net_directory` is DIR/net, or -1 for no files at all. The process must
+// still be single-threaded.
 void confine_self(int net_directory, struct confine_report *ret_report);
+// Changes from root to this user and group, without other groups. Returns false on failure.
+bool confine_become(uid_t user, gid_t group) WARN_UNUSED;
 // Gives up only the capabilities that the process holds. Returns false if any remains.
 bool confine_clear_capabilities(void) WARN_UNUSED;
 

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/process_log.h"
+#include "node/runner/sandbox/confine_process.h"
 #include "proto/base/backoff.h"
 #include "proto/base/text.h"
 
@@ -200,11 +200,7 @@ static bool place_descriptors(const int fds[PLACED_COUNT])
 
 static bool become_owner(const struct agent_dir *dir)
 {
-    if (!agent_dir_has_own_network_user(dir))
-        return true;
-    return setgroups(0, NULL) == 0 &&
-           setresgid(dir->network_group, dir->network_group, dir->network_group) == 0 &&
-           setresuid(dir->network_user, dir->network_user, dir->network_user) == 0;
+    return !agent_dir_has_own_network_user(dir) || confine_become(dir->network_user, dir->network_group);
 }
 
 static bool is_passed_on(const char *variable)

@@ -315,7 +315,7 @@ class Impostors(Joining):
         self.two.run("join", "-", "--name", "two",
                      stdin=invite_token.redirect(self.token_text, *bent, (self.one.address, network.PORT)))
 
-    def test_token_never_appears_in_process_list(self):
+    def test_join_calls_from_a_sandbox_and_its_token_never_appears_in_process_list(self):
         met = threading.Event()
         release = threading.Event()
 
@@ -333,6 +333,9 @@ class Impostors(Joining):
             for pid in (name for name in os.listdir("/proc") if name.isdigit()):
                 for part in ("cmdline", "environ", "comm"):
                     self.assertNotIn(text[40:80], read(f"/proc/{pid}/{part}"))
+            callers = [read(f"/proc/{pid}/status") for pid in processes.descendants_of(join.pid)]
+            self.assertTrue(any("NoNewPrivs:\t1\nSeccomp:\t2" in status and "CapEff:\t0000000000000000" in status
+                                for status in callers), callers)
             release.set()
             join.wait(60)
         for folder, _, files in os.walk(self.two.directory):

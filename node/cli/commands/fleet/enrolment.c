@@ -111,8 +111,7 @@ static int attempt(const char *directory)
     return join_unattended(directory, &token, name[0] ? name : host_name);
 }
 
-// Runs attempt() in a child, so that the runner never holds the token or parses a peer's reply. `out`
-// receives the child's messages.
+// Runs attempt() in a child, so that the runner never holds the token. `out` receives the child's messages.
 static void attempt_in_child(const char *directory, char out[TEXT_SIZE])
 {
     CLEANUP(buffer_deinit) struct buffer output = {0};

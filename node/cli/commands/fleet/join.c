@@ -1,13 +1,19 @@
 // the `join` command: uses a token to add this machine to a fleet. The node's keys are generated first and
 // always kept, so that a retry after a lost reply does not consume another use of the token. Everything else
-// is written only after the inviting node's reply has been verified.
+// is written only after the inviting node's reply has been verified. Any machine can answer at a token's
+// address, so the exchange runs in a sandboxed child, the caller.
 #include "node/cli/commands/fleet/join.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "node/cli/client/client.h"
@@ -26,6 +32,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/socket_address.h"
+#include "node/runner/sandbox/confine_process.h"
 
 enum {
     // Size limit of a token file, with space for line breaks added by a mail program
@@ -33,6 +40,14 @@ enum {
     FAILURES_SIZE = 2048,
     REFUSAL_PAUSE_S = 2,
     REPLY_TIMEOUT_MS = 30 * 1000,
+};
+
+// What the caller reports to its parent, followed by the records that it has received.
+struct answer {
+    int outcome;                   // JOIN_CLIENT_ADMITTED, JOIN_CLIENT_REFUSED, or 0 if no reply was final
+    struct public_key inviter_key; // of the peer that has answered
+    struct record_id admission;
+    char failures[FAILURES_SIZE]; // the reason of the refusal, or an error text for each address tried
 };
 
 struct joining {
@@ -48,11 +63,13 @@ struct joining {
     struct agent_keys keys;
     struct public_key runner_key;
     struct join_client join_client;
-    int socket; // connection to the inviting node, or -1
+    int socket;   // the caller's connection to the inviting node, or the parent's to the caller, or -1
+    pid_t caller; // 0 if there is none
+    struct answer answer;
+    struct buffer report; // all that the caller has sent
     struct join_verify new_node;
     struct buffer keys_record; // signed record that announces this node's public keys
     struct record_id keys_id;
-    char failures[FAILURES_SIZE]; // error text for each address tried
 };
 
 // ---- the token ----
@@ -173,15 +190,14 @@ static int load_runner_key(struct joining *joining)
     return status;
 }
 
-// ---- the join exchange ----
+// ---- the join exchange, in the caller ----
 
 static void add_failure(struct joining *joining, const struct address *address, const char *what)
 {
     char text[ADDRESS_TEXT_SIZE];
-    size_t used = strlen(joining->failures);
+    size_t used = strlen(joining->answer.failures);
     address_print(address, text);
-    snprintf(joining->failures + used, sizeof joining->failures - used, "%s%s: %s", used ? "; " : "", text,
-             what);
+    snprintf(joining->answer.failures + used, FAILURES_SIZE - used, "%s%s: %s", used ? "; " : "", text, what);
 }
 
 static const char *failure_text(const struct join_client *join_client)
@@ -274,28 +290,98 @@ static bool try_address(struct joining *joining, const struct address *address)
     return false;
 }
 
+// Reports the result of the exchange to `parent`. Once that has saved the node, it replies with the signed
+// record of the node's public keys. The inviting node gets it, so that the fleet can talk to this node as
+// soon as its agent starts.
+static void run_caller(struct joining *joining, int parent)
+{
+    struct join_client *client = &joining->join_client;
+    struct answer *answer = &joining->answer;
+    for (size_t i = 0; i < joining->token.address_count && !answer->outcome; i++)
+        if (try_address(joining, &joining->token.addresses[i]))
+            answer->outcome = client->outcome;
+    answer->inviter_key = joining->peer_token.inviter_key;
+    answer->admission = client->admission;
+    if (answer->outcome == JOIN_CLIENT_REFUSED)
+        snprintf(answer->failures, FAILURES_SIZE, "%s", client->refusal);
+    if (file_write(parent, bytes_of(answer, sizeof *answer)) ||
+        file_write(parent, buffer_view(&client->records)) || shutdown(parent, SHUT_WR) ||
+        file_read(parent, LIMIT_STREAM_FRAME_SIZE_MAX, &joining->keys_record) || !joining->keys_record.size)
+        return;
+    join_client_send_keys(client, buffer_view(&joining->keys_record));
+    if (tcp_client_send(joining->socket, join_client_output(client)) == 0)
+        tcp_client_finish(joining->socket);
+}
+
+// ---- the parent's side of the exchange ----
+
+// The caller has the user and the sandbox of the network process, but no directory.
+static int start_caller(struct joining *joining)
+{
+    const struct agent_dir *dir = &joining->dir;
+    struct confine_report report;
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return -errno;
+    const pid_t child = fork();
+    if (child == 0) {
+        if (agent_dir_has_own_network_user(dir) && !confine_become(dir->network_user, dir->network_group))
+            _exit(COMMAND_FAILED);
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        close(ends[0]);
+        dup2(ends[1], STDIN_FILENO);
+        file_close_range(STDERR_FILENO + 1, INT_MAX);
+        confine_self(-1, &report);
+        run_caller(joining, STDIN_FILENO);
+        _exit(COMMAND_DONE);
+    }
+    const int error = child < 0 ? -errno : 0;
+    close(ends[1]);
+    joining->socket = ends[0];
+    joining->caller = error ? 0 : child;
+    return error;
+}
+
+static void end_caller(struct joining *joining)
+{
+    file_close_fd(&joining->socket);
+    if (joining->caller)
+        waitpid(joining->caller, NULL, 0);
+    joining->caller = 0;
+}
+
 static int contact_inviter(struct joining *joining)
 {
-    bool is_final = false;
-    for (size_t i = 0; i < joining->token.address_count && !is_final; i++)
-        is_final = try_address(joining, &joining->token.addresses[i]);
-    if (!is_final && joining->pattern)
-        return print_failure("%s", joining->failures);
-    if (!is_final)
-        return print_failure("cannot join: %s; check that a peer that accepts the token is running and "
-                             "reachable, and add --at ADDRESS if its address has changed",
-                             joining->failures);
-    if (joining->join_client.outcome == JOIN_CLIENT_REFUSED)
-        return print_failure("join refused: %s", joining->join_client.refusal);
-    return COMMAND_DONE;
+    struct answer *answer = &joining->answer;
+    int error = start_caller(joining);
+    if (!error)
+        error = file_read(joining->socket, sizeof *answer + JOIN_CLIENT_BYTES_MAX, &joining->report);
+    if (error || joining->report.size < sizeof *answer)
+        return print_failure("cannot join: %s",
+                             error ? strerror(-error) : "the process that calls the fleet has failed");
+    memcpy(answer, joining->report.data, sizeof *answer);
+    answer->failures[FAILURES_SIZE - 1] = '\0';
+    if (answer->outcome == JOIN_CLIENT_ADMITTED)
+        return COMMAND_DONE;
+    if (answer->outcome == JOIN_CLIENT_REFUSED)
+        return print_failure("join refused: %s", answer->failures);
+    if (joining->pattern)
+        return print_failure("%s", answer->failures);
+    return print_failure("cannot join: %s; check that a peer that accepts the token is running and "
+                         "reachable, and add --at ADDRESS if its address has changed",
+                         answer->failures);
 }
 
 static int verify_reply(struct joining *joining)
 {
-    const struct join_verify_claim claim = {.token = &joining->peer_token,
-                                            .node_key = agent_keys_node_key(&joining->keys),
-                                            .admission = joining->join_client.admission,
-                                            .records = buffer_view(&joining->join_client.records)};
+    const struct answer *answer = &joining->answer;
+    joining->peer_token = joining->token;
+    joining->peer_token.inviter_key = answer->inviter_key;
+    const struct join_verify_claim claim = {
+        .token = &joining->peer_token,
+        .node_key = agent_keys_node_key(&joining->keys),
+        .admission = answer->admission,
+        .records = bytes_of(joining->report.data + sizeof *answer, joining->report.size - sizeof *answer)};
     int outcome = join_verify_init(&joining->new_node, &claim);
     if (outcome)
         return print_failure(
@@ -326,15 +412,6 @@ static int save(struct joining *joining)
     return node_setup_save_member(&joining->dir,
                                   &(struct node_setup_fleet){&new_node->log, &new_node->directory},
                                   &joining->keys, &records, buffer_view(&seeds));
-}
-
-// Sends the signed record with our public keys to the inviting node, so that the fleet can talk to this node
-// as soon as its agent starts.
-static void send_keys(struct joining *joining)
-{
-    join_client_send_keys(&joining->join_client, buffer_view(&joining->keys_record));
-    if (tcp_client_send(joining->socket, join_client_output(&joining->join_client)) == 0)
-        tcp_client_finish(joining->socket);
 }
 
 // ---- output ----
@@ -380,10 +457,11 @@ static int join(struct joining *joining)
     RETURN_IF_ERROR(contact_inviter(joining));
     RETURN_IF_ERROR(verify_reply(joining));
     joining->keys.fleet = joining->token.fleet;
-    joining->keys_id = node_setup_sign_keys(&joining->keys, &joining->join_client.admission,
+    joining->keys_id = node_setup_sign_keys(&joining->keys, &joining->answer.admission,
                                             has_views(&joining->new_node), &joining->keys_record);
     RETURN_IF_ERROR(save(joining));
-    send_keys(joining);
+    (void)!tcp_client_send(joining->socket, &joining->keys_record); // else the agent announces them
+    end_caller(joining);
     return COMMAND_DONE;
 }
 
@@ -402,10 +480,9 @@ static void rename_clone(const struct command_line *line, const char *path, char
 
 static void joining_deinit(struct joining *joining)
 {
-    if (joining->socket >= 0)
-        close(joining->socket);
-    join_client_deinit(&joining->join_client);
+    end_caller(joining);
     join_verify_deinit(&joining->new_node);
+    buffer_deinit(&joining->report);
     buffer_deinit(&joining->keys_record);
     agent_keys_wipe(&joining->keys);
     sodium_memzero(&joining->token, sizeof joining->token);
