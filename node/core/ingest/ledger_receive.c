@@ -248,7 +248,6 @@ static bool receive(struct ingest *ingest, const struct node_id *from, struct by
         if (!can_store || !batch.is_known) // not acknowledged, so the sender will offer it again
             continue;
         const struct replication_receipt receipt = {
-
             .id = batch.id,
             .size = list.items[i].size,
             .is_silent = is_catch_up,

@@ -9,7 +9,7 @@
 // MESSAGE_VIEW has a byte for its kind, and then:
 //   VIEW_WITHDRAW  id of the worker's node record on which the view was based | list of record ids
 //   VIEW_MEMBER    cause | a change of another worker, for a member trigger
-//   (triggers/sources/member_events.h)
+//                  (triggers/sources/member_events.h)
 #ifndef NODE_CORE_WORKERS_VIEW_SYNC_H
 #define NODE_CORE_WORKERS_VIEW_SYNC_H
 
