@@ -6,9 +6,11 @@
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_hostile.h"
 #include "tests/sim/world/sim_malicious.h"
 #include "tests/sim/world/sim_rogue.h"
 
+#include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -417,12 +419,55 @@ static void test_flood_is_limited(void **state)
     scenario_end(sim);
 }
 
+// Returns true if the peer stores the worker's report that the job's history up to now is incomplete.
+static bool believes_omission(struct sim_node *peer, struct sim_node *worker)
+{
+    const int64_t now_ms = sim_wall_ms(peer->sim) - 1000;
+    struct message_compare_job job = {.job = "main/moves", .omitted_ms = now_ms};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    sqlite3_stmt *statement = NULL;
+    message_compare_encode(&(struct message_compare){1, now_ms, &job, 1}, &body);
+    sim_hostile_send(worker, &peer->identity->id, MESSAGE_COMPARE, buffer_view(&body));
+    sim_run(peer->sim, SECONDS(20));
+    assert_int_equal(
+        sqlite3_prepare_v2(peer->disk.database.connection, "SELECT last FROM omitted", -1, &statement, NULL),
+        SQLITE_OK);
+    const bool is_stored =
+        sqlite3_step(statement) == SQLITE_ROW && sqlite3_column_int64(statement, 0) == now_ms;
+    sqlite3_finalize(statement);
+    return is_stored;
+}
+
+static void test_former_worker_of_a_job_cannot_end_its_history(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(1, 1, 1, "2026-09-22 10:00:00");
+    struct sim_node *peer = sim->nodes[0], *worker = sim->nodes[1];
+    struct sim_job job = {.name = "moves", .node = "n2", .at_ms = sim_wall_ms(sim) + 5000, ON_WORKERS};
+    scenario_define(peer, &job);
+    sim_run(sim, SECONDS(10));
+    assert_true(believes_omission(peer, worker));
+    job.node = "n1";
+    job.nodes_since_ms = sim_wall_ms(sim);
+    scenario_define(peer, &job);
+    sim_run(sim, SECONDS(10));
+    sim_node_power_cut(peer);
+    sim_node_power_cut(worker);
+    sim_run(sim, HOURS(50));
+    sim_node_switch_on(peer);
+    sim_node_switch_on(worker);
+    sim_run(sim, SECONDS(30));
+    assert_false(believes_omission(peer, worker));
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_other_jobs_are_untouched),
         cmocka_unit_test(test_forwarded_record),
         cmocka_unit_test(test_flood_is_limited),
+        cmocka_unit_test(test_former_worker_of_a_job_cannot_end_its_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

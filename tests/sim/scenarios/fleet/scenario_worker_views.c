@@ -196,47 +196,6 @@ static void node_that_left_loses_its_open_link_when_it_is_expelled(void **state)
     scenario_end(sim);
 }
 
-// Returns true if the peer stores the worker's report that the job's history up to now is incomplete.
-static bool believes_omission(struct sim_node *peer, struct sim_node *worker)
-{
-    const int64_t now_ms = sim_wall_ms(peer->sim) - 1000;
-    struct message_compare_job job = {.job = "main/moves", .omitted_ms = now_ms};
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    sqlite3_stmt *statement = NULL;
-    message_compare_encode(&(struct message_compare){1, now_ms, &job, 1}, &body);
-    sim_hostile_send(worker, &peer->identity->id, MESSAGE_COMPARE, buffer_view(&body));
-    sim_run(peer->sim, SECONDS(20));
-    assert_int_equal(
-        sqlite3_prepare_v2(peer->disk.database.connection, "SELECT last FROM omitted", -1, &statement, NULL),
-        SQLITE_OK);
-    const bool is_stored =
-        sqlite3_step(statement) == SQLITE_ROW && sqlite3_column_int64(statement, 0) == now_ms;
-    sqlite3_finalize(statement);
-    return is_stored;
-}
-
-static void former_worker_of_a_job_cannot_end_its_history(void **state)
-{
-    (void)state;
-    struct sim *sim = begin(1);
-    define(sim, (struct sim_job){.name = "moves", .node = "n4", .at_ms = sim_wall_ms(sim) + 5000});
-    sim_run(sim, SECONDS(10));
-    assert_true(believes_omission(sim->nodes[0], sim->nodes[SPY]));
-    define(sim, (struct sim_job){.name = "moves",
-                                 .node = "n1",
-                                 .at_ms = sim_wall_ms(sim) + 5000,
-                                 .nodes_since_ms = sim_wall_ms(sim)});
-    sim_run(sim, SECONDS(10));
-    for (size_t i = 0; i < NODE_COUNT; i++)
-        sim_node_power_cut(sim->nodes[i]);
-    sim_run(sim, HOURS(50));
-    for (size_t i = 0; i < NODE_COUNT; i++)
-        sim_node_switch_on(sim->nodes[i]);
-    sim_run(sim, SECONDS(30));
-    assert_false(believes_omission(sim->nodes[0], sim->nodes[SPY]));
-    scenario_end(sim);
-}
-
 static void worker_refuses_a_job_whose_name_may_be_taken(void **state)
 {
     (void)state;
@@ -698,7 +657,6 @@ int main(int count, char **arguments)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(worker_sees_nothing_of_other_nodes_work),
         cmocka_unit_test(node_that_left_loses_its_open_link_when_it_is_expelled),
-        cmocka_unit_test(former_worker_of_a_job_cannot_end_its_history),
         cmocka_unit_test(worker_refuses_a_job_whose_name_may_be_taken),
         cmocka_unit_test(peer_that_missed_a_deleted_version_blames_no_worker),
         cmocka_unit_test(event_arrives_although_other_workers_have_filled_the_set),
