@@ -3,6 +3,7 @@
 #   old = self.fleet.join("old", first, binary=released.binary("1.0.0"))
 #
 # The default build has the test hooks, but no optimization and no web page. Builds are kept in build/released.
+# A build takes a minute of CPU time. With KATYDID_SKIP_OLD_BUILDS=1, a case that would need one is skipped.
 import fcntl
 import os
 import pathlib
@@ -49,6 +50,8 @@ def binary(version, is_optimized=False):
     with open(FOLDER / "lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not program.exists():
+            if os.environ.get("KATYDID_SKIP_OLD_BUILDS") == "1":
+                raise unittest.SkipTest(f"{version} is not built yet; `tools/test --all` builds it and runs this case")
             if not _has_history(commit):
                 raise unittest.SkipTest(f"{version} is built from commit {commit[:8]}, which needs a clone with the "
                                         "full git history (git fetch --unshallow)")
