@@ -5,6 +5,7 @@
 #include "gossip/overload.h"
 #include "gossip/packet_builder.h"
 #include "gossip/state.h"
+#include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -442,9 +443,11 @@ void gossip_set_admitted(struct gossip *gossip, size_t count, size_t attached_co
 
 void gossip_add_seed(struct gossip *gossip, const struct address *address)
 {
-    if (gossip->seed_count < COUNT_OF(gossip->seeds) &&
-        !address_is_among(address, gossip->seeds, gossip->seed_count))
-        gossip->seeds[gossip->seed_count++] = *address;
+    if (address_is_among(address, gossip->seeds, gossip->seed_count))
+        return;
+    if (gossip->seed_count == COUNT_OF(gossip->seeds))
+        SORTED_REMOVE(gossip->seeds, gossip->seed_count, 0);
+    gossip->seeds[gossip->seed_count++] = *address;
 }
 
 void gossip_expel(struct gossip *gossip, const struct node_id *id)

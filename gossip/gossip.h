@@ -123,7 +123,7 @@ void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const s
 // the number of members that gossip has discovered.
 // Attached workers other than this node are counted separately.
 void gossip_set_admitted(struct gossip *gossip, size_t count, size_t attached_count);
-// Adds a seed address. Seeds beyond GOSSIP_SEED_COUNT_MAX are ignored.
+// Adds a seed address. Beyond GOSSIP_SEED_COUNT_MAX, the oldest is dropped.
 void gossip_add_seed(struct gossip *gossip, const struct address *address);
 // Marks an expelled node as having left the fleet.
 void gossip_expel(struct gossip *gossip, const struct node_id *id);

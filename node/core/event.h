@@ -31,6 +31,7 @@ enum event_kind {
     EVENT_WEBHOOK,       // a report from the webhook listener
     EVENT_DATAGRAM,      // an encrypted datagram from another node
     EVENT_ADDRESSES,     // this node's own addresses have changed
+    EVENT_SEEDS,         // `addresses` are what the names of --seed resolve to now
     EVENT_LISTENERS,     // an address that this node should listen on has become unusable, or usable
     EVENT_UNSENT,        // a datagram to this address could not be sent
     EVENT_STREAM_OPENED, // a connection was accepted, or EFFECT_STREAM_OPEN succeeded

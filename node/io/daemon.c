@@ -355,6 +355,16 @@ static void on_addresses_changed(struct interfaces *interfaces)
     feed_event(&daemon->feed, &event);
 }
 
+static void on_resolved(struct runner_peer *runner, struct bytes words)
+{
+    struct daemon *daemon = CONTAINER_OF(runner, struct daemon, runner);
+    struct daemon_options *options = &daemon->options;
+    daemon_options_replace_addresses(options, words);
+    on_addresses_changed(&daemon->interfaces);
+    feed_event(&daemon->feed,
+               &(struct event){.kind = EVENT_SEEDS, .is.addresses = {options->seeds, options->seed_count}});
+}
+
 static void beat(uv_timer_t *timer)
 {
     struct daemon *daemon = timer->data;
@@ -455,6 +465,7 @@ static void open_loop(struct daemon *daemon)
         daemon;
     daemon->feed.deliver = handle_event;
     daemon->runner.lost = runner_lost;
+    daemon->runner.resolved = on_resolved;
     daemon->interfaces.changed = on_addresses_changed;
     interfaces_open(&daemon->interfaces, &daemon->loop);
     output_open(&daemon->output, &daemon->loop, &daemon->feed);

@@ -86,3 +86,21 @@ bool daemon_options_parse(const char *const *words, size_t count, struct daemon_
     }
     return true;
 }
+
+void daemon_options_replace_addresses(struct daemon_options *options, struct bytes words)
+{
+    const char *list[4 * LIMIT_ADDRESS_COUNT_MAX] = {0};
+    size_t count = 0;
+    for (size_t begin = 0, end = 0; end < words.size && count < COUNT_OF(list); end++)
+        if (!words.data[end]) {
+            list[count++] = (const char *)words.data + begin;
+            begin = end + 1;
+        }
+    struct daemon_options parsed;
+    if (!daemon_options_parse(list, count, &parsed))
+        return;
+    memcpy(options->listen.advertise, parsed.listen.advertise, sizeof parsed.listen.advertise);
+    options->listen.advertise_count = parsed.listen.advertise_count;
+    memcpy(options->seeds, parsed.seeds, sizeof parsed.seeds);
+    options->seed_count = parsed.seed_count;
+}

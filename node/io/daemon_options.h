@@ -28,5 +28,7 @@ struct daemon_options {
 
 // Parses `words`, which start at the first option. Returns false and sets `options->why` on error.
 bool daemon_options_parse(const char *const *words, size_t count, struct daemon_options *options) WARN_UNUSED;
+// Replaces the advertised and seed addresses with those in the data of a FRAME_ADDRESSES.
+void daemon_options_replace_addresses(struct daemon_options *options, struct bytes words);
 
 #endif

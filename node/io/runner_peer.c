@@ -29,6 +29,8 @@ static void deliver(struct runner_peer *peer, const struct link_delivery *delive
         output_add(peer->output, &delivery->frame.run, delivery->descriptors, delivery->frame.consumed);
     if (delivery->frame.kind == FRAME_DRAINED)
         output_consumed(peer->output, &delivery->frame.run, delivery->frame.consumed);
+    else if (delivery->frame.kind == FRAME_ADDRESSES)
+        peer->resolved(peer, delivery->frame.data);
     else if (delivery->descriptor_count == 1)
         control_server_adopt_helper(peer->control, delivery->descriptors[0], delivery->frame.data);
     else

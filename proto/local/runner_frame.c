@@ -291,6 +291,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_LINE_ACK] = {stamp, ok, reason},
     [FRAME_BOOT_TIME] = {due},
     [FRAME_FILES_CLIENT] = {data},
+    [FRAME_ADDRESSES] = {data},
 };
 
 static void transcode(struct wire *wire, struct frame *frame)

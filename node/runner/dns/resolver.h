@@ -2,7 +2,7 @@
 //
 // The sandboxed network process cannot use the resolver and accepts only numeric addresses. A runner thread
 // resolves the names at startup and every RESOLVER_REFRESH_MS, to follow dynamic DNS. When an address
-// changes, the network process is restarted with the new addresses. A name that fails to resolve keeps its
+// changes, the runner sends FRAME_ADDRESSES. A name that fails to resolve keeps its
 // previous addresses.
 #ifndef NODE_RUNNER_DNS_RESOLVER_H
 #define NODE_RUNNER_DNS_RESOLVER_H

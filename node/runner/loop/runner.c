@@ -496,14 +496,17 @@ static void expire_starts(struct runner *runner, uint64_t now_ms)
     replay_guard_expire(&runner->journal.guard, clock_wall_ms());
 }
 
-// Restarts the network process with the newly resolved addresses as its arguments.
+// Gives the resolved addresses to the network process, and to later ones as their arguments.
 static void update_addresses(struct runner *runner)
 {
-    const struct runner_options *options = runner->options;
-    size_t count = resolver_write(runner->resolver, runner->child_args + options->argument_count);
+    CLEANUP(buffer_deinit) struct buffer data = {0};
+    const char **words = runner->child_args + runner->options->argument_count;
+    const size_t count = resolver_write(runner->resolver, words);
     runner->child.arguments = runner->child_args;
-    runner->child.argument_count = options->argument_count + count;
-    child_kill(&runner->child, "a configured host name resolves to a new address");
+    runner->child.argument_count = runner->options->argument_count + count;
+    for (size_t i = 0; i < count; i++)
+        buffer_add(&data, words[i], strlen(words[i]) + 1);
+    child_send(&runner->child, &(struct frame){.kind = FRAME_ADDRESSES, .data = buffer_view(&data)});
 }
 
 static bool is_exiting(const struct runner *runner)

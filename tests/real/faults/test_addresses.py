@@ -96,11 +96,13 @@ class HostNames(AddressCase):
         two.start("--no-beacon", "--seed", "home.example")
         self.found([one, two], {"one": one.address, "two": two.address}, 30)
         self.assertEqual(one.status()["listen"], ["192.0.2.1:5289"])
+        before = [node.network_process() for node in (one, two)]
         for index in (1, 2):
             self.fleet.network.readdress(index, f"198.51.100.{index}/24")
         self.name(hosts, "198.51.100.1")
         self.found([one, two], {"one": "198.51.100.1", "two": "198.51.100.2"}, 120)
         self.assertEqual(one.status()["listen"], ["198.51.100.1:5289"])
+        self.assertEqual([node.network_process() for node in (one, two)], before, "no restart")
 
     def name(self, hosts, address):
         for path in hosts:
