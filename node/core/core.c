@@ -304,7 +304,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
     case FRAME_FILE_CHANGED:
         triggers_on_file(&core->schedule, frame);
         return;
-    case FRAME_FILE_DROPPED:
+    case FRAME_DROPPED:
         triggers_on_dropped_files(&core->schedule, frame);
         return;
     case FRAME_WATCH:

@@ -39,11 +39,11 @@ enum frame_kind {
     FRAME_STARTED,    // carries the read ends of stdout and stderr
     FRAME_DENIED,
     FRAME_ENDED, // repeated until ENDED_ACK
-    // A batch of changed files, repeated until FILE_SETTLED; `start` names the definition, trigger and token
+    // A batch of changed files, repeated until SETTLED; `start` names the definition, trigger and token
     FRAME_FILE_CHANGED,
-    // Changed files or lines of a stream were dropped, as `reason` says. Repeated until FILE_SETTLED; `start`
+    // Changed files or lines of a stream were dropped, as `reason` says. Repeated until SETTLED; `start`
     // names the current definition and a token.
-    FRAME_FILE_DROPPED,
+    FRAME_DROPPED,
     FRAME_WATCH, // status of the file watcher for the trigger in `start`; `reason` is "" if it works
     // Sent to a restarted network process for each run in progress; carries the run's output pipes
     FRAME_RUNNING,
@@ -55,7 +55,7 @@ enum frame_kind {
     FRAME_SIGNAL,
     FRAME_ENDED_ACK, // acknowledges up to FRAME_ACK_COUNT_MAX results
     FRAME_SAVED, // the run's output up to `consumed` is on disk, so the runner may discard it from the pipes
-    FRAME_FILE_SETTLED, // the run for the batch with the token `cause` has a final record
+    FRAME_SETTLED, // the FILE_CHANGED or DROPPED with the token `cause` has a final record
     FRAME_ZONE_REQUEST,
     // The network process has retaken ownership of its jobs after the machine was suspended, so the runner
     // may start runs again
@@ -206,9 +206,9 @@ struct frame {
     uint8_t upstream_index; // in a PROOF frame: position of the upstream job in the trigger's list of jobs
     uint16_t index; // in a PROOF frame: position of the upstream result among the items of the signed record
     uint16_t position; // in a PROOF frame: which run is meant, if that item covers several
-    // RECORD_ACK: the record was accepted. FILE_SETTLED: the files need no further run.
+    // RECORD_ACK: the record was accepted. SETTLED: the files need no further run.
     bool ok;
-    enum frame_batch batch; // in a FILE_CHANGED frame; in FILE_SETTLED, whether to keep it
+    enum frame_batch batch; // in a FILE_CHANGED frame; in SETTLED, whether to keep it
     bool is_stopping;       // in the runner's HEARTBEAT and in LINE: the agent is being stopped
     bool is_oldest;         // in a LINE frame: all earlier lines have been acknowledged
     bool accepts_starts;    // in the runner's HEARTBEAT: false while it refuses all starts

@@ -180,7 +180,7 @@ static void close_dispatched(struct schedule *schedule, struct job *job, const s
 
 void schedule_settle_files(struct schedule *schedule, const struct hash *token, bool is_handled, bool is_ok)
 {
-    const struct frame frame = {.kind = FRAME_FILE_SETTLED,
+    const struct frame frame = {.kind = FRAME_SETTLED,
                                 .cause = *token,
                                 .ok = is_handled,
                                 .batch = is_ok ? FRAME_BATCH_ENDED : FRAME_BATCH_KEPT};

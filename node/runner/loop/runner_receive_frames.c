@@ -183,7 +183,7 @@ static void on_output_saved(struct runner *runner, const struct frame *frame)
     child_send(&runner->child, &reply);
 }
 
-static void on_file_settled(struct runner *runner, const struct frame *frame)
+static void on_settled(struct runner *runner, const struct frame *frame)
 {
     if (frame->ok && frame->batch == FRAME_BATCH_KEPT)
         watchers_keep(&runner->watchers, &frame->cause);
@@ -270,7 +270,7 @@ static handler *const HANDLERS[FRAME_KIND_COUNT] = {
     [FRAME_SAVED] = on_output_saved,
     [FRAME_PREFLIGHT] = on_preflight,
     [FRAME_WEBHOOK_SECRET] = on_webhook_secret,
-    [FRAME_FILE_SETTLED] = on_file_settled,
+    [FRAME_SETTLED] = on_settled,
     [FRAME_FILE_CANCEL] = on_file_cancel,
     [FRAME_LINE_ACK] = on_line_ack,
     [FRAME_BOOT_TIME] = on_boot_time,

@@ -232,7 +232,7 @@ static void report_dropped(struct streams *streams, struct streams_item *item, u
         command->lost_count = command->too_long_count = 0;
         item->drop_ms = now_ms + DROP_PERIOD_MS;
     }
-    struct frame frame = frame_of(item, FRAME_FILE_DROPPED);
+    struct frame frame = frame_of(item, FRAME_DROPPED);
     frame.start.cause_record = item->drop_token;
     memcpy(frame.reason, item->drop_reason, sizeof frame.reason);
     if (!hash_is_zero(&item->drop_token))

@@ -64,7 +64,7 @@ static bool is_full(const struct watch_state *state)
 static void report_dropped(struct watchers *watchers, const struct watchers_item *item)
 {
     const struct watch_state *state = &item->state;
-    struct frame frame = frame_of(item, FRAME_FILE_DROPPED);
+    struct frame frame = frame_of(item, FRAME_DROPPED);
     frame.start.definition = item->dropped_by;
     frame.start.cause_record = watch_state_id(state);
     reason_copy(frame.reason, sizeof frame.reason,

@@ -5,7 +5,7 @@
 // changes go into the trigger's durable state (watch_state.h). From there they leave in batches, each with an
 // unguessable token that a START must name. A trigger has at most one batch that has not started, so the
 // changes that arrive while the job is busy or paused share the next run. Every batch is offered again and
-// again (FRAME_FILE_CHANGED) until the network process says how its run ended (FRAME_FILE_SETTLED).
+// again (FRAME_FILE_CHANGED) until the network process says how its run ended (FRAME_SETTLED).
 //
 // A trigger's status is reported when it changes and whenever the definition is received again. A watcher
 // runs while its job may run here, and is restarted with exponential backoff if it dies.

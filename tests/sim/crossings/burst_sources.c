@@ -80,7 +80,7 @@ static void on_frame(struct sim_witness *witness, const struct sim_node *node, c
     struct burst_source *source = find_source(world, &frame->cause);
     if (frame->kind == FRAME_FILE_CANCEL)
         cancel_offers(world, frame->start.due_ms);
-    if (frame->kind != FRAME_FILE_SETTLED || !source || source->progress == FRAME_BATCH_KEPT)
+    if (frame->kind != FRAME_SETTLED || !source || source->progress == FRAME_BATCH_KEPT)
         return;
     const bool is_returned =
         !frame->ok && (source->progress == FRAME_BATCH_WAITING || source->progress == FRAME_BATCH_STARTED);

@@ -61,7 +61,7 @@ static void on_frame(struct sim_witness *witness, const struct sim_node *node, c
     struct crossing_world *world = CONTAINER_OF(witness, struct crossing_world, witness);
     if (frame->kind == FRAME_PROOF)
         read_proof(world, frame);
-    if (frame->kind == FRAME_FILE_SETTLED)
+    if (frame->kind == FRAME_SETTLED)
         crossing_settle_files(world, frame);
 }
 

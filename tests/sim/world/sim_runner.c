@@ -241,7 +241,7 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
     case FRAME_PAYLOAD:
         proofs_add_payload(&runner->real->verified.proofs, frame);
         return;
-    case FRAME_FILE_SETTLED:
+    case FRAME_SETTLED:
         sim_host_settle_files(runner, &frame->cause);
         return;
     case FRAME_LINE_ACK:

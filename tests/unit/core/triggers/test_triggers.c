@@ -130,7 +130,7 @@ static int offer_batch(const struct job *job, uint8_t token, enum frame_batch ba
                                 .start = {.definition = job->spec.definition_id, .cause_record = {{token}}}};
     triggers_on_file(&core->schedule, &offer);
     support_core_run_timers(core);
-    const struct frame *answer = support_core_next_frame(core, FRAME_FILE_SETTLED);
+    const struct frame *answer = support_core_next_frame(core, FRAME_SETTLED);
     return answer ? answer->ok : -1;
 }
 
