@@ -19,7 +19,7 @@
 #include "node/runner/exec/supervisor.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/upgrade/hot_upgrade.h"
-#include "node/runner/watch/watch_and_debounce.h"
+#include "node/runner/watch/watch_process.h"
 #include "proto/base/text.h"
 
 static const struct command_group *const GROUPS[] = {&command_fleet, &command_jobs, &command_batches,

@@ -7,7 +7,7 @@
 
 #include "node/os/process_log.h"
 #include "node/runner/exec/children.h"
-#include "node/runner/exec/resource_limits_and_freeze.h"
+#include "node/runner/exec/run_limits.h"
 #include "tests/fuzz/script.h"
 #include "tests/unit/support/support_records.h"
 

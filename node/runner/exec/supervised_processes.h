@@ -12,7 +12,7 @@
 // too, but keeps that exit status. With `background: keep` it ends at once instead, unless it is a service,
 // which lasts as long as its daemon.
 //
-// Only a RUNNING run can be frozen (resource_limits_and_freeze.h): from STOP, or from when it has a process,
+// Only a RUNNING run can be frozen (run_limits.h): from STOP, or from when it has a process,
 // until CONTINUE, TERM or KILL. Its time limit is paused meanwhile.
 //
 // The read ends of the output pipes stay open until the result is acknowledged, so that a restarted network
@@ -30,7 +30,7 @@
 
 #include "node/runner/exec/children.h"
 #include "node/runner/exec/files_helper.h"
-#include "node/runner/exec/resource_limits_and_freeze.h"
+#include "node/runner/exec/run_limits.h"
 #include "node/runner/masking/masker.h"
 #include "proto/base/number_list.h"
 #include "proto/local/runner_frame.h"
@@ -102,7 +102,7 @@ struct processes_run {
     bool keeps_background;    // the job has `background: keep`
     enum processes_kind kind;
     struct processes_files files;
-    // Private to supervised_processes.c and time_limit_kill_and_signals.c:
+    // Private to supervised_processes.c and processes_signals.c:
     bool is_frozen;        // the run is suspended, or will be as soon as its process exists
     uint64_t frozen_at_ms; // monotonic
     struct processes_run *next_by_id, *next_by_job;
@@ -165,7 +165,7 @@ void processes_end(struct processes *processes, struct processes_run *run, int64
 // Lets an ended run forget its child if that is DONE.
 void processes_end_output(struct processes_run *run);
 
-// Shared only by supervised_processes.c and time_limit_kill_and_signals.c.
+// Shared only by supervised_processes.c and processes_signals.c.
 void processes_set_state(struct processes_run *run, enum processes_state state);
 void processes_freeze_now(struct processes *processes, struct processes_run *run, uint64_t now_ms);
 void processes_end_frozen_time(struct processes_run *run, uint64_t now_ms);

@@ -1,7 +1,7 @@
 // watchers_supervisor.h - file triggers: supervises one watcher process per trigger, and offers the changes
 // that they report to the network process until a run has handled them.
 //
-// A watcher runs as the job's user (watch_and_debounce.h); the runner never touches a watched path. Reported
+// A watcher runs as the job's user (watch_process.h); the runner never touches a watched path. Reported
 // changes go into the trigger's durable state (watch_state.h). From there they leave in batches, each with an
 // unguessable token that a START must name. A trigger has at most one batch that has not started, so the
 // changes that arrive while the job is busy or paused share the next run. Every batch is offered again and
@@ -20,7 +20,7 @@
 #include "node/runner/exec/user_account_lookup.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
 #include "node/runner/trust/verified_records.h"
-#include "node/runner/watch/watch_and_debounce.h"
+#include "node/runner/watch/watch_process.h"
 #include "node/runner/watch/watch_state.h"
 #include "proto/reason/reason.h"
 

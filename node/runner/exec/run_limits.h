@@ -1,5 +1,4 @@
-// resource_limits_and_freeze.h - resource limits, freezing and resource accounting for all processes of one
-// run.
+// run_limits.h - resource limits, freezing and resource accounting for all processes of one run.
 //
 // A service or a run with limits starts in its own cgroup (cgroup.h). That would add 0.3 ms or more to every
 // other start, so those runs are moved into one after a few seconds, or when they are frozen. Without
@@ -12,8 +11,8 @@
 //
 // A limit that was not enforced is noted in the reason of every result; an rlimit is noted only if the run
 // fails.
-#ifndef NODE_RUNNER_EXEC_RESOURCE_LIMITS_AND_FREEZE_H
-#define NODE_RUNNER_EXEC_RESOURCE_LIMITS_AND_FREEZE_H
+#ifndef NODE_RUNNER_EXEC_RUN_LIMITS_H
+#define NODE_RUNNER_EXEC_RUN_LIMITS_H
 
 #include "node/runner/exec/cleanup_process.h"
 #include "node/runner/exec/spawn.h"

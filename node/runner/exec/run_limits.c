@@ -1,4 +1,4 @@
-#include "node/runner/exec/resource_limits_and_freeze.h"
+#include "node/runner/exec/run_limits.h"
 
 #include <signal.h>
 #include <stdio.h>

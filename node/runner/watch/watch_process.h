@@ -1,4 +1,4 @@
-// watch_and_debounce.h - the process that watches a file or directory for one trigger, running as the job's
+// watch_process.h - the process that watches a file or directory for one trigger, running as the job's
 // user.
 //
 // The runner starts it as `katydid watch-process PATH PATTERN CHANGES QUIET_MS SINCE_MS`, with the files that
@@ -10,8 +10,8 @@
 // Changes are found by comparing snapshots. inotify serves as a wake-up and tells which files are open. A
 // replaced directory, an inotify overflow, a remote file system and a stopped agent are thus all handled
 // alike. The process exits when its output is closed or the runner dies.
-#ifndef NODE_RUNNER_WATCH_WATCH_AND_DEBOUNCE_H
-#define NODE_RUNNER_WATCH_WATCH_AND_DEBOUNCE_H
+#ifndef NODE_RUNNER_WATCH_WATCH_PROCESS_H
+#define NODE_RUNNER_WATCH_WATCH_PROCESS_H
 
 enum {
     WATCH_SCAN_MS = 2000, // interval between scans without inotify events, unless a scan takes over 2% of it

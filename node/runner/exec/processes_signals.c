@@ -1,4 +1,4 @@
-// time_limit_kill_and_signals.c - stops a run at its time limit or on request: SIGTERM, then SIGKILL.
+// processes_signals.c - stops a run at its time limit or on request: SIGTERM, then SIGKILL.
 #include "node/runner/exec/supervised_processes.h"
 
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "node/runner/watch/watch_and_debounce.h"
+#include "node/runner/watch/watch_process.h"
 
 #include <errno.h>
 #include <fcntl.h>

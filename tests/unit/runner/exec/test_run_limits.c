@@ -1,7 +1,7 @@
-// test_resource_limits_and_freeze.c - tests freezing, resource limits and accounting in a real runner.
+// test_run_limits.c - tests freezing, resource limits and accounting in a real runner.
 //
 // The tests run with the host's cgroups, and again without cgroups if we have the privileges to hide them.
-#include "node/runner/exec/resource_limits_and_freeze.h"
+#include "node/runner/exec/run_limits.h"
 
 #include <fcntl.h>
 #include <sched.h>
