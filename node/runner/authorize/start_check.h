@@ -10,7 +10,7 @@
 //    requested,
 //      and under a replaced definition, that happened before the edit (definition_lets_finish)
 //    5 the attempt is not a replay, and the concurrency and capacity limits allow it
-//    6 an at-most-once run has a date; its votes are checked last, by loop/start_votes.c
+//    6 an at-most-once run has a date; its votes are checked last, by start_gate.c
 //    7 the job sets no reserved environment variable, each of its inputs has an acceptable value, and
 //      this node can decrypt its secrets
 // Runner rule 8 is the process start itself (loop/start.c). Runner rules 9 to 11, the job's conditions, are

@@ -15,17 +15,6 @@ static void send_answer(struct runner *runner, const struct verified_answer *ans
     child_send(&runner->child, &frame);
 }
 
-// Postpones a START frame that needs a signed record which the runner lacks, and asks the network process for
-// that record. If too many STARTs are waiting, refuses the oldest; the network process will resend it.
-static void park(struct runner *runner, const struct frame_start *start, const struct hash *needed)
-{
-    const struct frame frame = {.kind = FRAME_NEED, .record = *needed};
-    struct frame_start evicted;
-    if (parked_add(&runner->parked, start, needed, &evicted))
-        start_deny(runner, &(struct check){.start = &evicted}, 0, REASON_CONST(START_STALE));
-    child_send(&runner->child, &frame);
-}
-
 struct check_context runner_context(struct runner *runner)
 {
     return (struct check_context){.verified = &runner->verified,
@@ -45,37 +34,29 @@ struct check_context runner_context(struct runner *runner)
                                   .starts = &runner->start_limiter};
 }
 
-static void try_start(struct runner *runner, const struct frame_start *start, bool was_parked)
+static struct check_context context_of(void *runner)
 {
-    struct check check;
-    const struct check_context context = runner_context(runner);
-    int outcome = check_start(&check, &context, start);
-    // A pause that has overtaken the START makes it stale. The network process then decides whether the run
-    // waits or is skipped.
-    if (was_parked && outcome == CHECK_DENIED && check.is_paused)
-        check.rule = 0;
-    if (outcome == 0)
-        outcome = start_files_check(runner, &check);
-    if (outcome == 0)
-        outcome = start_check_votes(runner, &check);
-    if (outcome == 0)
-        start_run(runner, &check);
-    else if (outcome == CHECK_NEED)
-        park(runner, start, &check.needed);
-    else
-        start_deny(runner, &check, check.rule, check.reason.packed);
-    check_deinit(&check);
+    return runner_context(runner);
 }
 
-// Retries the postponed START frames that were waiting for one of the signed records in `answers`, and
-// refuses postponed frames that have become stale.
-static void try_parked(struct runner *runner)
+static void draw_random(void *runner, uint8_t *out, size_t size)
 {
-    struct frame_start starts[PARKED_COUNT_MAX];
-    const size_t count =
-        parked_release(&runner->parked, runner->answers, runner->answer_count, clock_boottime_ns(), starts);
-    for (size_t i = 0; i < count; i++)
-        try_start(runner, &starts[i], true);
+    (void)runner;
+    clock_entropy(out, size);
+}
+
+static void send_reply(void *context, const struct check *check, const struct frame *frame)
+{
+    struct runner *runner = context;
+    (void)check;
+    child_send(&runner->child, frame);
+}
+
+static struct gate gate_of(struct runner *runner)
+{
+    static const struct gate_host HOST = {context_of, start_files_check, start_check_conditions,
+                                          start_run,  draw_random,       send_reply};
+    return (struct gate){&HOST, runner, &runner->parked, &runner->ballots};
 }
 
 // Syncs the received records to disk, acknowledges each one, and retries the STARTs that were waiting for
@@ -100,8 +81,7 @@ static void flush_records(struct runner *runner)
             streams_register(&runner->streams, &runner->verified, &runner->answers[i].record))
             runner->beat_at_ms = 0;
     }
-    if (runner->parked.count)
-        try_parked(runner);
+    gate_retry_parked(gate_of(runner), runner->answers, runner->answer_count);
     runner->answer_count = 0;
 }
 
@@ -128,7 +108,7 @@ static void on_upstream(struct runner *runner, const struct frame *frame)
 static void on_start(struct runner *runner, const struct frame *frame)
 {
     flush_records(runner); // the records that authorize a start must be on disk first
-    try_start(runner, &frame->start, false);
+    gate_submit(gate_of(runner), &frame->start);
     buffer_deinit(&runner->verified.proofs.payload);
 }
 

@@ -7,8 +7,8 @@
 #define NODE_RUNNER_LOOP_RUNNER_STATE_H
 
 #include "node/os/sleep_gap.h"
-#include "node/runner/authorize/parked_starts.h"
 #include "node/runner/authorize/start_check.h"
+#include "node/runner/authorize/start_gate.h"
 #include "node/runner/conditions/condition_commands.h"
 #include "node/runner/conditions/sensor_cache.h"
 #include "node/runner/disk/background_sync.h"
@@ -89,7 +89,7 @@ struct runner {
     // Owned; acknowledgements of received records, sent once the records are on disk
     struct verified_answer *answers;
     size_t answer_count, answer_capacity;
-    struct parked_starts parked;
+    struct gate_parked parked;
 
     uint64_t beat_at_ms;
     uint64_t active_ms;      // time of the last signal, watcher report or frame other than a heartbeat
@@ -146,12 +146,13 @@ void runner_update_streams(struct runner *runner, uint64_t now_ms);
 // second.
 void run_revocation_tick(struct runner *runner);
 
-// Records an authorized start in the journal, then spawns its command (start.c; runner rule 8 in
-// docs/design/protocol.md).
-void start_run(struct runner *runner, const struct check *check);
-// Tells the network process that the runner refused a start. `rule` is the number of the runner rule
-// (docs/design/protocol.md) that forbids it.
-void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason);
+// Steps of the start gate (struct gate_host); `context` is the runner.
+// Has the run's files staged (start_files.c). A run whose files cannot be had may start, and then fails.
+int start_files_check(void *context, struct check *check) WARN_UNUSED;
+int start_check_conditions(void *context, struct check *check) WARN_UNUSED; // `when` (start_conditions.c)
+// Runner rule 8: records the start in the journal, then spawns its command (start.c).
+int start_run(void *context, struct check *check) WARN_UNUSED;
+
 // The owner of every run's child (children.h). `context` is the runner.
 void start_on_change(void *context, const struct children_entry *child);
 // Writes a run's result to the journal and sends it to the network process.
@@ -164,20 +165,11 @@ void durable_start_sync_soon(struct runner *runner); // schedules a sync of the 
 void durable_start_tick(struct runner *runner);
 uint64_t durable_start_deadline_ms(const struct runner *runner); // when the next sync begins, or UINT64_MAX
 
-// Checks the job's `when` conditions (start_conditions.c). Returns 0 if the run may start; otherwise returns
-// CHECK_DENIED and sets the rule and reason in `check`.
-int start_check_conditions(struct runner *runner, struct check *check) WARN_UNUSED;
-
-// Like start_check_conditions(), but an at-most-once job also needs votes, which this function asks for or
-// uses up (start_votes.c).
-int start_check_votes(struct runner *runner, struct check *check) WARN_UNUSED;
-// Has the run's files staged (start_files.c). Returns as start_check_conditions() does; a run whose files
-// cannot be had may start, and then fails.
-int start_files_check(struct runner *runner, struct check *check) WARN_UNUSED;
 // Has the attached files staged for a stream's command. Returns true if they are ready. Otherwise
 // `check->reason` says why not, unless the wait will be short.
 bool start_files_for_stream(struct runner *runner, struct check *check);
 bool start_files_is_in_use(const void *context, const struct run_id *copy); // the context is the runner
+// Sets the variables that name the run's staged files (start_files.c).
 void start_files_describe(const struct runner *runner, const struct check *check,
                           struct environment *environment);
 const char *start_files_directory(const struct check *check,

@@ -154,13 +154,6 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
     return run;
 }
 
-void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason)
-{
-    struct frame frame = {.kind = FRAME_DENIED, .run = check->run, .start = *check->start, .rule = rule};
-    reason_copy(frame.reason, sizeof frame.reason, reason);
-    child_send(&runner->child, &frame);
-}
-
 void start_ended(struct runner *runner, struct processes_run *run)
 {
     if (ledger_status_is(run->frame.status, LEDGER_IS_COMMAND_FAILURE) ||
@@ -230,20 +223,21 @@ void start_on_change(void *context, const struct children_entry *child)
         runner_report_result(runner, run);
 }
 
-void start_run(struct runner *runner, const struct check *check)
+int start_run(void *context, struct check *check)
 {
+    struct runner *runner = context;
     struct processes_run run = new_run(check, clock_wall_ms(), clock_now_ms());
     struct journal_leftover entry = {.frame = run.frame};
     memcpy(entry.boot, runner->boot, sizeof entry.boot);
     int r = journal_start(&runner->journal, &entry, &check->key);
     durable_start_sync_soon(runner);
-    if (r == 0)
-        check_charge(check, &runner->rate_limit);
     if (r != 0) {
         runner_journal_failed(runner, r);
-        start_deny(runner, check, 8, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
-    } else {
-        watchers_set_progress(&runner->watchers, &check->start->cause_record, FRAME_BATCH_STARTED);
-        spawn_run(runner, check, &run);
+        check->rule = 8;
+        return check_deny(check, REASON_JOURNAL_ERROR, strerror(-r));
     }
+    check_charge(check, &runner->rate_limit);
+    watchers_set_progress(&runner->watchers, &check->start->cause_record, FRAME_BATCH_STARTED);
+    spawn_run(runner, check, &run);
+    return 0;
 }

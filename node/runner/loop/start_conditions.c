@@ -64,14 +64,8 @@ static uint8_t check_conditions(struct runner *runner, struct check *check)
     return !rule && conditions_command(&check->definition.when) ? check_command(runner, check) : rule;
 }
 
-int start_check_conditions(struct runner *runner, struct check *check)
+int start_check_conditions(void *context, struct check *check)
 {
-    uint8_t rule = check_conditions(runner, check);
-    if (!rule)
-        return 0;
-    check->rule = rule;
-    // Return the token to the start rate limiter, so that runs waiting for a condition do not use up the
-    // limit.
-    rate_limiter_refund(&runner->start_limiter, CHECK_START_COST_US);
-    return CHECK_DENIED;
+    check->rule = check_conditions(context, check);
+    return check->rule ? CHECK_DENIED : 0;
 }

@@ -118,8 +118,9 @@ static bool request_copy(struct runner *runner, struct check *check, enum files_
     return answer.state == STAGED_PENDING;
 }
 
-int start_files_check(struct runner *runner, struct check *check)
+int start_files_check(void *context, struct check *check)
 {
+    struct runner *runner = context;
     const struct definition_files *files = &check->definition.files;
     if (check->user_error)
         return 0;
@@ -129,7 +130,6 @@ int start_files_check(struct runner *runner, struct check *check)
     if (!waits || check->files_failure.packed[0])
         return 0;
     check->rule = FRAME_RULE_PENDING;
-    rate_limiter_refund(&runner->start_limiter, CHECK_START_COST_US);
     return CHECK_DENIED;
 }
 

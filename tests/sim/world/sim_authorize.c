@@ -97,62 +97,64 @@ void sim_authorize_record(struct sim_runner *runner, const struct frame *frame)
     sim_authorize_parked(runner, &answer);
 }
 
-static void deny(struct sim_runner *runner, const struct check *check)
+// --- the host of the start gate ---
+
+static const char *find_refusal(struct sim_runner *runner)
 {
-    struct frame denied = {
-        .kind = FRAME_DENIED, .run = check->run, .start = *check->start, .rule = check->rule};
-    reason_copy(denied.reason, sizeof denied.reason, check->reason.packed);
-    runner->denied[check->rule]++;
-    if (check->rule < FRAME_RULE_NOT_NOW) // the core cannot predict conditions and votes
-        sim_check_denied(runner->node->sim, runner->node, &denied);
-    else if (reason_code(denied.reason) != REASON_WAITS_FOR_PAYLOAD)
-        rate_limiter_refund(&runner->real->start_limiter, CHECK_START_COST_US);
-    sim_runner_send(runner, &denied);
+    if (runner->is_stopping)
+        return REASON_CONST(AGENT_STOPPING);
+    if (!runner->needs_resume)
+        return NULL;
+    runner->real->refusal = reason_make(REASON_RUNNER_SUSPENDED, runner->gap_ms);
+    return runner->real->refusal.packed;
 }
 
-static void park(struct sim_runner *runner, const struct check *check)
+static struct check_context context_of(void *owner)
 {
-    struct frame_start evicted;
-    if (parked_add(&runner->real->parked, check->start, &check->needed, &evicted))
-        deny(runner, &(struct check){.start = &evicted, .reason = reason_make(REASON_START_STALE)});
-    sim_runner_send(runner, &(struct frame){.kind = FRAME_NEED, .record = check->needed});
+    struct sim_runner *runner = owner;
+    struct sim_real_runner *real = runner->real;
+    const struct sim_node *node = runner->node;
+    sim_node_boot_id(node, real->boot);
+    return (struct check_context){.verified = &real->verified,
+                                  .zones = &real->zones,
+                                  .replay_guard = &real->journal.guard,
+                                  .rate_limit = &real->rate_limit,
+                                  .processes = &real->processes,
+                                  .watchers = &real->watchers,
+                                  .line_key = &SIM_HOST_LINE_KEY,
+                                  .policies = {&real->no_policy, &real->no_policy},
+                                  .accounts = sim_host_accounts(sim_node_now_ms(node)),
+                                  .boot = real->boot,
+                                  .refusal = find_refusal(runner),
+                                  .wall_ms = sim_node_wall_ms(node),
+                                  .now_ms = sim_node_now_ms(node),
+                                  .boottime_ns = sim_node_boottime_ns(node),
+                                  .starts = &real->start_limiter};
 }
 
-static void send_ballot(struct sim_runner *runner, const struct check *check)
+// Takes the place of the check of files, because it comes right after the rules, which know every account
+// here.
+static int check_account(void *owner, struct check *check)
 {
-    struct sim *sim = runner->node->sim;
-    CLEANUP(buffer_deinit) struct buffer drawn = {0};
-    uint8_t random[2 * BALLOT_RANDOM_SIZE];
-    for (size_t i = 0; i < sizeof random; i++)
-        random[i] = (uint8_t)sim_random(sim, 256);
-    ballot_box_draw(&runner->real->ballots, &check->ballot, random, check->context->boottime_ns, &drawn);
-    sim_ownership_ballot_drawn(sim, &check->run);
-    if (sim->witness && sim->witness->on_ballot)
-        sim->witness->on_ballot(sim->witness, runner->node, &check->occurrence, buffer_view(&drawn));
-    sim_runner_send(runner,
-                    &(struct frame){.kind = FRAME_BALLOT, .run = check->run, .data = buffer_view(&drawn)});
-}
-
-// Returns 0 if the job's conditions hold and an at-most-once run has its votes, otherwise CHECK_DENIED.
-static int await_conditions_and_votes(struct sim_runner *runner, struct check *check)
-{
-    const bool needs_votes = check->definition.guarantee == DEFINITION_AT_MOST_ONCE;
-    if (needs_votes && ballot_box_consume(&runner->real->ballots, &check->ballot, check->context->boottime_ns,
-                                          &check->receipt))
+    const struct sim_runner *runner = owner;
+    if (!runner->lacks_account || !check->start->may_decline)
         return 0;
-    if (check->definition.when.count && runner->when_rule) {
-        check->rule = runner->when_rule;
-        return check_deny_for(check, runner->when_reading);
-    }
-    if (!needs_votes)
-        return 0;
-    send_ballot(runner, check);
     check->rule = FRAME_RULE_PENDING;
-    return CHECK_DENIED;
+    return check_deny(check, REASON_USER_UNKNOWN, check->user.name);
 }
 
-static int start_run(struct sim_runner *runner, struct check *check)
+static int check_conditions(void *owner, struct check *check)
 {
+    const struct sim_runner *runner = owner;
+    if (!check->definition.when.count || !runner->when_rule)
+        return 0;
+    check->rule = runner->when_rule;
+    return check_deny_for(check, runner->when_reading);
+}
+
+static int start_run(void *owner, struct check *check)
+{
+    struct sim_runner *runner = owner;
     const struct journal_leftover entry = {.frame = {.kind = FRAME_STARTED,
                                                      .run = check->run,
                                                      .start = *check->start,
@@ -166,67 +168,42 @@ static int start_run(struct sim_runner *runner, struct check *check)
     return 0;
 }
 
-static const char *find_refusal(const struct sim_runner *runner, struct reason *out)
+static void draw_random(void *owner, uint8_t *out, size_t size)
 {
-    if (runner->is_stopping)
-        return REASON_CONST(AGENT_STOPPING);
-    if (!runner->needs_resume)
-        return NULL;
-    *out = reason_make(REASON_RUNNER_SUSPENDED, runner->gap_ms);
-    return out->packed;
+    const struct sim_runner *runner = owner;
+    for (size_t i = 0; i < size; i++)
+        out[i] = (uint8_t)sim_random(runner->node->sim, 256);
 }
 
-static void try_start(struct sim_runner *runner, const struct frame_start *start, bool was_parked)
+static void send_reply(void *owner, const struct check *check, const struct frame *frame)
 {
-    const struct sim_node *node = runner->node;
-    struct policy no_policy = {0};
-    struct reason refusal;
-    uint8_t boot[16];
-    sim_node_boot_id(node, boot);
-    const struct check_context context = {.verified = &runner->real->verified,
-                                          .zones = &runner->real->zones,
-                                          .replay_guard = &runner->real->journal.guard,
-                                          .rate_limit = &runner->real->rate_limit,
-                                          .processes = &runner->real->processes,
-                                          .watchers = &runner->real->watchers,
-                                          .line_key = &SIM_HOST_LINE_KEY,
-                                          .policies = {&no_policy, &no_policy},
-                                          .accounts = sim_host_accounts(sim_node_now_ms(node)),
-                                          .boot = boot,
-                                          .refusal = find_refusal(runner, &refusal),
-                                          .wall_ms = sim_node_wall_ms(node),
-                                          .now_ms = sim_node_now_ms(node),
-                                          .boottime_ns = sim_node_boottime_ns(node),
-                                          .starts = &runner->real->start_limiter};
-    struct check check;
-    int outcome = check_start(&check, &context, start);
-    if (was_parked && outcome == CHECK_DENIED && check.is_paused) // as in runner_receive_frames.c
-        check.rule = 0;
-    if (outcome == 0 && runner->lacks_account && start->may_decline) {
-        check.rule = FRAME_RULE_PENDING;
-        outcome = check_deny(&check, REASON_USER_UNKNOWN, check.user.name);
+    struct sim_runner *runner = owner;
+    struct sim *sim = runner->node->sim;
+    if (frame->kind == FRAME_DENIED) {
+        runner->denied[frame->rule]++;
+        if (frame->rule < FRAME_RULE_NOT_NOW) // the core cannot predict conditions and votes
+            sim_check_denied(sim, runner->node, frame);
+    } else if (frame->kind == FRAME_BALLOT) {
+        sim_ownership_ballot_drawn(sim, &check->run);
+        if (sim->witness && sim->witness->on_ballot)
+            sim->witness->on_ballot(sim->witness, runner->node, &check->occurrence, frame->data);
     }
-    if (outcome == 0)
-        outcome = await_conditions_and_votes(runner, &check);
-    if (outcome == 0)
-        outcome = start_run(runner, &check);
-    if (outcome == CHECK_NEED)
-        park(runner, &check);
-    else if (outcome == CHECK_DENIED)
-        deny(runner, &check);
-    check_deinit(&check);
+    sim_runner_send(runner, frame);
+}
+
+static struct gate gate_of(struct sim_runner *runner)
+{
+    static const struct gate_host HOST = {context_of, check_account, check_conditions,
+                                          start_run,  draw_random,   send_reply};
+    return (struct gate){&HOST, runner, &runner->real->parked, &runner->real->ballots};
 }
 
 void sim_authorize_start(struct sim_runner *runner, const struct frame_start *start)
 {
-    try_start(runner, start, false);
+    gate_submit(gate_of(runner), start);
 }
 
 void sim_authorize_parked(struct sim_runner *runner, const struct verified_answer *answer)
 {
-    struct frame_start starts[PARKED_COUNT_MAX];
-    const size_t count = parked_release(&runner->real->parked, answer, answer ? 1 : 0,
-                                        sim_node_boottime_ns(runner->node), starts);
-    for (size_t i = 0; i < count; i++)
-        try_start(runner, &starts[i], true);
+    gate_retry_parked(gate_of(runner), answer, answer ? 1 : 0);
 }

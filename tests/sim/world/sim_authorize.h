@@ -4,8 +4,7 @@
 #define TESTS_SIM_WORLD_SIM_AUTHORIZE_H
 
 #include "crdt/hlc_stamp.h"
-#include "node/runner/authorize/parked_starts.h"
-#include "node/runner/authorize/start_check.h"
+#include "node/runner/authorize/start_gate.h"
 #include "node/runner/exec/start_journal.h"
 #include "node/runner/watch/line_window.h"
 #include "node/runner/watch/watchers_supervisor.h"
@@ -17,6 +16,9 @@ struct sim_real_runner { // the parts of struct runner (loop/runner_state.h) tha
     struct zone_files zones;
 
     struct watchers watchers;
+    struct policy no_policy;
+    struct reason refusal; // this and `boot` are what the latest check_context points to
+    uint8_t boot[16];
 
     // Valid while the runner is running.
     struct verified_records verified;
@@ -24,7 +26,7 @@ struct sim_real_runner { // the parts of struct runner (loop/runner_state.h) tha
     struct rate_limit rate_limit;
     struct ballot_box ballots;
     struct processes processes;
-    struct parked_starts parked;
+    struct gate_parked parked;
     struct rate_limiter start_limiter;
     struct line_window lines; // a simulated node has at most one stream
     struct stamp_clock line_stamps;
