@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/codec/wire.h"
+#include "proto/reason/reason.h"
 #include "proto/record/step_values.h"
 
 enum {
@@ -320,6 +321,14 @@ void frame_encode(const struct frame *frame, struct buffer *out)
     assert(frame->kind > 0 && frame->kind < FRAME_KIND_COUNT);
     buffer_add_u8(out, (uint8_t)frame->kind);
     transcode(&wire, (struct frame *)(uintptr_t)frame); // dropping const is safe, because encoding only reads
+}
+
+void frame_add_reason(struct frame *frame, const char *clause)
+{
+    struct reason reason = {0};
+    reason_append(&reason, frame->reason);
+    reason_append(&reason, clause);
+    reason_copy(frame->reason, sizeof frame->reason, reason.packed);
 }
 
 const struct run_id *frame_acknowledged(const struct frame *frame, size_t *ret_count)

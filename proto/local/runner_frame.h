@@ -255,6 +255,7 @@ struct frame {
 
 int frame_decode(struct bytes input, struct frame *ret_frame) WARN_UNUSED;
 void frame_encode(const struct frame *frame, struct buffer *out);
+void frame_add_reason(struct frame *frame, const char *clause); // appends a packed reason to `reason`
 // Names the right to read `content` of a job, or if that is NULL, to add content to it. An empty `content`
 // stands for any whose hash the client knows.
 struct hash frame_grant(const char *job, const struct content_ref *content);

@@ -94,12 +94,11 @@ static int64_t earlier_attempts_ms(const struct check *check)
     int64_t grace_ms = definition->grace_ms ? (int64_t)definition->grace_ms : DEFINITION_GRACE_MS_DEFAULT;
     int64_t delay_ms = (int64_t)definition->retry_delay_ms, sum_ms = 0;
     for (unsigned attempt = 1; attempt < check->start->attempt && sum_ms < REPLAY_GUARD_AGE_MS; attempt++) {
-        sum_ms += MIN_OF(limit_ms, CHECK_DAY_MS * 8) + MIN_OF(grace_ms, CHECK_DAY_MS) +
-                  MIN_OF(delay_ms, CHECK_DAY_MS * 8) +
-                  MIN_OF((int64_t)definition->retry_jitter_ms, CHECK_DAY_MS);
+        sum_ms += MIN_OF(limit_ms, DAY_MS * 8) + MIN_OF(grace_ms, DAY_MS) + MIN_OF(delay_ms, DAY_MS * 8) +
+                  MIN_OF((int64_t)definition->retry_jitter_ms, DAY_MS);
         if (definition->retry_is_linear)
             delay_ms += (int64_t)definition->retry_delay_ms;
-        if (definition->retry_growth_milli > GROWTH_ONE && delay_ms < CHECK_DAY_MS * 8)
+        if (definition->retry_growth_milli > GROWTH_ONE && delay_ms < DAY_MS * 8)
             delay_ms = delay_ms * (int64_t)definition->retry_growth_milli / GROWTH_ONE;
     }
     return MIN_OF(sum_ms, REPLAY_GUARD_AGE_MS);
@@ -111,7 +110,7 @@ int64_t check_waiting_ms(const struct check *check)
 {
     bool waited =
         check->start->cause == FRAME_QUEUED || check->start->attempt > 1 || check->definition.fanout.kind;
-    return (waited ? CHECK_DAY_MS : 0) + earlier_attempts_ms(check);
+    return (waited ? DAY_MS : 0) + earlier_attempts_ms(check);
 }
 
 const struct zone *check_zone(struct check *check)
@@ -160,8 +159,7 @@ static size_t rate_part_of(const struct check *check, size_t starts_per_hour)
 bool check_is_within_rate(const struct check *check, size_t starts_per_hour)
 {
     const struct replay_guard *guard = check->context->replay_guard;
-    const int64_t since_ms =
-        check->context->wall_ms - CHECK_HOUR_MS / definition_rate_parts(&check->definition);
+    const int64_t since_ms = check->context->wall_ms - HOUR_MS / definition_rate_parts(&check->definition);
     return replay_guard_attempt(guard, &check->key) ||
            replay_guard_count_since(guard, &check->key, since_ms) < rate_part_of(check, starts_per_hour);
 }

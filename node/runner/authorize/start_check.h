@@ -33,6 +33,7 @@
 #include "node/runner/trust/ballot_box.h"
 #include "node/runner/trust/verified_records.h"
 #include "proto/base/rate_limiter.h"
+#include "proto/base/time_units.h"
 #include "proto/reason/reason.h"
 
 enum {
@@ -45,9 +46,6 @@ enum {
     CHECK_RATE_BURST = 4000,
     CHECK_START_COST_US = 1000000 / CHECK_RATE_PER_SECOND,
 };
-
-#define CHECK_HOUR_MS (3600 * 1000LL)
-#define CHECK_DAY_MS  (24 * CHECK_HOUR_MS)
 
 // The runner state that the rules read. All pointers are borrowed.
 struct check_context {

@@ -225,12 +225,6 @@ static void print_size(uint64_t size_bytes, char out[SIZE_TEXT_SIZE])
     snprintf(out, SIZE_TEXT_SIZE, "%llu %s", (unsigned long long)size_bytes, UNITS[unit]);
 }
 
-static void add_reason(struct frame *ended, const char *reason)
-{
-    size_t size = strlen(ended->reason);
-    reason_copy(ended->reason + size, sizeof ended->reason - size, reason);
-}
-
 // Merges the cgroup's usage counters into the result, keeping the larger values. The cgroup also counts
 // unreaped processes, but misses usage from before it was created.
 static void merge_usage(const struct cgroup *cgroup, struct frame *ended)
@@ -255,11 +249,11 @@ static void explain_failure(const struct run_limits *limits, const struct cgroup
         cgroup_read(cgroup, "memory.events", "oom_kill "))
         reason_copy(ended->reason, sizeof ended->reason, reason_make(REASON_MEMORY_LIMIT, size).packed);
     if (limits->memory == RUN_LIMITS_RLIMIT)
-        add_reason(ended, reason_make(REASON_MEMORY_RLIMIT, size).packed);
+        frame_add_reason(ended, reason_make(REASON_MEMORY_RLIMIT, size).packed);
     if (limits->processes == RUN_LIMITS_CGROUP && cgroup_read(cgroup, "pids.events", "max "))
-        add_reason(ended, reason_make(REASON_PROCESS_LIMIT, limits->process_limit).packed);
+        frame_add_reason(ended, reason_make(REASON_PROCESS_LIMIT, limits->process_limit).packed);
     if (limits->processes == RUN_LIMITS_RLIMIT)
-        add_reason(ended, reason_make(REASON_PROCESS_RLIMIT, limits->process_limit).packed);
+        frame_add_reason(ended, reason_make(REASON_PROCESS_RLIMIT, limits->process_limit).packed);
 }
 
 void run_limits_report(const struct run_limits *limits, const struct run_limits_shared *shared,
@@ -274,7 +268,7 @@ void run_limits_report(const struct run_limits *limits, const struct run_limits_
     if (ended->status == LEDGER_FAILED)
         explain_failure(limits, &cgroup, ended);
     if (limits->cpu == RUN_LIMITS_NOT_ENFORCED)
-        add_reason(ended, REASON_CONST(CPU_LIMIT_NOT_ENFORCED));
+        frame_add_reason(ended, REASON_CONST(CPU_LIMIT_NOT_ENFORCED));
     if (limits->processes == RUN_LIMITS_NOT_ENFORCED)
-        add_reason(ended, REASON_CONST(PROCESS_LIMIT_NOT_ENFORCED));
+        frame_add_reason(ended, REASON_CONST(PROCESS_LIMIT_NOT_ENFORCED));
 }

@@ -295,7 +295,6 @@ static void collect_values(struct processes_run *run)
 // have succeeded: sendmail exits with 0 before the mail is delivered.
 static void explain_restrictions(struct processes_run *run)
 {
-    struct reason reason = {0};
     struct supervisor_report report = run->child->report;
     char *leftover = report.leftover, *program = report.diagnosis.set_id_program;
     if (run->cause != PROCESSES_NOT_STOPPED)
@@ -303,12 +302,10 @@ static void explain_restrictions(struct processes_run *run)
     // The command can choose the names of its processes, and a secret may be its PATH.
     leftover[mask(run, leftover, strlen(leftover))] = '\0';
     program[mask(run, program, strlen(program))] = '\0';
-    reason_append(&reason, run->frame.reason);
     if (program[0])
-        reason_append(&reason, reason_make(REASON_SET_ID_IGNORED, program).packed);
+        frame_add_reason(&run->frame, reason_make(REASON_SET_ID_IGNORED, program).packed);
     if (run->state != PROCESSES_RUNNING && leftover[0])
-        reason_append(&reason, reason_make(REASON_LEFTOVER_KILLED, leftover).packed);
-    reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
+        frame_add_reason(&run->frame, reason_make(REASON_LEFTOVER_KILLED, leftover).packed);
 }
 
 void processes_end(struct processes *processes, struct processes_run *run, int64_t wall_ms, uint64_t now_ms)
@@ -339,11 +336,7 @@ void processes_end_output(struct processes_run *run)
 {
     if (run->child->report.phase != SUPERVISOR_DONE)
         return;
-    if (run->child->report.is_output_incomplete) {
-        struct reason reason = {0};
-        reason_append(&reason, run->frame.reason);
-        reason_append(&reason, REASON_CONST(OUTPUT_INCOMPLETE));
-        reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
-    }
+    if (run->child->report.is_output_incomplete)
+        frame_add_reason(&run->frame, REASON_CONST(OUTPUT_INCOMPLETE));
     run->child = NULL;
 }

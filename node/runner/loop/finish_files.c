@@ -7,27 +7,20 @@ enum { LIMIT_MS = 2 * 3600 * 1000 };
 
 static const struct files_report INTERRUPTION = {.outcome = FILES_INTERRUPTED};
 
-static void add_clause(struct frame *frame, struct reason clause)
-{
-    struct reason reason = {0};
-    reason_append(&reason, frame->reason);
-    reason_append(&reason, clause.packed);
-    reason_copy(frame->reason, sizeof frame->reason, reason.packed);
-}
-
 // A failed or partial collection fails a run that would otherwise have succeeded.
 static void add_collection(struct frame *frame, const struct files_report *report)
 {
     frame->files = report->collected;
     if (report->outcome == FILES_DONE) {
         if (report->detail[0])
-            add_clause(frame, reason_make(REASON_COLLECT_NO_MATCH, report->detail));
+            frame_add_reason(frame, reason_make(REASON_COLLECT_NO_MATCH, report->detail).packed);
         return;
     }
-    add_clause(frame, report->outcome == FILES_INTERRUPTED ? reason_make(REASON_COLLECT_INTERRUPTED)
-                      : report->outcome == FILES_NO_SPACE
-                          ? reason_make(REASON_COLLECT_NO_SPACE)
-                          : reason_make(REASON_COLLECT_FAILED, report->detail));
+    const struct reason failure =
+        report->outcome == FILES_INTERRUPTED ? reason_make(REASON_COLLECT_INTERRUPTED)
+        : report->outcome == FILES_NO_SPACE  ? reason_make(REASON_COLLECT_NO_SPACE)
+                                             : reason_make(REASON_COLLECT_FAILED, report->detail);
+    frame_add_reason(frame, failure.packed);
     if (frame->status == LEDGER_OK)
         frame->status = LEDGER_FAILED;
 }
@@ -40,7 +33,7 @@ static void complete(struct runner *runner, struct processes_run *run, const str
         add_collection(&run->frame, report);
     for (size_t i = 0; report && i < FILES_FOLDER_COUNT; i++)
         if (staged_verify(&runner->staged, &files->copies[i], &report->fingerprints[i]))
-            add_clause(&run->frame, reason_make(REASON_FILES_CHANGED));
+            frame_add_reason(&run->frame, REASON_CONST(FILES_CHANGED));
     files_helper_close(&files->helper);
     files_task_deinit(&files->task);
     *files = (struct processes_files){0};

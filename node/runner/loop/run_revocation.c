@@ -26,15 +26,6 @@ static bool is_invalid(const struct check_context *context, const struct node_id
     return true;
 }
 
-static const struct rollback_entry *find_job(const struct check_context *context,
-                                             const struct run_authority *authority)
-{
-    char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    return name_split_job(authority->job, namespace_name, name)
-               ? rollback_find(&context->verified->rollback, namespace_name, name)
-               : NULL;
-}
-
 // Returns true, with the reason, if the run is a service that could not start now. After a hot upgrade, the
 // runner may get only the job's current definition, and goes by that.
 static bool is_denied(struct runner *runner, const struct check_context *context, struct processes_run *run,
@@ -43,7 +34,7 @@ static bool is_denied(struct runner *runner, const struct check_context *context
     if (run->kind == PROCESSES_FINITE)
         return false;
     CLEANUP(check_deinit) struct check check = {0};
-    const struct rollback_entry *latest = find_job(context, &run->authority);
+    const struct rollback_entry *latest = rollback_find_job(&context->verified->rollback, run->authority.job);
     struct frame_start start = {.definition = run->frame.start.definition};
     if (!definition_cache_find(&context->verified->definitions, &start.definition) && latest &&
         latest->definition.incarnation)
@@ -67,7 +58,7 @@ static bool is_denied(struct runner *runner, const struct check_context *context
 static bool adopt(const struct check_context *context, struct run_authority *authority,
                   const struct hash *job)
 {
-    const struct rollback_entry *latest = find_job(context, authority);
+    const struct rollback_entry *latest = rollback_find_job(&context->verified->rollback, authority->job);
     if (!latest)
         return false;
     struct check check;
@@ -126,7 +117,7 @@ static void check_released(struct runner *runner, const struct check_context *co
                            struct children_entry *child)
 {
     struct run_authority *authority = &child->authority;
-    const struct rollback_entry *latest = find_job(context, authority);
+    const struct rollback_entry *latest = rollback_find_job(&context->verified->rollback, authority->job);
     if (policy_denies_background(&runner->policies[0]) || policy_denies_background(&runner->policies[1]) ||
         is_revoked(context, &authority->requester))
         authority->stop_at_ms = context->now_ms;

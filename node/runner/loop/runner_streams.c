@@ -118,7 +118,7 @@ void runner_update_streams(struct runner *runner, uint64_t now_ms)
 {
     for (size_t i = 0; i < runner->streams.count; i++) {
         struct streams_item *item = runner->streams.items[i];
-        const struct rollback_entry *latest = streams_find_job(item, &runner->verified);
+        const struct rollback_entry *latest = rollback_find_job(&runner->verified.rollback, item->window.job);
         if (!latest || rollback_incarnation(latest) > item->window.incarnation) {
             streams_disable(item, STREAMS_DELETED, "");
         } else if (runner->is_stopping && now_ms + GIVE_UP_MS >= runner->stop_at_ms) {

@@ -130,6 +130,12 @@ const struct rollback_entry *rollback_find(const struct rollback_guard *guard, c
     return find(guard, job);
 }
 
+const struct rollback_entry *rollback_find_job(const struct rollback_guard *guard, const char *job)
+{
+    char namespace_name[NAME_SIZE], name[NAME_SIZE];
+    return name_split_job(job, namespace_name, name) ? rollback_find(guard, namespace_name, name) : NULL;
+}
+
 const struct rollback_entry *rollback_find_secret(const struct rollback_guard *guard,
                                                   const char *namespace_name, const char *name)
 {

@@ -88,6 +88,8 @@ void rollback_close(struct rollback_guard *guard);
 // Returns the state of a job, or NULL if the name is unknown.
 const struct rollback_entry *rollback_find(const struct rollback_guard *guard, const char *namespace_name,
                                            const char *name);
+const struct rollback_entry *rollback_find_job(const struct rollback_guard *guard,
+                                               const char *job); // by "namespace/name"
 const struct rollback_entry *rollback_find_secret(const struct rollback_guard *guard,
                                                   const char *namespace_name, const char *name);
 // Marks the current definition with this id as outside the view of this worker, or lifts the mark. The mark

@@ -82,15 +82,6 @@ void streams_rewind(struct streams *streams)
 
 // --- streams ---
 
-const struct rollback_entry *streams_find_job(const struct streams_item *item,
-                                              const struct verified_records *verified)
-{
-    char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    return name_split_job(item->window.job, namespace_name, name)
-               ? rollback_find(&verified->rollback, namespace_name, name)
-               : NULL;
-}
-
 static void adopt_inherited(struct streams_item *item, const struct rollback_entry *job)
 {
     if (job && node_id_is_zero(&item->window.origin.signer))
@@ -113,7 +104,8 @@ void streams_open(struct streams *streams, int runner_directory, const struct ve
                     strerror(-r));
     }
     for (size_t i = 0; i < streams->count; i++)
-        adopt_inherited(streams->items[i], streams_find_job(streams->items[i], verified));
+        adopt_inherited(streams->items[i],
+                        rollback_find_job(&verified->rollback, streams->items[i]->window.job));
 }
 
 struct streams_item *streams_add(struct streams *streams)

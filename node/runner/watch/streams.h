@@ -60,8 +60,6 @@ struct streams_item *streams_add(struct streams *streams); // adds a held stream
 // Adds the stream of a definition that was just accepted, unless its job has one. Returns false if the
 // definition has no stream trigger.
 bool streams_register(struct streams *streams, struct verified_records *verified, const struct hash *id);
-const struct rollback_entry *streams_find_job(const struct streams_item *item,
-                                              const struct verified_records *verified);
 void streams_enable(struct streams_item *item);
 // Stops the command. `refusal` is a packed reason for the job's status, or "".
 void streams_disable(struct streams_item *item, enum streams_state state, const char *refusal);

@@ -241,24 +241,16 @@ void watchers_settle_dropped(struct watchers *watchers, const struct hash *token
     }
 }
 
-static const struct rollback_entry *find_job(const struct watchers *watchers, const struct watch_state *state)
-{
-    char namespace_name[NAME_SIZE], name[NAME_SIZE];
-    return name_split_job(state->job, namespace_name, name)
-               ? rollback_find(&watchers->verified->rollback, namespace_name, name)
-               : NULL;
-}
-
 const struct hash *watchers_latest_definition(const struct watchers *watchers,
                                               const struct watchers_item *item)
 {
-    const struct rollback_entry *latest = find_job(watchers, &item->state);
+    const struct rollback_entry *latest = rollback_find_job(&watchers->verified->rollback, item->state.job);
     return latest && latest->definition.incarnation ? &latest->definition.by.id : NULL;
 }
 
 static bool is_job_deleted(const struct watchers *watchers, const struct watch_state *state)
 {
-    const struct rollback_entry *latest = find_job(watchers, state);
+    const struct rollback_entry *latest = rollback_find_job(&watchers->verified->rollback, state->job);
     return latest && rollback_incarnation(latest) > state->incarnation;
 }
 
