@@ -169,7 +169,9 @@ static bool mentions_data(const char *text)
     return text && (strstr(text, "KATYDID_EVENT_DATA") || strstr(text, "KATYDID_EVENT_FILE"));
 }
 
-// An installed program may read the data unseen. That is assumed where it does most harm: on all nodes.
+// Returns true if the job is triggered with data, and its command may read that. The definition does not show
+// what an installed program reads, so a job that runs on all nodes, where a mistake costs most, always
+// counts.
 static bool may_use_data(const struct definition *definition)
 {
     bool may_use = definition->event_input || definition->spread == DEFINITION_SPREAD_ALL ||

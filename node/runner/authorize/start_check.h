@@ -7,8 +7,7 @@
 //    2 the signer is still authorized for this namespace, user and node, and the local policy allows the job
 //    3 the start targets this node and names a task that the definition has (proto/record/spread_settings.h)
 //    4 the run is due (recomputed from the signed triggers with our own zone data and clock) or was
-//    requested,
-//      and under a replaced definition, that happened before the edit (definition_lets_finish)
+//      requested, and under a replaced definition, that happened before the edit (definition_lets_finish)
 //    5 the attempt is not a replay, and the concurrency and capacity limits allow it
 //    6 an at-most-once run has a date; its votes are checked last, by start_gate.c
 //    7 the job sets no reserved environment variable, each of its inputs has an acceptable value, and
@@ -64,7 +63,7 @@ struct check_context {
     uint64_t now_ms;
     uint64_t boottime_ns;
     struct rate_limiter *starts; // of all jobs together
-    bool allows_pause; // for check_eligibility() of a file trigger, which keeps watching during a pause
+    bool allows_pause;           // a pause sets `is_paused` and denies nothing; for checks that start no run
 };
 
 // The state and results of one authorization check. Valid until check_deinit, provided that `context` does

@@ -60,13 +60,12 @@ struct env_text {
 // parent's stack.
 struct child_state {
     const struct spawn_request *request;
-    int input, output, errors; // the child's descriptors; input is -1 for /dev/null
-    int values;                // 0 for none
-    int cgroup;                // descriptor of cgroup.procs, or -1 if none
-    struct env_text *env_text; // if set, the child only reads the env file into it
-    char
-        *secret_paths[LIMIT_JOB_SECRET_COUNT_MAX]; // for each secret that needs a memfd, its variable's value
-    char *event_path;                              // the same for the event's data
+    int input, output, errors;                      // the child's descriptors; input is -1 for /dev/null
+    int values;                                     // 0 for none
+    int cgroup;                                     // descriptor of cgroup.procs, or -1 if none
+    struct env_text *env_text;                      // if set, the child only reads the env file into it
+    char *secret_paths[LIMIT_JOB_SECRET_COUNT_MAX]; // the variable's value, if the secret needs a memfd
+    char *event_path;                               // the same for the event's data
     const char *home;
     cpu_set_t cpus;
     pid_t parent;

@@ -1,4 +1,4 @@
-// lost_runs.c - cleans up the runs of an earlier runner.
+// lost_runs.c - kills what is left of an earlier runner's unfinished runs, and records them as lost.
 #include <string.h>
 #include <time.h>
 #include <unistd.h>

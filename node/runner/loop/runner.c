@@ -518,8 +518,8 @@ static void tick(struct runner *runner)
 {
     durable_start_tick(runner);
     uint64_t now_ms = clock_now_ms();
-    runner_check_gap(
-        runner); // or the watchdog would blame the network process for a suspension since the poll
+    // Without this, the watchdog would blame the network process for a suspension since the poll.
+    runner_check_gap(runner);
     processes_tick(&runner->processes, now_ms);
     children_tick(&runner->children, now_ms);
     runner_report_new(runner, now_ms);

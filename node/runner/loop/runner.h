@@ -1,4 +1,4 @@
-// runner.h - the runner: the agent's small supervisor process, and the only one that executes commands.
+// runner.h - the runner: the agent's privileged process, and the only one that starts commands.
 //
 // It keeps verified records (verified_records.h), authorizes every START (start_check.h), starts and stops
 // commands, and supervises a network process (network_child_supervisor.h) that does everything else. One

@@ -1,8 +1,8 @@
-// runner_state.h - the state of the runner's main loop, private to runner*.c and start*.c.
+// runner_state.h - the state of the runner's main loop, private to this folder.
 //
 // Calls between these files go one way:
-//    runner -> lost_runs, run_revocation -> runner_listen -> start, start_conditions -> durable_start
-//           -> runner_send
+//    runner -> lost_runs, run_revocation, runner_streams, runner_watches -> runner_receive_frames
+//           -> start*, finish_files -> durable_start -> runner_send_frames
 #ifndef NODE_RUNNER_LOOP_RUNNER_STATE_H
 #define NODE_RUNNER_LOOP_RUNNER_STATE_H
 
@@ -26,8 +26,7 @@
 enum {
     RUNNER_BEAT_MS = 1000,
     RUNNER_ACTIVE_MS = 3000, // time after the last activity for which beats stay punctual
-                             // If the runner is suspended for longer than this, it refuses starts until the
-                             // network process sends RESUME.
+    // A runner that was suspended for longer than this refuses starts until the network process sends RESUME.
     RUNNER_GAP_MS = 1000,
     // Delay before the start of a run is reported to the network process. Most runs end sooner, and then only
     // their result is sent. The delay grows by 1 ms for each run not yet reported, because concurrent starts
@@ -174,11 +173,11 @@ void start_files_describe(const struct runner *runner, const struct check *check
                           struct environment *environment);
 const char *start_files_directory(const struct check *check,
                                   const struct environment *environment); // to work in, or NULL
-// Returns what must follow the command.
+// Returns the checks and the collection of files that must follow the command.
 struct processes_files start_files_plan(const struct runner *runner, const struct check *check,
                                         const struct environment *environment);
 
-// Does that for a run that has ended, and then calls start_ended() (finish_files.c).
+// Carries out that plan for a run that has ended, and then calls start_ended() (finish_files.c).
 void finish_files_begin(struct runner *runner, struct processes_run *run);
 void finish_files_cancel(struct runner *runner, struct processes_run *run);
 void finish_files_tick(struct runner *runner); // call once a second

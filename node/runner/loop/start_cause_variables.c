@@ -1,17 +1,17 @@
 // start_cause_variables.c - sets the environment variables that tell a command why it runs.
 //
 // KATYDID_CAUSE is one of: schedule, catch-up, backfill, manual, retry, event, after, boot, member, file,
-// stream, alert. KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event
-// deploy" (node/calendar/text/trigger_text.h), or "manual" for a manual run. KATYDID_DUE is the due time, the
-// time of the run request, or the time of the trigger event. KATYDID_ROOT_DUE is that time for the first
-// run of the chain. Some causes set more:
+// stream, alert, ensure. KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or
+// "event deploy" (node/calendar/text/trigger_text.h), or "manual" for a manual run. KATYDID_DUE is the due
+// time, the time of the run request, or the time of the trigger event. KATYDID_ROOT_DUE is that time for the
+// first run of the chain. Some causes set more:
 //
 //     boot    KATYDID_BOOT           the kernel's boot id
 //     event   KATYDID_EVENT          namespace/name
 //             KATYDID_EVENT_FROM     the operator or node that emitted the event
 //             KATYDID_EVENT_DATA     its data, unless it does not fit or goes to standard input
 //             KATYDID_EVENT_FILE     a file with any such data (set by exec/spawn.h)
-//     order   KATYDID_EVENT_DATA     likewise, the data of `katydid run --data`
+//     manual  KATYDID_EVENT_DATA     likewise, the data of `katydid run --data`
 //     stream  those of `event`: the job, this node and the line
 //     retry   KATYDID_DUE and the variables of `event`, `member`, `after` and `file`, as the repeated run
 //             had them; KATYDID_BOOT of the present boot
@@ -21,7 +21,7 @@
 //                                    path is written \n or \\, as `printf %b` reads it
 //             KATYDID_FILE_CHANGE    one word per file and line: create, change, remove, move or write
 //             KATYDID_FILE_MORE      the number of changed files that are left for the next runs
-//     alert    KATYDID_ALERT           the alert, for `katydid notify send` (node/core/alerts/alert_policy.h)
+//     alert   KATYDID_ALERT          the alert, for `katydid notify send` (node/core/alerts/alert_policy.h)
 //     after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: one word per upstream result, in the
 //             order in which the trigger names the jobs; `-` for a missing run id or due time
 //

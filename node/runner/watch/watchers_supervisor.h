@@ -63,11 +63,10 @@ struct watchers_item { // one file trigger of one job
     uint64_t returned_ms; // no batch is made before this time, after returned batches or a write error
     unsigned returns;     // batches returned since one started
 
-    int write_error; // -errno if the latest write of the state failed, otherwise 0
-    char
-        problem[FRAME_REASON_SIZE]; // why watching fails, as an encoded reason (proto/reason/reason.h), or ""
-    char status[FRAME_REASON_SIZE]; // the status last sent to the network process
-    bool is_reported;               // `status` is valid
+    int write_error;                 // -errno if the latest write of the state failed, otherwise 0
+    char problem[FRAME_REASON_SIZE]; // why watching fails, as a packed reason, or ""
+    char status[FRAME_REASON_SIZE];  // the status last sent to the network process
+    bool is_reported;                // `status` is valid
 };
 
 struct watchers {
