@@ -615,8 +615,8 @@ static void rolling_task_needs_a_target_and_may_be_late_or_repeated(void **state
     struct frame_start start = define_parts(runner, "job", "true", (struct spread){.kind = SPREAD_ROLLING});
     support_attack_denied(runner, &start, 3, "rolling");
     struct run_request request = some_request("job");
-    request.not_before_ms -= CHECK_DAY_MS;
-    request.not_after_ms = clock_wall_ms() - 23 * CHECK_HOUR_MS;
+    request.not_before_ms -= DAY_MS;
+    request.not_after_ms = clock_wall_ms() - 23 * HOUR_MS;
     start = request_start(runner, &request, &start.definition);
     start.targeted = true;
     support_attack_started(runner, &start);
