@@ -10,10 +10,11 @@
 #include "proto/reason/reason.h"
 
 // Returns true if `typed` is a valid hexadecimal run id prefix, and copies it to `ret_run` in lower case.
+// A shorter prefix than tables show is none: a mistyped name such as `db` or `17` would match some run.
 static bool is_run_id(const char *typed, char ret_run[2 * RUN_ID_SIZE + 1])
 {
     size_t size = strlen(typed);
-    if (size == 0 || size > 2 * RUN_ID_SIZE)
+    if (size < RUN_REF_SHOWN_SIZE || size > 2 * RUN_ID_SIZE)
         return false;
     for (size_t i = 0; i <= size; i++) {
         if (typed[i] && !isxdigit((unsigned char)typed[i]))

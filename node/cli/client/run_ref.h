@@ -5,7 +5,7 @@
 #include "node/cli/client/session.h"
 
 enum {
-    RUN_REF_SHOWN_SIZE = 4, // minimum number of hexadecimal digits of a run id to show
+    RUN_REF_SHOWN_SIZE = 4, // minimum number of hexadecimal digits of a run id, shown or typed
 };
 
 struct run_ref {

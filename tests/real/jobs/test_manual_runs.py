@@ -46,6 +46,7 @@ class RunRequests(fleet_case.FleetCase):
         one.run("run", "long")
         fleet.wait_until(lambda: [row for row in one.runs("long") if row["started"]], 20, "the job runs")
         run = one.runs("long")[0]["run"]
+        one.run("cancel", run[:2], status=fleet.NOT_FOUND)  # more likely a mistyped name than an id
         one.run("rm", "long")
         one.run("cancel", run)
         fleet.wait_until(lambda: one.ended("main/long", "cancelled"), 20, "the run is cancelled")
