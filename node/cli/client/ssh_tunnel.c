@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -41,6 +42,7 @@ struct tunnel {
     int lifeline; // ends with the command's process
     int stream;   // ssh's standard input and output
     pid_t ssh;
+    void (*on_hangup)(int); // how the command handles SIGHUP
     char greeting[1024];
 };
 
@@ -86,9 +88,12 @@ static _Noreturn void execute_ssh(const struct tunnel *tunnel, int stream, bool 
                   strlen(path) > 1 ? print_new(" --dir '%s'", path) : "");
     dup2(stream, STDIN_FILENO);
     dup2(stream, STDOUT_FILENO);
-    if (!is_first)
+    if (!is_first) {
         dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
+        setsid(); // BatchMode does not reach the ssh of a jump host
+    }
     signal(SIGTERM, SIG_DFL);
+    signal(SIGHUP, tunnel->on_hangup); // with this signal, ssh ends its proxy
     unsetenv("KATYDID_PASSPHRASE");
     execlp("ssh", "ssh", "-Tax", "-oClearAllForwardings=yes", "-oRemoteCommand=none", "-oConnectTimeout=20",
            "-oServerAliveInterval=10", is_first ? "-T" : "-oBatchMode=yes", "--",
@@ -233,13 +238,40 @@ static bool redial(struct tunnel *tunnel, int listener, const struct pin *pin)
     return false;
 }
 
+// Ends the ProxyCommand or the jump host's ssh that a failed login has left to this process. It ignores
+// Ctrl-C, and would keep the command's standard error open or go on asking for a password.
+static void end_proxies(void)
+{
+    const uint64_t until_ms = clock_now_ms() + REDIAL_MS;
+    char children[32];
+    while (waitpid(-1, NULL, WNOHANG) >= 0 && clock_now_ms() < until_ms) {
+        const pid_t pid =
+            atoi(file_read_text(AT_FDCWD, "/proc/thread-self/children", 0, children, sizeof children));
+        if (pid > 0)
+            kill(pid, SIGTERM);
+        (void)poll(NULL, 0, 2);
+    }
+}
+
+// Opens the first session. Returns NULL, or why that failed.
+static const char *log_in(struct tunnel *tunnel, struct pin *ret_pin)
+{
+    prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
+    if (dial(tunnel, true)) {
+        prctl(PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0);
+        return parse_greeting(tunnel, ret_pin, true);
+    }
+    const int status = hang_up(tunnel, REDIAL_MS);
+    if (status == STATUS_SSH_FAILED) // otherwise a ControlPersist master may remain, and should
+        end_proxies();
+    return explain(status);
+}
+
 // Returns NULL, or why the tunnel could not be opened.
 static const char *keep(struct tunnel *tunnel, const char *known)
 {
     struct pin pin = {0};
-    if (!dial(tunnel, true))
-        return explain(hang_up(tunnel, REDIAL_MS));
-    const char *error = parse_greeting(tunnel, &pin, true);
+    const char *error = log_in(tunnel, &pin);
     error = error ? error : check_fleet(tunnel, known, &pin);
     if (error)
         return error;
@@ -257,7 +289,8 @@ static const char *keep(struct tunnel *tunnel, const char *known)
 static _Noreturn void run(struct tunnel tunnel, const char *known)
 {
     // After Ctrl-C, a command may still cancel its runs. ssh inherits this.
-    static const int IGNORED[] = {SIGINT, SIGQUIT, SIGHUP, SIGTERM, SIGPIPE};
+    static const int IGNORED[] = {SIGINT, SIGQUIT, SIGTERM, SIGPIPE};
+    tunnel.on_hangup = signal(SIGHUP, SIG_IGN);
     for (size_t i = 0; i < COUNT_OF(IGNORED); i++)
         signal(IGNORED[i], SIG_IGN);
     const char *host = tunnel.url + strlen(TUNNEL_SCHEME);

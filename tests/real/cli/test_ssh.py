@@ -5,6 +5,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import subprocess
 import urllib.request
 
@@ -33,9 +34,10 @@ class Laptop(fleet_case.FleetCase):
         self.server = sshd.start_sshd(self.nas.address, key, self.stack)
         # ssh finds its configuration by the passwd file, not by $HOME.
         write_script(self.home / "bin/ssh",
-                     f'echo $$ >>~/sessions\nexec {shutil.which("ssh")} -F /dev/null -i {key} -p {sshd.SSH_PORT} '
+                     f'echo $$ >>~/sessions\nexec {shutil.which("ssh")} -F ~/config -i {key} -p {sshd.SSH_PORT} '
                      f'-oHostName={self.nas.address} -oKexAlgorithms=curve25519-sha256 -oLogLevel=ERROR '
                      f'-oStrictHostKeyChecking=accept-new -oUserKnownHostsFile={key}.hosts "$@"')
+        (self.home / "config").touch()
         self.environment = {**self.fleet.environment, "HOME": str(self.home), "TMPDIR": str(self.home), "KATYDID_KEYS": "",
                             "PATH": f"{self.home}/bin:{os.path.dirname(fleet.BINARY)}:{os.environ['PATH']}"}
         self.shell(blocks_of("docs/guides/remote.md")[0][1])
@@ -82,6 +84,22 @@ class Laptop(fleet_case.FleetCase):
         self.assertIn("expected ssh://", self.shell("katydid jobs --url ssh://-oa=b", fleet.USAGE))
         fleet.wait_until(lambda: not list(self.home.glob("katydid-ssh-*")), 30, "the tunnels have cleaned up")
 
+    def test_jump_hosts_and_proxies_end_with_the_command(self):
+        key, config = self.account / "key", self.home / "config"
+        silent = self.enterContext(socket.create_server((self.nas.address, 0)))
+        silent.settimeout(60 * fleet.PATIENCE)
+        bastion = (f"Host bastion\nHostName {self.nas.address}\nIdentityFile {key}\nUserKnownHostsFile {key}.hosts\n"
+                   "StrictHostKeyChecking accept-new\nKexAlgorithms curve25519-sha256\n")
+        # finish() returns only when no process holds the command's standard error.
+        for proxy in ("ProxyJump bastion", f"ProxyCommand sh -c '{shutil.which('ssh')} -F {config} -W %h:%p bastion; exec sleep 9999'"):
+            config.write_text(f"Host nas\n{proxy}\n{bastion}Port {sshd.SSH_PORT}\n")
+            self.assertIn("hello", self.shell("katydid exec --node nas AS -- echo hello"))
+        config.write_text(f"Host nas\nProxyJump bastion\n{bastion}Port {silent.getsockname()[1]}\n")
+        command = self.start("exec katydid jobs")
+        with silent.accept()[0]:
+            os.killpg(command.pid, signal.SIGINT)
+            self.finish(command, -signal.SIGINT)
+
     def test_the_laptop_is_not_taken_for_a_node(self):
         self.shell("seq 4 | xargs -P4 -I{} katydid submit --batch b AS -- pwd; katydid wait b")
         self.assertNotIn(str(self.home), self.shell("katydid logs b:4"))
@@ -112,6 +130,7 @@ class Laptop(fleet_case.FleetCase):
         self.assertTrue(answers())
         os.kill(self.sessions()[-1], signal.SIGKILL)
         fleet.wait_until(answers, 60, "the page has a new session")
+        self.assertEqual(os.getsid(self.sessions()[-1]), self.sessions()[-1], "it has no terminal on which a jump host could ask")
 
     def test_failures_say_whether_the_change_was_made(self):
         add = "katydid add job --daily 03:00 AS --note marker -- true"
