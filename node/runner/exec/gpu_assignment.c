@@ -10,6 +10,19 @@
 #define VISIBLE "CUDA_VISIBLE_DEVICES"
 enum { GPU_COUNT_MAX = 64 };
 
+uint64_t gpu_count_visible(void)
+{
+    const char *device = getenv(VISIBLE);
+    uint64_t count = 0;
+    if (!device)
+        return UINT64_MAX;
+    for (; !strchr(",-", *device); count++) { // CUDA ignores all from an empty or negative entry on
+        device += strcspn(device, ",");
+        device += *device == ',';
+    }
+    return count;
+}
+
 // Appends the name of a GPU to a list. Beyond the agent's own devices that is -1, which selects none.
 static void add_name(struct buffer *list, unsigned index)
 {
@@ -28,7 +41,7 @@ uint64_t gpu_assign(const struct processes *processes, const struct resources *d
                     struct environment *environment)
 {
     CLEANUP(buffer_deinit) struct buffer list = {0};
-    uint64_t wanted = resources_amount(demand, "gpu"), held = 0, own = 0;
+    uint64_t wanted = resources_amount(demand, GPU_RESOURCE), held = 0, own = 0;
     if (!wanted)
         return 0;
     for (size_t i = 0; i < processes->count; i++)

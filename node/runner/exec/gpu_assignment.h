@@ -11,6 +11,10 @@ struct environment;
 struct processes;
 struct resources;
 
+#define GPU_RESOURCE "gpu"
+
+// Returns how many devices the agent's CUDA_VISIBLE_DEVICES lists, or UINT64_MAX if it is not set.
+uint64_t gpu_count_visible(void);
 // Returns the run's GPUs as a bit set, and lists them in KATYDID_GPUS and, unless the job sets it, in
 // CUDA_VISIBLE_DEVICES. If the agent itself has that variable, its entries replace the indices. If more than
 // 64 GPUs would be in use, assigns none and logs a warning.

@@ -140,6 +140,13 @@ class Batches(fleet_case.FleetCase):
         node.run("run", "short", "--wait")
         self.assertEqual(self.seen(), ["0,1", "2", "2", "0"])
 
+    def test_only_visible_gpus_are_offered(self):
+        self.node.environment["CUDA_VISIBLE_DEVICES"] = "4,5"
+        self.node.start("--resource", "gpu=3")
+        self.assertIn("offering only the 2", self.node.log_text())
+        self.node.run("submit", *fleet.USER, "--demand", "gpu=3", "--", "true", status=fleet.FAILED)
+        self.node.run("submit", *fleet.USER, "--demand", "gpu=2", "--wait", "--shell", 'test "$CUDA_VISIBLE_DEVICES" = 4,5')
+
     @unittest.skipUnless(os.geteuid() == 0, "needs root")
     def test_no_task_fails_on_a_node_without_the_account(self):
         self.node.start()

@@ -22,6 +22,7 @@
 #include "node/os/file.h"
 #include "node/os/socket_address.h"
 #include "node/runner/disk/agent_dir.h"
+#include "node/runner/exec/gpu_assignment.h"
 #include "node/runner/loop/runner.h"
 
 enum { NUMBER_SIZE = 24, KEEP_RUNS_MAX = 100000, KEEP_MS_MIN = 3600 * 1000 };
@@ -32,6 +33,7 @@ struct args {
     size_t count;
     char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_SIZE + RESOURCES_TEXT_SIZE];
     char store_bytes[NUMBER_SIZE], files_bytes[NUMBER_SIZE], keep_ms[NUMBER_SIZE], keep_runs[NUMBER_SIZE];
+    uint64_t gpu_count_max;
 };
 
 static void add_option(struct args *args, const char *option, const char *value)
@@ -105,6 +107,14 @@ static int add_capacity(const struct command_line *line, struct args *args)
     RETURN_IF_ERROR(read_capacity(line, items, &count));
     for (size_t i = 0; i < count; i++) {
         char amount[RESOURCES_TEXT_SIZE];
+        if (strcmp(items[i].name, GPU_RESOURCE) == 0 && items[i].amount > args->gpu_count_max) {
+            items[i].amount = args->gpu_count_max;
+            print_notice("--resource gpu: offering only the %llu in the agent's CUDA_VISIBLE_DEVICES; change "
+                         "that variable to offer more",
+                         (unsigned long long)items[i].amount);
+        }
+        if (!items[i].amount)
+            continue;
         resources_print(&items[i], false, amount);
         snprintf(args->resources[i], sizeof args->resources[i], "%.15s=%s", items[i].name, amount);
         add_option(args, "--resource", args->resources[i]);
@@ -240,7 +250,7 @@ static int read_options(const struct command_line *line, struct args *args, stru
 
 int agent_check_options(const struct command_line *line)
 {
-    return read_options(line, &(struct args){0}, &(struct runner_options){0});
+    return read_options(line, &(struct args){.gpu_count_max = UINT64_MAX}, &(struct runner_options){0});
 }
 
 static uid_t read_guest(const char *directory)
@@ -252,7 +262,7 @@ static uid_t read_guest(const char *directory)
 
 int commands_agent(const struct command_line *line)
 {
-    struct args args = {0};
+    struct args args = {.gpu_count_max = gpu_count_visible()};
     AUTO_FREE char *directory = location_dir(line);
     struct runner_options options = {.directory = directory,
                                      .guest = read_guest(directory),
