@@ -465,7 +465,6 @@ static void open_loop(struct daemon *daemon)
         daemon;
     daemon->feed.deliver = handle_event;
     daemon->runner.lost = runner_lost;
-    daemon->runner.resolved = on_resolved;
     daemon->interfaces.changed = on_addresses_changed;
     interfaces_open(&daemon->interfaces, &daemon->loop);
     output_open(&daemon->output, &daemon->loop, &daemon->feed);
@@ -489,6 +488,7 @@ static bool open_modules(struct daemon *daemon)
         result = control_server_open(&daemon->control, &daemon->loop, &daemon->feed, CHILD_CONTROL_FD,
                                      owner_of_control());
     daemon->runner.control = &daemon->control;
+    daemon->runner.resolved = on_resolved;
     daemon->control.has_guests = daemon->options.has_guests;
     if (result)
         process_log(EFFECT_ERROR, "the network process cannot use the descriptors passed by the runner: %s",

@@ -23,9 +23,9 @@ struct runner_peer {
     struct feed *feed;
     struct output *output; // takes the jobs' output pipes, which arrive with STARTED and RUNNING frames
     struct control_server *control; // takes the sockets of FRAME_FILES_CLIENT; set by the caller
+    void (*resolved)(struct runner_peer *peer, struct bytes words); // for FRAME_ADDRESSES; set likewise
     // Called once, from the event loop, when the connection to the runner is lost
     void (*lost)(struct runner_peer *peer, const char *why);
-    void (*resolved)(struct runner_peer *peer, struct bytes words); // takes the data of FRAME_ADDRESSES
     struct link link;
     uv_poll_t poll;
     int events; // poll events currently requested
