@@ -260,12 +260,15 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
     row.usage = run->usage;
     const struct run_task task = api_task_of(api, due);
     row.is_retrying = task.is_retrying && !due->task_count;
+    // That reason would hide that a lost attempt has done part of the work.
+    const bool is_rerun_cancelled =
+        run->started_ms && reason_code(row.reason) == REASON_CANCELLED_BEFORE_START;
     if (row.status == LEDGER_OPEN && task.status == LEDGER_LOST) {
         row.status = LEDGER_LOST;
         row.reason = REASON_CONST(EXECUTOR_EXPELLED);
     } else if (row.status == LEDGER_OPEN)
         row.reason = open_reason(api, due, run);
-    else if (run->reason && run->status >= due->skip)
+    else if (run->reason && (run->status >= due->skip || is_rerun_cancelled))
         row.reason = run->reason;
     if (row.status == LEDGER_FAILED && !row.reason[0])
         row.reason = limit_reason(due);

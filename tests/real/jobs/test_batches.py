@@ -140,6 +140,18 @@ class Batches(fleet_case.FleetCase):
         node.run("run", "short", "--wait")
         self.assertEqual(self.seen(), ["0,1", "2", "2", "0"])
 
+    def test_a_lost_task_is_not_said_to_have_never_started(self):
+        self.node.start()
+        self.submit("sim", [{}], f"echo begun >> {self.witness}; {self.hold}")
+        self.await_seen(1)
+        self.node.run("pause", "sim")
+        self.node.kill()
+        self.node.start()
+        fleet.wait_until(lambda: "1 paused" in self.node.run("batches", "sim").stdout, 60, "the task waits for its rerun")
+        self.node.run("cancel", "sim")
+        self.node.run("wait", "sim", status=fleet.FAILED)
+        self.assertEqual([task["reason_code"] for task in self.node.ask("batches", "sim")["tasks"]], ["agent_died"])
+
     def test_only_visible_gpus_are_offered(self):
         self.node.environment["CUDA_VISIBLE_DEVICES"] = "4,5"
         self.node.start("--resource", "gpu=3")
