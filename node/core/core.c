@@ -492,8 +492,7 @@ static void handle_event(struct core *core, const struct event *event)
         discovery_moved(core, event->is.addresses.items, event->is.addresses.count);
         return;
     case EVENT_SEEDS:
-        for (size_t i = 0; i < event->is.addresses.count; i++)
-            gossip_add_seed(core->fleet.gossip, &event->is.addresses.items[i]);
+        fleet_add_seeds(core, event->is.addresses.items, event->is.addresses.count);
         return;
     case EVENT_LISTENERS:
         reason_copy(core->self.listeners.packed, sizeof core->self.listeners.packed, event->is.listeners);

@@ -496,19 +496,6 @@ static void expire_starts(struct runner *runner, uint64_t now_ms)
     replay_guard_expire(&runner->journal.guard, clock_wall_ms());
 }
 
-// Gives the resolved addresses to the network process, and to later ones as their arguments.
-static void update_addresses(struct runner *runner)
-{
-    CLEANUP(buffer_deinit) struct buffer data = {0};
-    const char **words = runner->child_args + runner->options->argument_count;
-    const size_t count = resolver_write(runner->resolver, words);
-    runner->child.arguments = runner->child_args;
-    runner->child.argument_count = runner->options->argument_count + count;
-    for (size_t i = 0; i < count; i++)
-        buffer_add(&data, words[i], strlen(words[i]) + 1);
-    child_send(&runner->child, &(struct frame){.kind = FRAME_ADDRESSES, .data = buffer_view(&data)});
-}
-
 static bool is_exiting(const struct runner *runner)
 {
     return runner->is_stopping || runner->idle_by_ms;
@@ -547,7 +534,7 @@ static void tick(struct runner *runner)
         staged_tick(&runner->staged);
         finish_files_tick(runner);
         if (resolver_has_changed(runner->resolver))
-            update_addresses(runner);
+            runner_update_addresses(runner);
         children_keep_spare(&runner->children, now_ms);
         memory_tick(now_ms);
     }
@@ -667,7 +654,7 @@ static void force_stop(struct runner *runner)
 static void run(struct runner *runner)
 {
     child_init(&runner->child, &runner->dir, runner->control, runner->recovery, runner->ports);
-    update_addresses(runner);
+    runner_update_addresses(runner);
     trial_checkpoint(false, 0);
     children_reap(&runner->children); // Reap any commands that exited during a hot upgrade.
     while (!has_stopped(runner) && !(runner->is_stopping && clock_now_ms() >= runner->stop_at_ms))

@@ -72,6 +72,18 @@ void runner_journal_failed(struct runner *runner, int error)
     runner->has_journal_failed = runner->journal.log.failed;
 }
 
+void runner_update_addresses(struct runner *runner)
+{
+    CLEANUP(buffer_deinit) struct buffer data = {0};
+    const char **words = runner->child_args + runner->options->argument_count;
+    const size_t count = resolver_write(runner->resolver, words);
+    runner->child.arguments = runner->child_args;
+    runner->child.argument_count = runner->options->argument_count + count;
+    for (size_t i = 0; i < count; i++)
+        buffer_add(&data, words[i], strlen(words[i]) + 1);
+    child_send(&runner->child, &(struct frame){.kind = FRAME_ADDRESSES, .data = buffer_view(&data)});
+}
+
 void runner_greet(struct runner *runner)
 {
     runner->parked.count = 0; // the new process knows nothing of its predecessor's requests

@@ -113,6 +113,8 @@ void runner_greet(struct runner *runner); // sends HELLO and all runs to a new n
 // can start no more runs.
 void runner_journal_failed(struct runner *runner, int error);
 void runner_heartbeat(struct runner *runner);
+// Gives the resolved addresses to the network process, and to later ones as their arguments.
+void runner_update_addresses(struct runner *runner);
 // Sends STARTED with the run's pipes to the network process, unless it was already sent. This happens when
 // the run is RUNNER_REPORT_MS old (even if exec is still pending), or when a run that produced output ends.
 void runner_report_started(struct runner *runner, struct processes_run *run);
