@@ -85,6 +85,9 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
 
 void query_router_done(struct core *core, uint64_t query, bool failed, bool more)
 {
+    // Clients and peers get the failure in their reply. The node's own readers may go on without the rows.
+    if (failed && query_id_owner(query) != QUERY_API && query_id_owner(query) != QUERY_PEER)
+        core->self.failed_read_ms = core->self.wall_ms;
     switch (query_id_owner(query)) {
     case QUERY_API:
         api_rows_done(&core->api, query, failed);

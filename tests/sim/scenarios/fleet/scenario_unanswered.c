@@ -211,19 +211,25 @@ static void query_survives_a_link_that_died_unnoticed(void **state)
     end(sim);
 }
 
-static void count_unfetched(const struct control_reply *reply, void *count)
+struct finding_count {
+    enum reason_code code;
+    size_t count;
+};
+
+static void count_findings(const struct control_reply *reply, void *context)
 {
+    struct finding_count *found = context;
     for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.problem_count; i++)
-        *(size_t *)count += reason_code(reply->is.status.problems[i]) == REASON_FINDING_CHANGES_NOT_FETCHED;
+        found->count += reason_code(reply->is.status.problems[i]) == found->code;
 }
 
-static size_t unfetched_after(struct sim *sim, uint64_t span_ms)
+static size_t findings_after(struct sim *sim, uint64_t span_ms, enum reason_code code)
 {
-    size_t count = 0;
+    struct finding_count found = {.code = code};
     sim_run(sim, span_ms);
     scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .local = true},
-                     count_unfetched, &count);
-    return count;
+                     count_findings, &found);
+    return found.count;
 }
 
 static void peer_that_never_sends_its_audit_log_is_named(void **state)
@@ -231,16 +237,30 @@ static void peer_that_never_sends_its_audit_log_is_named(void **state)
     (void)state;
     struct sim *sim = scenario_begin(6, 2, "2026-09-22 10:00:20");
     sim_net_block_tcp(sim, MUTE);
-    assert_int_equal(unfetched_after(sim, MINUTES(15)), 0);
-    assert_int_equal(unfetched_after(sim, MINUTES(10)), 1);
+    assert_int_equal(findings_after(sim, MINUTES(15), REASON_FINDING_CHANGES_NOT_FETCHED), 0);
+    assert_int_equal(findings_after(sim, MINUTES(10), REASON_FINDING_CHANGES_NOT_FETCHED), 1);
     sim_net_heal_all(sim);
-    assert_int_equal(unfetched_after(sim, MINUTES(11)), 0);
+    assert_int_equal(findings_after(sim, MINUTES(11), REASON_FINDING_CHANGES_NOT_FETCHED), 0);
+    scenario_end(sim);
+}
+
+static void failed_read_reaches_status(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(7, 2, "2026-09-22 10:00:20");
+    assert_int_equal(findings_after(sim, MINUTES(1), REASON_FINDING_READ_FAILED), 0);
+    sim->nodes[0]->disk.failing_queries = UINT64_MAX;
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "beat", .every_ms = MINUTES(1)});
+    sim_run(sim, MINUTES(2));
+    sim->nodes[0]->disk.failing_queries = 0;
+    assert_int_equal(findings_after(sim, MINUTES(10), REASON_FINDING_READ_FAILED), 1);
     scenario_end(sim);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(failed_read_reaches_status),
         cmocka_unit_test(peer_that_never_sends_its_audit_log_is_named),
         cmocka_unit_test(node_that_answers_only_probes_is_named_with_its_jobs),
         cmocka_unit_test(node_that_answers_only_the_last_query_of_a_request_is_named),
