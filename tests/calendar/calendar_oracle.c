@@ -1,4 +1,5 @@
-// calendar_oracle.c - answers queries about due times and time zones for tools/checks/calendar, one line each.
+// calendar_oracle.c - answers queries about due times and time zones for tools/checks/calendar, one line
+// each.
 //
 //   cron ZONE GAP OVERLAP AFTER_MS COUNT EXPRESSION   the due times after AFTER_MS, or "refused: REASON"
 //   offset ZONE FIRST_S STEP_S COUNT                  offset, DST flag and name at COUNT instants
