@@ -2,10 +2,10 @@
 #ifndef TESTS_PROPERTY_TRIAL_H
 #define TESTS_PROPERTY_TRIAL_H
 
+#include "proto/base/time_units.h"
 #include "tests/property/oracle.h"
 #include "tests/unit/support/support_trust.h"
 
-#define MINUTE_MS    60000LL
 #define TRIAL_NOW_MS (SUPPORT_WALL_MS / MINUTE_MS * MINUTE_MS)
 
 enum { TRIGGER_INTERVAL, TRIGGER_EVENT, TRIGGER_UPSTREAM, DELIVERY_COUNT_MAX = 16 * FACT_COUNT_MAX };
