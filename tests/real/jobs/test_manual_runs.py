@@ -22,6 +22,11 @@ class RunRequests(fleet_case.FleetCase):
         row = one.runs("later", status=fleet.PARTIAL)[0]
         self.assertEqual((row["outcome"], row["started"]), ("blocked", None))
 
+        one.add("days", "--daily", "03:00", "--node", "two", "--", "true")
+        one.run("run", "days", "--from", "4d", "--within", "2s", status=None)
+        fleet.wait_until(lambda: any(row["outcome"] == "blocked" for row in one.runs("days", status=None)), 60, "the backfill expires")
+        self.assertIn("katydid run days --from", one.run("retry", "days", status=fleet.FAILED).stderr)
+
     def test_an_event_for_a_job_that_no_node_can_run_has_an_outcome(self):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)

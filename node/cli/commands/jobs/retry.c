@@ -242,6 +242,14 @@ static int copy_request(struct repeat *repeat, struct bytes record)
     struct run_request *request = &repeat->request, old;
     RETURN_IF_ERROR(
         trust_open_run_request(&repeat->session.trust, repeat->run->job, record, &repeat->arena, &old));
+    if (old.from_ms && !repeat->run->has_run && repeat->run->root.time_ms == stamp_wall_ms(old.stamp)) {
+        char from[INSTANT_TEXT_SIZE], until[INSTANT_TEXT_SIZE];
+        instant_print(old.from_ms, from);
+        instant_print(old.until_ms, until);
+        return print_failure("that row of %s stands for a backfill that never began; use `katydid run %s "
+                             "--from %s --until %s`",
+                             repeat->job, repeat->job, from, until);
+    }
     if (old.user[0] && strcmp(old.user, repeat->session.view.signed_.definition.user) != 0)
         return print_failure(
             "that run of %s had its own arguments or variables for user %s, but the job now runs as "
