@@ -167,7 +167,7 @@ void durable_start_tick(struct runner *runner);
 uint64_t durable_start_deadline_ms(const struct runner *runner); // when the next sync begins, or UINT64_MAX
 
 // Has the attached files staged for a stream's command. Returns true if they are ready. Otherwise
-// `check->reason` says why not, unless the wait will be short.
+// `check->reason` says why not, unless they are on their way.
 bool start_files_for_stream(struct runner *runner, struct check *check);
 bool start_files_is_in_use(const void *context, const struct run_id *copy); // the context is the runner
 // Sets the variables that name the run's staged files (start_files.c).

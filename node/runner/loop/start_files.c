@@ -140,7 +140,7 @@ bool start_files_for_stream(struct runner *runner, struct check *check)
     if (!waits)
         check->reason = check->files_failure;
     else if (reason_code(check->reason.packed) == REASON_WAITS_FOR_FILES)
-        check->reason = reason_make(REASON_FILES_NOT_UNPACKED, "they are still on their way");
+        check->reason = (struct reason){0};
     return !waits && !check->reason.packed[0];
 }
 

@@ -148,7 +148,9 @@ class Staging(FilesCase):
         one = self.fleet.first_node()
         log = pathlib.Path(self.write("log", b""))
         feed = self.write("feed", f'trap "cat $KATYDID_FILES/data >> {log}; exit" TERM; cat data >> {log}; echo; sleep 999 & wait'.encode())
-        one.add("s", "--node", "one", "--stream", "sh feed", "--attach", feed, "--attach", self.write("data", b"1"), "--", "rm", "data")
+        added = one.run("add", "s", *fleet.USER, "--node", "one", "--stream", "sh feed", "--attach", feed, "--attach", self.write("data", b"1"),
+                        "--", "rm", "data")
+        self.assertNotIn("cannot", added.stderr)
         self.assertEqual(self.await_end(one, "s")["outcome"], "ok")
         one.run("restart")
         fleet.wait_until(lambda: len(self.copies(one)) == 1, 60, "only the run's copy is removed")
