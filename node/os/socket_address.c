@@ -65,6 +65,21 @@ bool socket_is_missing(const struct address *address)
     return is_missing;
 }
 
+bool socket_is_in_use(const struct address *address, int type)
+{
+    struct sockaddr_storage sockaddr;
+    socket_from_address(address, &sockaddr);
+    // For TCP, set SO_REUSEADDR so that connections in TIME_WAIT do not make the port appear to be in use.
+    const int reuse = type == SOCK_STREAM, probe = socket(sockaddr.ss_family, type | SOCK_CLOEXEC, 0);
+    if (probe < 0)
+        return false;
+    const bool is_in_use = setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse) == 0 &&
+                           bind(probe, (const struct sockaddr *)&sockaddr, sizeof sockaddr) != 0 &&
+                           errno == EADDRINUSE;
+    close(probe);
+    return is_in_use;
+}
+
 bool socket_allow_missing(int descriptor)
 {
     return setsockopt(descriptor, IPPROTO_IP, IP_FREEBIND, &(int){1}, sizeof(int)) == 0; // for IPv6 too

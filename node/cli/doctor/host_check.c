@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -36,16 +35,7 @@ static const struct manager *find_service(const struct doctor_context *doctor)
 
 static bool is_port_in_use(int type)
 {
-    const struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(SOCKET_PORT_DEFAULT)};
-    // For TCP, set SO_REUSEADDR so that connections in TIME_WAIT do not make the port appear to be in use.
-    const int reuse = type == SOCK_STREAM;
-    int probe = socket(AF_INET, type | SOCK_CLOEXEC, 0);
-    if (probe < 0)
-        return false;
-    bool is_in_use = setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse) == 0 &&
-                     bind(probe, (const struct sockaddr *)&any, sizeof any) != 0 && errno == EADDRINUSE;
-    close(probe);
-    return is_in_use;
+    return socket_is_in_use(&(struct address){.ip_size = 4, .port = SOCKET_PORT_DEFAULT}, type);
 }
 
 void host_check_absent(struct doctor_context *doctor)

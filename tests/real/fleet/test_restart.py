@@ -82,7 +82,10 @@ class Restart(fleet_case.FleetCase):
     def test_new_options_are_applied_while_a_job_runs(self):
         mark = self.begin("slow", self.until_gate)
         self.one.run("restart", "--", "--listen", f"{self.one.listen}:{network.PORT}", "--slots", "3")
-        for wrong in ("--slots", "many"), ("--dir", "/"), ("--help",), ("now",):
+        busy = socket.create_server((self.one.listen, 0))
+        self.addCleanup(busy.close)
+        taken = "{}:{}".format(*busy.getsockname())
+        for wrong in ("--slots", "many"), ("--dir", "/"), ("--help",), ("now",), ("--listen", taken), ("--http", taken):
             self.assertIn("keeps its current options", self.one.run("restart", "--", *wrong, status=fleet.USAGE).stderr)
         self.one.run("restart")
         self.assertIn("slots 1/3", self.one.run("queue").stdout)

@@ -13,10 +13,12 @@
 #include "node/cli/commands/fleet/agent.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
+#include "node/io/http/http_auth.h"
 #include "node/io/store/schema.h"
 #include "node/os/agent_program.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "node/os/socket_address.h"
 #include "node/runner/upgrade/hot_upgrade.h"
 #include "node/runner/upgrade/upgrade_state.h"
 
@@ -103,6 +105,37 @@ static int build_request(const struct command_line *line, struct restart *restar
     return COMMAND_DONE;
 }
 
+// Returns the number of addresses that an agent with this command line binds.
+static size_t list_addresses(const struct command_line *line, struct address out[LIMIT_ADDRESS_COUNT_MAX + 1])
+{
+    size_t count = 0;
+    const char *text;
+    while (count < LIMIT_ADDRESS_COUNT_MAX && (text = command_line_find_nth(line, "listen", count)) &&
+           address_parse(text, SOCKET_PORT_DEFAULT, &out[count]))
+        count++;
+    if (!count)
+        out[count++] = (struct address){.ip_size = 4, .port = SOCKET_PORT_DEFAULT};
+    text = command_line_find(line, "http");
+    return count + (text && auth_parse_address(text, &out[count]));
+}
+
+// Refuses a new port that another program holds, because the restarted agent would exit.
+static int check_ports(const struct restart *restart, const struct command_line *wanted)
+{
+    CLEANUP(command_line_deinit) struct command_line current = {0};
+    struct address old[LIMIT_ADDRESS_COUNT_MAX + 1], new[COUNT_OF(old)];
+    const size_t at = hot_upgrade_find_line(&restart->offer, HOT_UPGRADE_OFFER_COUNT);
+    if (command_line_parse(wanted->table, (int)(restart->offer.count - at),
+                           (char **)(uintptr_t)(restart->offer.words + at), &current) != COMMAND_DONE)
+        return COMMAND_DONE; // the new options replace those that this version does not know
+    const size_t old_count = list_addresses(&current, old), new_count = list_addresses(wanted, new);
+    for (size_t i = 0; i < new_count; i++)
+        if (!FIND_BY(old, old_count, port, &new[i].port) && socket_is_in_use(&new[i], SOCK_STREAM))
+            return print_usage("port %u is in use; stop the other program, or choose another port",
+                               new[i].port);
+    return COMMAND_DONE;
+}
+
 static int check_options(const struct command_table *table, const struct restart *restart)
 {
     struct command_line line;
@@ -111,6 +144,8 @@ static int check_options(const struct command_table *table, const struct restart
     if (status == COMMAND_DONE)
         status = line.wants_help ? print_usage("`katydid help agent` lists its options")
                                  : agent_check_options(&line);
+    if (status == COMMAND_DONE)
+        status = check_ports(restart, &line);
     command_line_deinit(&line);
     if (status != COMMAND_DONE && restart->request_count > HOT_UPGRADE_REQUEST_COUNT)
         return print_usage("the agent keeps its current options");
