@@ -84,3 +84,10 @@ jobs:
     keep: {for: 9d, runs: 25}
   from-stream: {stream: "true", spread: all, script: "#!/bin/sh\necho\n", args: [a]}
   service: {restart: always, spread: all, run: ["true"]}
+  slow-stream: {stream: {command: "true", quiet_for: 2s, throttle: 3m}, spread: all, shell: "true"}
+  ensure: {ensure: true, shell: "true"}
+  files:
+    attach: {paths: [app], content: abababababababababababababababababababababababababababababababab-100}
+    collect: [out/*.csv]
+    shell: "true"
+  upstream: {after: keys/files, upstream_files: true, shell: "true"}

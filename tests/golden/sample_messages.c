@@ -1,7 +1,12 @@
 // sample_messages.c - a sample of each peer message. Neighbouring fields have different values, so that
 // swapping them changes the bytes. Lists have two items, so that a longer item does not look like an appended
 // field.
+#include "node/ledger/audit_entry.h"
+#include "proto/peer/chunk_message.h"
+#include "proto/peer/inbox_message.h"
+#include "proto/peer/live_run_message.h"
 #include "proto/peer/permit_list_message.h"
+#include "proto/peer/roster_message.h"
 #include "proto/peer/vote_messages.h"
 #include "tests/golden/samples.h"
 
@@ -113,6 +118,54 @@ static const struct message_reply reply = {
     .referral_count = 2,
     .counts = TEXT("counts")};
 
+static const struct live_run_message live_run = {.job = "main/a",
+                                                 .incarnation = 1,
+                                                 .is_stop_order = true,
+                                                 .report = {.node = {{2}},
+                                                            .state = LIVE_RUN_OUTDATED,
+                                                            .run = {{4}},
+                                                            .parent = {{5}},
+                                                            .run_count = 6,
+                                                            .revised_ms = 7},
+                                                 .uptime_ms = 8,
+                                                 .lease_ms = 9};
+static const struct roster_message roster = {.kind = ROSTER_PAGE,
+                                             .after = {{1}},
+                                             .count = 2,
+                                             .entries = {{.id = {{3}},
+                                                          .version = 4,
+                                                          .state = ROSTER_SUSPECT,
+                                                          .free_slots = 5,
+                                                          .clock_s = -6,
+                                                          .silent_ms = 7,
+                                                          .record = TEXT("record")},
+                                                         {.id = {{8}}}}};
+static struct inbox_message inbox = {.id = {"main/a", 3, INBOX_WEBHOOK},
+                                     .kind = INBOX_PAGE,
+                                     .held = {{{4, 6}, {8, 10}}, 2},
+                                     .settled = {{{1, 2}}, 1},
+                                     .has_more = true,
+                                     .wanted = {11, 12},
+                                     .records = TEXT("\2\0ab")};
+static const struct chunk_message chunk_want = {
+    .number = 1, .job = "main/a", .hash = {{2}}, .offset = 3, .size = 400};
+static const struct chunk_message chunk = {.number = 1,
+                                           .job = "main/a",
+                                           .hash = {{2}},
+                                           .offset = 3,
+                                           .size = 400,
+                                           .disk_ms = 5,
+                                           .data = TEXT("data")};
+static const struct chunk_map chunk_map = {.kind = CHUNK_MAP_OFFER,
+                                           .state = CHUNK_MAP_PARTIAL,
+                                           .job = "main/a",
+                                           .content = {.hash = {{3}}, .size_bytes = 40000000},
+                                           .held_bytes = 5,
+                                           .pending = {6, 7},
+                                           .pending_count = 2,
+                                           .bitmap = TEXT("\11")};
+static const struct audit_range audit = {.after = {{1}}, .until = {{2}}, .items = TEXT("items")};
+
 static void encode_query(enum message_type type, struct buffer *out)
 {
     const struct message_query query = {.type = type,
@@ -216,6 +269,26 @@ void sample_message_encode(enum message_type type, struct buffer *out)
     case MESSAGE_HEALTH_WANT:
         message_health_encode(health, 2, out);
         break;
+    case MESSAGE_LIVE_RUN:
+        live_run_message_encode(&live_run, out);
+        break;
+    case MESSAGE_ROSTER:
+        roster_message_encode(&roster, out);
+        break;
+    case MESSAGE_INBOX:
+        inbox_message_encode(&inbox, out);
+        break;
+    case MESSAGE_CHUNK_WANT:
+    case MESSAGE_CHUNK:
+        chunk_message_encode(type == MESSAGE_CHUNK ? &chunk : &chunk_want, out);
+        break;
+    case MESSAGE_CHUNK_MAP:
+        chunk_map_encode(&chunk_map, out);
+        break;
+    case MESSAGE_AUDIT_WANT:
+    case MESSAGE_AUDIT:
+        audit_range_encode(&audit, out);
+        break;
     default:
         if (message_is_query((uint8_t)type))
             encode_query(type, out);
@@ -265,6 +338,20 @@ int sample_message_decode(enum message_type type, struct bytes body)
     case MESSAGE_HEALTH:
     case MESSAGE_HEALTH_WANT:
         return message_health_decode(body, &arena, &(struct message_health_list){0});
+    case MESSAGE_LIVE_RUN:
+        return !live_run_message_decode(body, &(struct live_run_message){0});
+    case MESSAGE_ROSTER:
+        return !roster_message_decode(body, &(struct roster_message){0});
+    case MESSAGE_INBOX:
+        return !inbox_message_decode(body, &(struct inbox_message){0});
+    case MESSAGE_CHUNK_WANT:
+    case MESSAGE_CHUNK:
+        return !chunk_message_next(&body, &(struct chunk_message){0});
+    case MESSAGE_CHUNK_MAP:
+        return !chunk_map_decode(body, &(struct chunk_map){0});
+    case MESSAGE_AUDIT_WANT:
+    case MESSAGE_AUDIT:
+        return !audit_range_decode(body, &(struct audit_range){0});
     default:
         return message_is_query((uint8_t)type) ? message_query_decode(type, body, &(struct message_query){0})
                                                : vote_message_decode(type, body, &(union vote_message){0});

@@ -12,6 +12,7 @@
 #include "proto/peer/join_messages.h"
 #include "proto/peer/link_hello.h"
 #include "proto/record/ballot.h"
+#include "proto/record/job_outline.h"
 #include "proto/record/secret_record.h"
 #include "proto/transport/beacon.h"
 #include "proto/transport/encrypted_stream.h"
@@ -59,6 +60,9 @@ static void print_records(const struct envelope_signer *signer)
         support_body(support_kinds[i], &body);
         flush_record(support_kinds[i], &body);
     }
+    const struct definition definition = support_definition("a");
+    outline_encode(&definition, &body);
+    flush("record", ENVELOPE_OUTLINE, &body); // it is signed only together with a definition
     const struct ballot ballot = {.job = "main/a", .value = {.date_ms = 2, .attempt = 1}, .challenge = {3}};
     print("record", ENVELOPE_VOTE, bytes_of(ballot_sign(&ballot, signer).signature.b, SIGNATURE_SIZE));
     print("ballot-id", 0, bytes_of(ballot_value_id(&ballot.value).b, HASH_SIZE));
