@@ -26,6 +26,7 @@ struct change {
     enum task_change_kind kind;
     uint32_t priority;
     int64_t until_ms;
+    json_t *results; // one object per changed argument
 };
 
 static int read_priority(struct change *change)
@@ -92,8 +93,8 @@ static void print_result(const struct change *change, const struct batch_ref *re
     const uint32_t count = change->kind == TASK_CHANGE_RESUME
                                ? batch->paused_count
                                : batch->waiting_count + (is_cancel ? batch->running_count : 0);
-    RESULT_PRINT(
-        json_pack("{s:s, s:o}", "batch", name_short_job(ref->batch), "task_count", document_number(count)));
+    RESULT_APPEND(change->results, json_pack("{s:s, s:o}", "batch", name_short_job(ref->batch), "task_count",
+                                             document_number(count)));
     if (is_cancel && !count)
         print_line("%s has ended%s", name.text,
                    ref->submission || ref->last ? "" : "; `katydid status` no longer lists it");
@@ -127,17 +128,28 @@ static int change_argument(const struct change *change, size_t index)
     return COMMAND_DONE;
 }
 
-int batches_change(const struct command_line *line, enum task_change_kind kind, int64_t until_ms)
+static int change_arguments(struct change change)
 {
+    const struct command_line *line = change.line;
     int worst = COMMAND_DONE;
     for (size_t i = 0; i < line->argument_count; i++) { // one that has just ended does not spare the others
         CLEANUP(session_close) struct session session = {0};
-        struct change change = {.line = line, .session = &session, .kind = kind, .until_ms = until_ms};
+        change.session = &session;
         RETURN_IF_ERROR(session_open_signing(line, &session));
-        if (kind == TASK_CHANGE_PRIORITY)
+        if (change.kind == TASK_CHANGE_PRIORITY)
             RETURN_IF_ERROR(read_priority(&change));
         const int status = change_argument(&change, i);
         worst = MAX_OF(worst, status);
     }
     return worst;
+}
+
+int batches_change(const struct command_line *line, enum task_change_kind kind, int64_t until_ms)
+{
+    json_auto_t *results = json_array();
+    const int status = change_arguments(
+        (struct change){.line = line, .kind = kind, .until_ms = until_ms, .results = results});
+    if (json_array_size(results))
+        RESULT_PRINT(json_incref(results));
+    return status;
 }
