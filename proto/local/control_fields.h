@@ -496,6 +496,7 @@
     FIELD(626, U32, submission, NULL) \
     FIELD(627, BOOL, is_paused, "is_paused") \
     FIELD(628, BOOL, is_cancelled, NULL) /* an operator has cancelled it, perhaps after its end */ \
+    FIELD(629, REASON, failure, NULL) /* while it waits for a retry: why its last attempt failed */ \
     FIELD(5, TEXTS, arguments, "args", argument_count, TASK_LIST_ARGUMENT_COUNT_MAX, \
           TASK_LIST_ARGUMENTS_SIZE_MAX) \
     FIELD(4, U32, priority, "priority") \

@@ -140,6 +140,8 @@ const char *batch_view_state(const struct control_batch_task *task)
         return ledger_status_text(task->status);
     if (task->is_paused)
         return "paused";
+    if (task->failure[0])
+        return "retrying";
     return (task->started_ms && !task->ended_ms) || reason_code(task->reason) == REASON_CLAIMED_ON_WORKER
                ? "running"
                : "waiting";

@@ -128,8 +128,17 @@ static bool is_paused(const struct job *job, size_t place, const struct control_
            !is_running(row);
 }
 
+// Returns the reason of the last attempt that has ended if the task waits for a retry, otherwise "".
+static const char *find_failure(const struct history_item *item, const struct control_run *row)
+{
+    for (size_t i = item && run_reply_is_retrying(row) && !is_running(row) ? item->run_count : 0; i-- > 0;)
+        if (item->runs[i].status != LEDGER_OPEN && item->runs[i].reason)
+            return item->runs[i].reason;
+    return "";
+}
+
 static void reply_task(struct api *api, const struct answer *answer, const struct job *job, size_t place,
-                       const struct control_run *row)
+                       const struct control_run *row, const char *failure)
 {
     const struct definition *definition = jobs_definition(api->jobs, job);
     const struct task_list_item *task = &definition->batch.items[place - 1];
@@ -152,6 +161,7 @@ static void reply_task(struct api *api, const struct answer *answer, const struc
                           .demand = definition->demand,
                           .status = run_status_of_reply(row),
                           .reason = row->reason,
+                          .failure = failure,
                           .attempt = row->attempt,
                           .run = row->run,
                           .node = row->node,
@@ -288,7 +298,7 @@ static void count_history(struct api *api, struct answer *answer, struct job *jo
             count_open(&answer->batches->progress, task, &row, api->self->wall_ms);
         answer->batches->progress.row.paused_count += is_paused(job, i + 1, &row);
         if (is_listed(answer, task, status))
-            reply_task(api, answer, job, i + 1, &row);
+            reply_task(api, answer, job, i + 1, &row, find_failure(items[i + 1], &row));
     }
     count_chunk(answer->batches, definition, &results);
     free(job->batch_results);

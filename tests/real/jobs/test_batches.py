@@ -62,6 +62,12 @@ class Batches(fleet_case.FleetCase):
         self.assertEqual(node.run("logs", "sim", "--task", "6").stdout, "single\n")
         self.submit("again", [{}, {}], "[ $KATYDID_ATTEMPT = 2 ]", "--retry", "1", "--retry-delay", "100ms", "--wait")
 
+    def test_a_task_that_awaits_its_retry_shows_its_failure(self):
+        self.node.start()
+        self.submit("x", [{}, {}], "[ $KATYDID_TASK = 1 ] && exit 7; kill -9 $$", "--retry", "1", "--retry-delay", "1h")
+        fleet.wait_until(lambda: self.node.run("batches", "x").stdout.count("retrying") == 2, 60, "both tasks have failed")
+        self.assertRegex(self.node.run("batches", "x").stdout, r"1 +retrying .*exit 7.*\n +2 +retrying .*signal 9")
+
     def test_concurrent_submissions_get_their_own_numbers(self):
         self.node.start()
         with open(self.fleet.path("script"), "w", encoding="ascii") as file:

@@ -50,7 +50,9 @@ static void print_tasks(struct batch_view *view)
         grid_add(&grid, task->started_ms && task->ended_ms
                             ? print_duration(task->ended_ms - task->started_ms).text
                             : "-");
-        if (task->exit_code > 0)
+        if (task->failure[0])
+            grid_add(&grid, reason_text_brief(task->failure, NULL).text);
+        else if (task->exit_code > 0)
             grid_add_format(&grid, "exit code %d", (int)task->exit_code);
         else
             grid_add(&grid, task->status == LEDGER_OK || (is_open && task->attempt)
