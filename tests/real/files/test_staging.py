@@ -278,6 +278,17 @@ class AmongNodes(FilesCase):
         self.assertEqual(self.run_job(peer, "down")["reason_code"], "files_without_upstream")
         self.assertEqual(ask_content(second, "up", [READ], *attachment_of(peer, "up")), MISSING)
 
+    def test_a_retry_on_one_node_keeps_the_files_of_the_other_failed_tasks(self):
+        one = self.fleet.first_node()
+        two = self.fleet.join("two", one)
+        one.add("up", "--event", "x", "--spread", "all", "--attach", self.write("data", b"1"), "--collect", "out",
+                "--shell", "echo $KATYDID_NODE-$KATYDID_CAUSE > out; false")
+        self.add_on(one, two, "down", "--after", "up", "--outcome", "any", "--upstream-files", "--shell", "cat $KATYDID_UPSTREAM_FILES/up/*/out")
+        one.run("run", "up")
+        self.assertCountEqual(self.output(one, "down", self.await_end(one, "down")), [f"{one.name}-manual", "two-manual"])
+        one.run("retry", "up", "--on", "two")
+        self.assertCountEqual(self.output(one, "down", self.await_end(one, "down", 2)), [f"{one.name}-manual", "two-retry"])
+
     def test_a_run_waits_without_a_slot_for_an_offline_origin(self):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)

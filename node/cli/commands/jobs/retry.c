@@ -535,14 +535,21 @@ static int choose_tasks(struct repeat *repeat)
     return COMMAND_DONE;
 }
 
+static bool is_repeated(const struct repeat *repeat, const struct control_run *task)
+{
+    if (repeat->run->is_per_node && repeat->target_count)
+        return node_id_is_among(&task->target, repeat->targets, repeat->target_count);
+    return run_status_of_reply(task) != LEDGER_OK;
+}
+
 // Lets downstream jobs have the files of the tasks that are not run again.
 static int keep_files(struct repeat *repeat)
 {
     struct run_request *request = &repeat->request;
     request->keeps_files = repeat->old.keeps_files;
     for (size_t i = 0; i < repeat->tasks.count; i++)
-        request->keeps_files |= repeat->tasks.rows[i].files.size_bytes &&
-                                run_status_of_reply(&repeat->tasks.rows[i]) == LEDGER_OK;
+        request->keeps_files |=
+            repeat->tasks.rows[i].files.size_bytes && !is_repeated(repeat, &repeat->tasks.rows[i]);
     if (request->keeps_files)
         request->kept_files = repeat->run->task_count ? repeat->run->task_index : repeat->old.kept_files;
     if (!request->keeps_files || request->kept_files.size_bytes)
