@@ -56,6 +56,16 @@ static bool is_runnable(const struct schedule *schedule, const struct job *job,
            !run_version_is_overtaken(schedule->jobs, job, request);
 }
 
+// Returns true if an overtaken run request has expired. It may have arrived only afterwards, and
+// reconcile/unstarted_runs.c sees a request only at its expiry.
+static bool is_overtaken_and_late(const struct schedule *schedule, const struct job *job,
+                                  const struct run_request *request)
+{
+    return request->action == RUN_REQUEST_RUN && job && job->row &&
+           job->incarnation == request->incarnation && schedule->self->wall_ms > request->not_after_ms &&
+           run_version_is_overtaken(schedule->jobs, job, request);
+}
+
 // If `text` fills its buffer, cuts it at a character boundary and appends "...".
 static void mark_truncation(char *text, size_t size)
 {
@@ -252,9 +262,13 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     struct job *job = jobs_find(schedule->jobs, name);
     if (job && request->tasks.kind)
         task_changes_apply(schedule, job);
-    if (!schedule->self->is_ready || table_run_request_is_denied(row) || !concerns(schedule, job, request))
+    if (!schedule->self->is_ready || table_run_request_is_denied(row))
         return;
     JOBS_WORK_ON(schedule->jobs, job);
+    if (is_overtaken_and_late(schedule, job, request) && !has_begun(job, &row->record->id.hash))
+        unclaimed_request_inquire_overtaken(schedule, job, row);
+    if (!concerns(schedule, job, request))
+        return;
     if (request->action == RUN_REQUEST_CANCEL)
         cancel(schedule, name, job, request);
     else if (is_runnable(schedule, job, request))

@@ -434,6 +434,26 @@ static void waiting_manual_run_is_missed_after_an_edit_of_the_placement(void **s
     }
 }
 
+// The only node that has the request goes down, and returns 2 or 20 minutes after its expiry.
+static void late_manual_run_is_missed_after_an_edit_of_the_placement(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        const bool was_everywhere = i % 2;
+        struct sim_job job = {.name = "work", .waits = &ON_GO, .node = "n2"};
+        job.spread = was_everywhere ? DEFINITION_SPREAD_ALL : 0;
+        struct sim *sim = begin(3, &job);
+        sim_net_isolate(sim, 2);
+        scenario_run_now(sim->nodes[2], "work");
+        sim_node_kill(sim->nodes[2]);
+        sim_net_heal_all(sim);
+        sim_run(sim, SECONDS(5));
+        define_placed(sim, was_everywhere ? ON_ONE : ON_ALL);
+        bring_back_after(sim, MINUTES(i / 2 ? 30 : 12));
+        end_unhealthy(sim, LEDGER_MISSED, 0);
+    }
+}
+
 // Of six nodes, some are no replicas.
 static void run_is_missed_if_all_its_nodes_are_offline(void **state)
 {
@@ -523,6 +543,7 @@ int main(void)
         cmocka_unit_test(success_on_every_node_outlasts_the_removal_of_spread),
         cmocka_unit_test(manual_run_is_not_repeated_by_an_edit_of_the_placement),
         cmocka_unit_test(waiting_manual_run_is_missed_after_an_edit_of_the_placement),
+        cmocka_unit_test(late_manual_run_is_missed_after_an_edit_of_the_placement),
         cmocka_unit_test(run_is_missed_if_all_its_nodes_are_offline),
         cmocka_unit_test(run_in_a_partition_is_not_missed),
         cmocka_unit_test(absent_node_outlasts_an_edit_of_the_selector),
