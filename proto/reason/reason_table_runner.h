@@ -330,6 +330,8 @@
         "{path} is setuid or setgid, which has no effect without --privileges gain") \
     ROW(LEFTOVER_KILLED, OTHER, \
         "killed {process}, which the command left running; --background keep lets it continue") \
+    ROW(PROCESS_SURVIVED, OTHER, \
+        "{process} survived SIGKILL and may still be running|; check the node for a hung file system or device") \
     ROW(OUTPUT_INCOMPLETE, OTHER, \
         "the output may be incomplete: the process that forwards it was stuck or killed") \
     ROW(MEMORY_LIMIT, MEMORY_LIMIT, "killed: memory limit {limit}") \

@@ -293,7 +293,7 @@ static void collect_values(struct processes_run *run)
 
 // Adds to the reason of a command that ended by itself what the job's options kept it from doing. It may well
 // have succeeded: sendmail exits with 0 before the mail is delivered.
-static void explain_restrictions(struct processes_run *run)
+static void explain_restrictions(struct processes_run *run, bool has_survivor)
 {
     struct supervisor_report report = run->child->report;
     char *leftover = report.leftover, *program = report.diagnosis.set_id_program;
@@ -304,8 +304,21 @@ static void explain_restrictions(struct processes_run *run)
     program[mask(run, program, strlen(program))] = '\0';
     if (program[0])
         frame_add_reason(&run->frame, reason_make(REASON_SET_ID_IGNORED, program).packed);
-    if (run->state != PROCESSES_RUNNING && leftover[0])
+    if (run->state != PROCESSES_RUNNING && leftover[0] && !has_survivor)
         frame_add_reason(&run->frame, reason_make(REASON_LEFTOVER_KILLED, leftover).packed);
+}
+
+// Adds to the reason a process that outlasted the supervisor's wait after SIGKILL. Returns false if there is
+// none.
+static bool explain_survivor(struct processes_run *run)
+{
+    const struct process_set set = children_set_of(run->child);
+    char name[PROCESS_SET_NAME_SIZE];
+    if (run->state != PROCESSES_KILLED || run->child->report.is_idle || process_set_is_empty(&set, name))
+        return false;
+    name[mask(run, name, strlen(name))] = '\0';
+    frame_add_reason(&run->frame, reason_make(REASON_PROCESS_SURVIVED, name).packed);
+    return true;
 }
 
 void processes_end(struct processes *processes, struct processes_run *run, int64_t wall_ms, uint64_t now_ms)
@@ -325,7 +338,8 @@ void processes_end(struct processes *processes, struct processes_run *run, int64
         set_outcome(run, is_daemon ? report->last_status : report->status, frame);
         collect_values(run);
         run_limits_report(&run->limits, &processes->shared, frame);
-        explain_restrictions(run);
+        const bool has_survivor = explain_survivor(run);
+        explain_restrictions(run, has_survivor);
     }
     run_limits_deinit(&run->limits, &processes->shared);
     processes_set_state(run, PROCESSES_ENDED);

@@ -138,6 +138,22 @@ static void leftover_gets_the_grace_period_and_its_name_and_the_values_are_maske
     assert_true(bytes_equal(run->frame.data, bytes_of_text("a=***\n")));
 }
 
+// The signal is never sent, and the run is ended as when its supervisor has given up waiting.
+static void process_that_survives_sigkill_is_named(void **state)
+{
+    struct fixture *fixture = *state;
+    struct processes_run *run =
+        start(fixture, "trap '' TERM; sleep 1000 & until grep -q sleep /proc/$!/comm; do :; done");
+    await_phase(fixture, SUPERVISOR_EXITED);
+    run->cause = PROCESSES_CANCELLED;
+    processes_set_state(run, PROCESSES_KILLED);
+    processes_end(&fixture->processes, run, 1, 0);
+    children_send(run->child, SUPERVISOR_KILL);
+    await_phase(fixture, SUPERVISOR_DONE);
+    assert_int_equal(run->frame.status, LEDGER_CANCELLED);
+    assert_string_equal(run->frame.reason, reason_make(REASON_PROCESS_SURVIVED, "sleep").packed);
+}
+
 static void killed_supervisor_ends_its_run(void **state)
 {
     struct fixture *fixture = *state;
@@ -176,6 +192,7 @@ int main(int argc, char **argv)
         TEST(run_killed_during_spawn_is_killed_after_fork),
         TEST(run_is_frozen_after_spawn_and_its_timeout_pauses),
         TEST(leftover_gets_the_grace_period_and_its_name_and_the_values_are_masked),
+        TEST(process_that_survives_sigkill_is_named),
         TEST(killed_supervisor_ends_its_run),
         TEST(idle_supervisor_is_used_again_unless_it_has_died),
     };
