@@ -221,6 +221,33 @@ static void collect_open_keys(const struct collection *of)
     open_search(of, INQUIRY_ENDED_JOIN);
 }
 
+// The inquiries must do without the schedule, so these keys count as given up. Another node may have taken
+// the job over and run a key, whose record can be as old as the key.
+void retired_causes_collect_quarantined(struct ingest *ingest, const struct retired_view *view)
+{
+    const struct retired_item *item = view->item;
+    const struct job *current = jobs_find(ingest->jobs, item->job);
+    const struct ledger_skip end = dropped_end_outcome(item->is_deleted, current && current->spec.is_paused);
+    for (uint16_t i = 0; i < item->trigger_count; i++) {
+        const struct collection of = collection_of(ingest, view, i);
+        const struct join *join = item->is_closed[i] ? NULL : find_ended_join(&of);
+        for (size_t k = 0; join && k < join->count; k++) {
+            const struct join_key *open = &join->keys[k];
+            const struct attempts_key key = cause_key(ingest->sources, of.former, i, &open->cause);
+            const struct ledger_occurrence run = jobs_occurrence(of.former, &key);
+            const struct inquiry_cause cause = {.root = open->key.root,
+                                                .at_ms = item->until_ms,
+                                                .since_ms = open->opened_ms,
+                                                .status = end.status,
+                                                .condition = item->is_per_node ? INQUIRY_IF_NOT_HERE
+                                                                               : INQUIRY_IF_NOWHERE,
+                                                .origin = INQUIRY_GIVEN_UP};
+            if (open->is_own && joins_is_open(open, of.trigger))
+                inquiry_open_cause(ingest->self, &run, &cause, end.reason, RETIRED_NEXT_MS);
+        }
+    }
+}
+
 static bool follows_own_task(const struct collection *of, const struct job *upstream)
 {
     return upstream->row && upstream->spec.is_per_node &&

@@ -48,7 +48,6 @@ int retired_view_init(struct retired_view *view, struct ingest *ingest, const st
     const char *problem;
     view->item = item;
     if (!record || record->kind != TABLE_RECORD_DEFINITION ||
-        quarantine_level_of(quarantine_find(&ingest->self->quarantine, &record->id.hash)) ||
         item->until_ms < clock_aging_ms(ingest->self) - RETIRED_DAYS * DAY_MS)
         return RETIRED_OBSOLETE;
     view->scope = quarantine_enter(&ingest->self->quarantine, QUARANTINE_IN_JOB, &record->id.hash,
@@ -63,6 +62,8 @@ int retired_view_init(struct retired_view *view, struct ingest *ingest, const st
                                  .spec.zone_tag = jobs_zone_tag(&view->definition),
                                  .spec.is_per_node = view->definition.spread == DEFINITION_SPREAD_ALL};
     memcpy(&view->job, &stand_in, sizeof stand_in);
+    if (quarantine_level_of(quarantine_find(&ingest->self->quarantine, &record->id.hash)))
+        return RETIRED_QUARANTINED;
     const struct zone *zone = zones_find(ingest->self, view->definition.zone, &problem);
     if (!zone && !due_needs_zone(&view->definition))
         zone = zone_utc();
@@ -535,10 +536,14 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
     query->filter = filter_for(view.item);
     if (view.item->incarnation == RETIRED_UNKNOWN)
         return INQUIRY_ASK;
-    if (outcome == RETIRED_OBSOLETE)
+    if (outcome == RETIRED_NEEDS_ZONE)
+        return INQUIRY_WAIT;
+    if (outcome == RETIRED_QUARANTINED)
+        retired_causes_collect_quarantined(api->ingest, &view);
+    if (outcome) {
         retired_remove(&api->ingest->retired, view.item);
-    if (outcome)
-        return outcome == RETIRED_OBSOLETE ? INQUIRY_SETTLED : INQUIRY_WAIT;
+        return INQUIRY_SETTLED;
+    }
     const uint64_t delay_ms = turn_delay_ms(api->ingest, &view);
     const bool has_causes = retired_causes_collect(api->ingest, &view, delay_ms);
     if (view.item->is_idle || (!inquiry->step && is_done(&view)))

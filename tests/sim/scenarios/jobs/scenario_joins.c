@@ -446,6 +446,35 @@ static void edit_that_ends_a_join_records_its_open_keys(void **state)
     }
 }
 
+static void edit_of_a_quarantined_join_records_its_open_keys(void **state)
+{
+    (void)state;
+    for (size_t node_count = 1; node_count <= 3; node_count += 2) {
+        struct sim *sim = scenario_begin(12, node_count, "2026-09-22 10:00:30");
+        define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2)});
+        define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}});
+        define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT});
+        scenario_until(sim, "2026-09-22 10:07:20"); // a key is saved after a minute
+        const struct quarantine_mark mark = {
+            .record = jobs_find(&sim->nodes[0]->core->jobs, "main/join")->spec.definition_id,
+            .job = "main/join"};
+        for (size_t i = 0; i < node_count; i++) {
+            sim_node_kill(sim->nodes[i]);
+            sim_node_start(sim->nodes[i]);
+            while (!sim->nodes[i]->core)
+                sim_run(sim, 1);
+            for (size_t k = 0; k < 2; k++)
+                quarantine_add_crash(&sim->nodes[i]->core->self.quarantine, &mark);
+        }
+        sim_run(sim, SECONDS(20));
+        assert_true(jobs_find(&sim->nodes[0]->core->jobs, "main/join")->spec.is_quarantined);
+        define(sim, (struct sim_job){.name = "join", .waits = &AFTER_B});
+        sim_run(sim, MINUTES(5));
+        assert_int_equal(missed_count(sim->nodes[0]), 3);
+        scenario_end(sim);
+    }
+}
+
 static void count_cancelled(const struct control_reply *reply, void *count)
 {
     if (reply->kind == CONTROL_REPLY_RUN && reply->is.run.status == LEDGER_CANCELLED)
@@ -619,6 +648,7 @@ int main(void)
         cmocka_unit_test(later_owner_gets_all_open_keys),
         cmocka_unit_test(per_node_join_fires_on_a_node_that_is_late),
         cmocka_unit_test(edit_that_ends_a_join_records_its_open_keys),
+        cmocka_unit_test(edit_of_a_quarantined_join_records_its_open_keys),
         cmocka_unit_test(edit_near_a_restart_records_a_new_key),
         cmocka_unit_test(edit_records_a_window_that_a_manual_run_opened),
         cmocka_unit_test(new_schedule_with_the_same_join_keeps_its_keys_open),
