@@ -137,9 +137,11 @@ static const char *find_failure(const struct history_item *item, const struct co
     return "";
 }
 
-static void reply_task(struct api *api, const struct answer *answer, const struct job *job, size_t place,
-                       const struct control_run *row, const char *failure)
+// Sends one task of the chunk that the answer is about.
+static void reply_task(struct api *api, const struct answer *answer, size_t place,
+                       const struct history_item *item, const struct control_run *row)
 {
+    const struct job *job = jobs_find(api->jobs, answer->job);
     const struct definition *definition = jobs_definition(api->jobs, job);
     const struct task_list_item *task = &definition->batch.items[place - 1];
     const bool is_cancelled =
@@ -161,7 +163,7 @@ static void reply_task(struct api *api, const struct answer *answer, const struc
                           .demand = definition->demand,
                           .status = run_status_of_reply(row),
                           .reason = row->reason,
-                          .failure = failure,
+                          .failure = find_failure(item, row),
                           .attempt = row->attempt,
                           .run = row->run,
                           .node = row->node,
@@ -298,7 +300,7 @@ static void count_history(struct api *api, struct answer *answer, struct job *jo
             count_open(&answer->batches->progress, task, &row, api->self->wall_ms);
         answer->batches->progress.row.paused_count += is_paused(job, i + 1, &row);
         if (is_listed(answer, task, status))
-            reply_task(api, answer, job, i + 1, &row, find_failure(items[i + 1], &row));
+            reply_task(api, answer, i + 1, items[i + 1], &row);
     }
     count_chunk(answer->batches, definition, &results);
     free(job->batch_results);
