@@ -124,7 +124,7 @@ static const struct live_run_message live_run = {.job = "main/a",
                                                  .report = {.node = {{2}},
                                                             .state = LIVE_RUN_OUTDATED,
                                                             .run = {{4}},
-                                                            .parent = {{5}},
+                                                            .parent = {{{5}}},
                                                             .run_count = 6,
                                                             .revised_ms = 7},
                                                  .uptime_ms = 8,
@@ -216,6 +216,34 @@ static void encode_vote(enum message_type type, struct buffer *out)
     vote_message_encode(type, &message, out);
 }
 
+static void encode_since_1_1(enum message_type type, struct buffer *out)
+{
+    switch (type) {
+    case MESSAGE_LIVE_RUN:
+        live_run_message_encode(&live_run, out);
+        break;
+    case MESSAGE_ROSTER:
+        roster_message_encode(&roster, out);
+        break;
+    case MESSAGE_INBOX:
+        inbox_message_encode(&inbox, out);
+        break;
+    case MESSAGE_CHUNK_WANT:
+    case MESSAGE_CHUNK:
+        chunk_message_encode(type == MESSAGE_CHUNK ? &chunk : &chunk_want, out);
+        break;
+    case MESSAGE_CHUNK_MAP:
+        chunk_map_encode(&chunk_map, out);
+        break;
+    case MESSAGE_AUDIT_WANT:
+    case MESSAGE_AUDIT:
+        audit_range_encode(&audit, out);
+        break;
+    default:
+        break;
+    }
+}
+
 void sample_message_encode(enum message_type type, struct buffer *out)
 {
     switch (type) {
@@ -269,31 +297,13 @@ void sample_message_encode(enum message_type type, struct buffer *out)
     case MESSAGE_HEALTH_WANT:
         message_health_encode(health, 2, out);
         break;
-    case MESSAGE_LIVE_RUN:
-        live_run_message_encode(&live_run, out);
-        break;
-    case MESSAGE_ROSTER:
-        roster_message_encode(&roster, out);
-        break;
-    case MESSAGE_INBOX:
-        inbox_message_encode(&inbox, out);
-        break;
-    case MESSAGE_CHUNK_WANT:
-    case MESSAGE_CHUNK:
-        chunk_message_encode(type == MESSAGE_CHUNK ? &chunk : &chunk_want, out);
-        break;
-    case MESSAGE_CHUNK_MAP:
-        chunk_map_encode(&chunk_map, out);
-        break;
-    case MESSAGE_AUDIT_WANT:
-    case MESSAGE_AUDIT:
-        audit_range_encode(&audit, out);
-        break;
     default:
         if (message_is_query((uint8_t)type))
             encode_query(type, out);
         else if (vote_message_is((uint8_t)type))
             encode_vote(type, out);
+        else
+            encode_since_1_1(type, out);
     }
 }
 
