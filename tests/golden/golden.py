@@ -18,6 +18,8 @@ SAMPLES = pathlib.Path(fleet.BINARY).parent / "tests/golden/golden_samples"
 # These have no encoder of their own: the core writes a few bytes, or wraps another format that has a sample.
 WITHOUT_ENCODER = {f"MESSAGE_{name}" for name in ("AUTHORITY", "RECONCILE", "PROBE", "CLONE", "MEMBERS", "MEMBERS_WANT", "PATH",
                                                   "ECHO", "CAUSE_CHANGED", "WATCH_FORWARDED", "VIEW", "HEALTH_FORWARDED")}
+# The decoders of these read to the end of the body, so they cannot gain a field (docs/design/protocol.md).
+CLOSED = {str(declared.enums()["message_type"][f"MESSAGE_{name}"]) for name in ("INBOX", "CHUNK_WANT", "CHUNK", "CHUNK_MAP", "AUDIT_WANT", "AUDIT")}
 
 
 def samples(*arguments):
@@ -45,10 +47,14 @@ def facts(folder):
         yield name, lines
 
 
+def may_grow(line):
+    return line.startswith("message ") and line.split()[1] not in CLOSED
+
+
 def broken(golden, current):
     """Returns the golden lines that no longer hold. A message may have gained bytes at its end."""
     return [line for line in golden if line not in current
-            and not (line.startswith("message ") and any(new.startswith(line) for new in current))]
+            and not (may_grow(line) and any(new.startswith(line) for new in current))]
 
 
 def check(folder):
@@ -59,7 +65,7 @@ def check(folder):
         problems = [f"no longer holds: {line[:160]}" for line in broken(golden, current)]
         if name == "bytes.txt":  # this build must accept the old messages, also with a field of a later version
             messages = [line.split()[1:] for line in golden if line.startswith("message ")]
-            later = [(line.split()[1], line.split()[2] + "f87f01") for line in current if line.startswith("message ")]
+            later = [(line.split()[1], line.split()[2] + "f87f01") for line in current if may_grow(line)]
             problems += samples(*(word for message in messages + later for word in message))
         print(f"{folder.name}/{name}: {len(golden)} lines, {len(problems)} broken", *problems, sep="\n    ", flush=True)
         count += len(problems)
@@ -80,7 +86,7 @@ def missing_samples():
         yield from (f"{name} has no sample: add one to tests/golden/sample*.c" for name, number in enums[enum].items()
                     if (kind, str(number)) not in sampled and name not in WITHOUT_ENCODER)
     file = yaml.load((HERE / "jobs.yaml").read_text("utf-8"), yaml.BaseLoader)
-    used = set(keys_of([file["defaults"], *file["jobs"].values()]))
+    used = {*keys_of([file["defaults"], *file["jobs"].values()]), "attach.content"}  # that one names files that a fleet has
     yield from (f"the job key {key} has no sample: add one to tests/golden/jobs.yaml" for key in declared.job_keys() if key not in used)
 
 

@@ -87,7 +87,7 @@ jobs:
   slow-stream: {stream: {command: "true", quiet_for: 2s, throttle: 3m}, spread: all, shell: "true"}
   ensure: {ensure: true, shell: "true"}
   files:
-    attach: {paths: [app], content: abababababababababababababababababababababababababababababababab-100}
+    attach: {paths: [jobs.yaml]}
     collect: [out/*.csv]
     shell: "true"
   upstream: {after: keys/files, upstream_files: true, shell: "true"}
