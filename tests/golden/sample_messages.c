@@ -142,10 +142,10 @@ static const struct roster_message roster = {.kind = ROSTER_PAGE,
                                                          {.id = {{8}}}}};
 static struct inbox_message inbox = {.id = {"main/a", 3, INBOX_WEBHOOK},
                                      .kind = INBOX_PAGE,
-                                     .held = {{{4, 6}, {8, 10}}, 2},
-                                     .settled = {{{1, 2}}, 1},
+                                     .held = {{{3, 4, 6}, {7, 8, 10}}, 2},
+                                     .settled = {{{0, 1, 2}}, 1},
                                      .has_more = true,
-                                     .wanted = {11, 12},
+                                     .wanted = {9, 11, 12},
                                      .records = TEXT("\2\0ab")};
 static const struct chunk_message chunk_want = {
     .number = 1, .job = "main/a", .hash = {{2}}, .offset = 3, .size = 400};
