@@ -27,6 +27,7 @@ class WebHandler(http.server.BaseHTTPRequestHandler):
         if status == 200:
             self.server.got.append({"method": self.command, "path": self.path, "headers": self.headers, "body": body})
         self.send_response(status)
+        self.send_header("Content-Length", "0")  # Debian 13's curl fails if a TLS reply ends only by a closed socket
         self.end_headers()
 
     do_GET = do_POST
