@@ -164,17 +164,12 @@ int audit_table_on_write(struct database *database, const struct effect_write *w
 
 // --- queries ---
 
-static void emit_list(struct result_set *set, struct bytes list)
-{
-    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
-}
-
 static void emit_range(struct result_set *set, struct audit_range range, const struct buffer *items)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     range.items = buffer_view(items);
     audit_range_encode(&range, &body);
-    emit_list(set, buffer_view(&body));
+    result_set_emit_list(set, buffer_view(&body));
 }
 
 // Also lists the gaps, because what was dropped would be fetched and dropped again.
@@ -266,7 +261,7 @@ static int list_page(struct result_set *set, const char *sql, const struct effec
     int outcome = 0;
     for (size_t size = 0; size < PAGE_BYTES && database_next(set->database, rows, &outcome);
          size += database_column_bytes(rows, 0).size)
-        emit_list(set, database_column_bytes(rows, 0));
+        result_set_emit_list(set, database_column_bytes(rows, 0));
     sqlite3_reset(rows);
     return outcome;
 }
@@ -277,7 +272,7 @@ static int list_gaps(struct result_set *set, const struct effect_query *query)
     const int outcome = database_number(set->database, "SELECT lost_at FROM state", NULL, &lost_ms);
     const struct audit_gap loss = {.last = audit_key_at(stamp_of_wall_ms(lost_ms))};
     if (lost_ms)
-        emit_list(set, bytes_of(&loss, sizeof loss));
+        result_set_emit_list(set, bytes_of(&loss, sizeof loss));
     return outcome ? outcome : list_page(set, GAPS, query);
 }
 
