@@ -138,16 +138,17 @@ static int check_ports(const struct restart *restart, const struct command_line 
 
 static int check_options(const struct command_table *table, const struct restart *restart)
 {
+    const bool has_new_options = restart->request_count > HOT_UPGRADE_REQUEST_COUNT;
     struct command_line line;
     int status = command_line_parse(table, (int)restart->agent_line_count,
                                     (char **)(uintptr_t)restart->agent_line, &line);
     if (status == COMMAND_DONE)
         status = line.wants_help ? print_usage("`katydid help agent` lists its options")
                                  : agent_check_options(&line);
-    if (status == COMMAND_DONE)
+    if (status == COMMAND_DONE && has_new_options)
         status = check_ports(restart, &line);
     command_line_deinit(&line);
-    if (status != COMMAND_DONE && restart->request_count > HOT_UPGRADE_REQUEST_COUNT)
+    if (status != COMMAND_DONE && has_new_options)
         return print_usage("the agent keeps its current options");
     if (status != COMMAND_DONE)
         return print_failure(
