@@ -89,8 +89,7 @@ enum frame_kind {
     FRAME_FILES_CLIENT,
     FRAME_FILES_READY, // from the runner: a START that waits for files may get another answer now
     // From the runner, when a host name resolves to other addresses. `data` has the new --advertise and
-    // --seed
-    // options, each word followed by NUL.
+    // --seed options, each word followed by NUL.
     FRAME_ADDRESSES,
     FRAME_KIND_COUNT,
 };

@@ -64,7 +64,7 @@ int keystore_prepare(const char *directory) WARN_UNUSED;
 int keystore_create(const char *directory) WARN_UNUSED;
 // Returns true if the directory exists. Permissions are checked later, when a key is loaded.
 bool keystore_exists(const char *directory);
-// Creates the file `noted`. Returns false only if it was there already.
+// Records in the key folder that `add` has explained partitions. Returns false if that was recorded before.
 bool keystore_mark_noted(const char *directory);
 
 // Writes the key durably to a new file and never overwrites an existing one. If `passphrase` is NULL, the key

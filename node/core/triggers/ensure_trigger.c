@@ -47,7 +47,8 @@ static bool needs_another_run(struct schedule *schedule, const struct job *job,
     return status != LEDGER_OPEN && version->status == LEDGER_OPEN;
 }
 
-// Returns true if the node may not run the job for now, and fills in the record that says why.
+// Returns true while a suspension, a blackout or a missing secret keeps this node from running the job. Sets
+// the status and reason for the skip record.
 static bool find_hold(const struct schedule *schedule, const struct job *job, enum ledger_status *ret_status,
                       struct reason *out)
 {

@@ -1,4 +1,4 @@
-// unclaimed_request.h - gets a record for a requested run that can no longer be claimed.
+// unclaimed_request.h - records a manual run or backfill as missed once no node can claim it any more.
 #ifndef NODE_CORE_TRIGGERS_UNCLAIMED_REQUEST_H
 #define NODE_CORE_TRIGGERS_UNCLAIMED_REQUEST_H
 
@@ -12,8 +12,8 @@ struct table_run_request;
 // none (reconcile/unrecorded_causes.c). The tasks of a per-node job are left to reconcile/missed_tasks.c.
 void unclaimed_request_inquire(struct schedule *schedule, const struct job *job,
                                const struct attempts_key *key, const struct run_request *request);
-// The same for an expired request that an edit has overtaken (job/run_version.h), if this node is to record
-// it.
+// Like unclaimed_request_inquire(), for an expired request that an edit has overtaken (job/run_version.h).
+// Only the owner acts, or for a per-node job the first replica.
 void unclaimed_request_inquire_overtaken(struct schedule *schedule, const struct job *job,
                                          const struct table_run_request *row);
 

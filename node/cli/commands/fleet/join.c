@@ -290,9 +290,9 @@ static bool try_address(struct joining *joining, const struct address *address)
     return false;
 }
 
-// Reports the result of the exchange to `parent`. Once that has saved the node, it replies with the signed
-// record of the node's public keys. The inviting node gets it, so that the fleet can talk to this node as
-// soon as its agent starts.
+// Runs the join exchange and reports its result to `parent`. The parent saves the node, and replies with the
+// signed record of the node's public keys. That record is passed on to the inviting node, so that the fleet
+// can talk to this node as soon as its agent starts.
 static void run_caller(struct joining *joining, int parent)
 {
     struct join_client *client = &joining->join_client;
