@@ -54,6 +54,7 @@
 #define NODE_CORE_OWNERSHIP_TAKEOVER_H
 
 #include "crdt/avl_tree.h"
+#include "node/core/effect.h"
 #include "node/core/state/timer_queue.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -85,12 +86,11 @@ enum {
     // Maximum age of the finished runs whose records are sent in a takeover reply
     TAKEOVER_HISTORY_MS = 15 * 60 * 1000,
     TAKEOVER_HISTORY_SIZE_MAX = BOUND(1024 * 1024, 4096),
-    // Max bytes of records per reply; jobs that do not fit are requested again
+    // Max bytes of records per reply; jobs that do not fit are requested again, except for the first
     TAKEOVER_ANSWER_SIZE_MAX = BOUND(2 * 1024 * 1024, 8192),
-    TAKEOVER_TASK_SIZE =
-        4096, // further bytes per node of the fleet, for the tasks of a rollout
-              // A reply is taken to be under way for as long as its records need at this rate, but no longer
-              // than the maximum. A repeated request is not answered again in that time.
+    TAKEOVER_TASK_SIZE = 4096, // further bytes per page and node of the fleet, for the tasks of a rollout
+    // A reply is taken to be under way for as long as its records need at this rate, but no longer than the
+    // maximum. A repeated request is not answered again in that time.
     TAKEOVER_TRANSIT_BYTES_PER_MS = 16,
     TAKEOVER_TRANSIT_MS_MAX = 10 * 1000,
     TAKEOVER_LEAP_MAX = 1 << 24,
@@ -115,15 +115,24 @@ struct takeover_item { // one job in a reply
 
 struct takeover_query { // a disk query that fetches records for this node's reply to a takeover request
     size_t item;
+    enum effect_query_kind kind; // this and the next four as in struct effect_query
+    struct hash cause;
+    int64_t since_ms, until_ms;
+    uint32_t limit;
     bool is_history;  // the query reads finished runs, which may be left out of the reply
-    bool is_by_cause; // the query also returns the runs of other jobs that have the same cause
     bool skips_tasks; // the result of a fan-out run stands for its tasks
 };
 
-struct takeover_record {   // a record to include in a reply
-    struct tree_node node; // keyed by id; must be the first member
+// The order in which records are sent, as bytes. Claims go first, because a skip record closes only the due
+// times that the candidate has heard of.
+struct takeover_key {
+    uint8_t is_outcome;
     struct hash id;
-    bool is_claim;
+};
+
+struct takeover_record {   // a record to include in a reply
+    struct tree_node node; // must be the first member
+    struct takeover_key key;
     struct buffer envelope; // owned
 };
 
@@ -135,10 +144,14 @@ struct takeover_answer {
     struct takeover_query *queries; // owned; query ids start at first_query
     size_t query_count, query_capacity;
     uint64_t first_query;
-    size_t unfinished;   // number of queries still running
-    struct tree records; // owned
-    size_t records_size, history_size;
-    size_t sent_count, sent_size; // of the records, which a large reply sends in parts
+    size_t unfinished; // number of queries still running
+    // The first job's records are read in pages if they are too many to hold at once. `records` has those
+    // from `page_start` on, and before `page_end` if another page follows.
+    struct tree records; // owned; in descending order
+    struct takeover_key page_start, page_end;
+    bool has_next_page;
+    size_t records_size, history_size, sent_size; // over all pages so far
+    size_t sent_count;                            // of `records`, which a large reply sends in parts
     // Id of the disk write that stores the epochs acknowledged in this reply. The reply is sent only after
     // that write.
     uint64_t ticket;
@@ -276,6 +289,8 @@ void takeover_records_query(struct takeovers *takeovers, struct takeover_answer 
 // Sends the candidate the next TAKEOVER_ANSWER_SIZE_MAX bytes of the collected records. Returns false if that
 // fails.
 bool takeover_records_send(struct takeovers *takeovers, struct takeover_answer *answer);
+// Starts the queries for the next page. Call when all collected records are sent.
+void takeover_records_next_page(struct takeovers *takeovers, struct takeover_answer *answer);
 void takeover_records_free(struct takeover_answer *answer); // may be called more than once
 // These two functions receive the rows, and the end, of a disk query made for a takeover reply.
 void takeover_row(struct takeovers *takeovers, uint64_t query, const struct event_row *row);

@@ -282,12 +282,16 @@ static void send_parts(struct takeovers *takeovers, struct takeover_answer *answ
 {
     const struct link *link = links_find_working(takeovers->net, &answer->to, false);
     const uint64_t link_id = link ? link->id : 0;
-    bool is_intact = !answer->sent_count || (link && link_id == answer->link);
+    bool is_intact = !answer->sent_size || (link && link_id == answer->link);
     answer->link = link_id;
     while (is_intact) {
-        if (answer->sent_count && links_is_congested(takeovers->net, &answer->to))
+        if (answer->sent_size && links_is_congested(takeovers->net, &answer->to))
             return;
-        if (answer->records_size - answer->sent_size <= TAKEOVER_ANSWER_SIZE_MAX) {
+        if (answer->has_next_page && answer->sent_size == answer->records_size) {
+            takeover_records_next_page(takeovers, answer);
+            return;
+        }
+        if (!answer->has_next_page && answer->records_size - answer->sent_size <= TAKEOVER_ANSWER_SIZE_MAX) {
             send_reply(takeovers, answer);
             mark_sent(takeovers, answer);
             return;

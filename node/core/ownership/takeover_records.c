@@ -23,19 +23,27 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int by_id(const struct tree_node *node, const void *key)
+static int by_key_descending(const struct tree_node *node, const void *key)
 {
     const struct takeover_record *record = (const void *)node; // `node` is the first member
-    return memcmp(&record->id, key, sizeof record->id);
+    return memcmp(key, &record->key, sizeof record->key);
+}
+
+static void record_free(struct takeover_record *record)
+{
+    buffer_deinit(&record->envelope);
+    free(record);
+}
+
+static void clear_page(struct takeover_answer *answer)
+{
+    while (answer->records.count)
+        record_free(tree_pop_any(&answer->records));
 }
 
 void takeover_records_free(struct takeover_answer *answer)
 {
-    while (answer->records.count) {
-        struct takeover_record *record = tree_pop_any(&answer->records);
-        buffer_deinit(&record->envelope);
-        free(record);
-    }
+    clear_page(answer);
     free(answer->queries);
     answer->queries = NULL;
     answer->query_count = answer->query_capacity = 0;
@@ -43,31 +51,41 @@ void takeover_records_free(struct takeover_answer *answer)
 
 // --- collecting records for a reply ---
 
-static void start_query(struct takeovers *takeovers, struct takeover_answer *answer,
-                        struct effect_query *query, const struct takeover_query *fields)
+static void send_query(struct takeovers *takeovers, struct takeover_answer *answer, size_t index)
 {
-    assert(fields->item < answer->item_count);
-    // The first query for each job also reads its low-water mark, which pruning may have raised
-    query->wants_end = !answer->query_count || answer->queries[answer->query_count - 1].item != fields->item;
-    *APPEND(answer->queries, answer->query_count, answer->query_capacity) = *fields;
+    const struct takeover_query *query = &answer->queries[index];
     answer->unfinished++;
-    query->query = query_id_new(takeovers->self, QUERY_TAKEOVER);
-    if (answer->query_count == 1)
-        answer->first_query = query->query;
-    // find_query relies on consecutive ids
-    assert(query->query == answer->first_query + answer->query_count - 1);
-    query->job = answer->items[fields->item].request.job;
-    if (!query->limit)
-        query->limit = 1000;
-    outbox_query(&takeovers->self->outbox, query);
+    // The first query for each job also reads its low-water mark, which pruning may have raised
+    outbox_query(&takeovers->self->outbox,
+                 &(struct effect_query){.query = answer->first_query + index,
+                                        .kind = query->kind,
+                                        .job = answer->items[query->item].request.job,
+                                        .cause = query->cause,
+                                        .since_ms = query->since_ms,
+                                        .until_ms = query->until_ms,
+                                        .limit = query->limit,
+                                        .wants_end = !index || query[-1].item != query->item});
+}
+
+static void start_query(struct takeovers *takeovers, struct takeover_answer *answer,
+                        struct takeover_query query)
+{
+    const uint64_t id = query_id_new(takeovers->self, QUERY_TAKEOVER);
+    if (!answer->query_count)
+        answer->first_query = id;
+    assert(query.item < answer->item_count);
+    assert(id == answer->first_query + answer->query_count); // find_query relies on consecutive ids
+    *APPEND(answer->queries, answer->query_count, answer->query_capacity) = query;
+    send_query(takeovers, answer, answer->query_count - 1);
 }
 
 static void query_range(struct takeovers *takeovers, struct takeover_answer *answer, size_t item,
                         const struct message_range *range)
 {
-    struct effect_query query = {
-        .kind = EFFECT_QUERY_DUE, .since_ms = range->first_ms, .until_ms = range->last_ms};
-    start_query(takeovers, answer, &query, &(struct takeover_query){.item = item});
+    start_query(
+        takeovers, answer,
+        (struct takeover_query){
+            .item = item, .kind = EFFECT_QUERY_DUE, .since_ms = range->first_ms, .until_ms = range->last_ms});
 }
 
 static bool is_within(const struct message_range *inner, const struct message_range *outer, size_t count)
@@ -81,16 +99,16 @@ static bool is_within(const struct message_range *inner, const struct message_ra
 static void query_causes(struct takeovers *takeovers, struct takeover_answer *answer, size_t item,
                          struct bytes causes, bool are_finished)
 {
-    for (size_t at = 0; at < causes.size; at += HASH_SIZE) {
-        struct effect_query query = {.kind = EFFECT_QUERY_CAUSE,
-                                     .cause = *(const struct hash *)(causes.data + at)};
-        start_query(takeovers, answer, &query,
-                    &(struct takeover_query){.item = item, .is_by_cause = true, .skips_tasks = are_finished});
-    }
+    for (size_t at = 0; at < causes.size; at += HASH_SIZE)
+        start_query(takeovers, answer,
+                    (struct takeover_query){.item = item,
+                                            .kind = EFFECT_QUERY_CAUSE,
+                                            .cause = *(const struct hash *)(causes.data + at),
+                                            .skips_tasks = are_finished});
 }
 
 // Reads the unfinished runs, and then the finished ones whose event or run request the new owner could
-// otherwise execute again. If the reply overflows, it loses what was read last.
+// otherwise execute again.
 static void query_runs(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
                        const struct job *job)
 {
@@ -126,7 +144,7 @@ static void query_history(struct takeovers *takeovers, struct takeover_answer *a
                           const struct job *job)
 {
     const struct takeover_item *item = &answer->items[index];
-    struct effect_query query = {.kind = EFFECT_QUERY_DUE};
+    struct takeover_query query = {.item = index, .kind = EFFECT_QUERY_DUE, .is_history = true};
     int64_t wall_ms = takeovers->self->wall_ms, newest_ms = INT64_MIN, oldest_ms = wall_ms;
     for (size_t i = 0; i < job->trigger_count; i++) {
         newest_ms = MAX_OF(newest_ms, job->triggers[i].cursor.decided_ms);
@@ -136,14 +154,18 @@ static void query_history(struct takeovers *takeovers, struct takeover_answer *a
     if (newest_ms <= item->request.decided_ms)
         return;
     // The newest run is sent however old it is. A cursor does not settle open due times, but a record does.
-    struct effect_query newest = {
-        .kind = EFFECT_QUERY_RUNS, .since_ms = item->request.decided_ms + 1, .until_ms = wall_ms, .limit = 1};
-    start_query(takeovers, answer, &newest, &(struct takeover_query){.item = index, .is_history = true});
+    start_query(takeovers, answer,
+                (struct takeover_query){.item = index,
+                                        .kind = EFFECT_QUERY_RUNS,
+                                        .since_ms = item->request.decided_ms + 1,
+                                        .until_ms = wall_ms,
+                                        .limit = 1,
+                                        .is_history = true});
     if (!sends_history(takeovers, &item->previous_owner))
         return;
     query.since_ms = MAX_OF(MIN_OF(oldest_ms, wall_ms - CLOCK_HORIZON_MS), wall_ms - TAKEOVER_HISTORY_MS);
     query.since_ms = MAX_OF(query.since_ms, item->request.decided_ms + 1);
-    start_query(takeovers, answer, &query, &(struct takeover_query){.item = index, .is_history = true});
+    start_query(takeovers, answer, query);
 }
 
 // Reads the job's last success and the outcomes since then, however old. The new owner needs them to count
@@ -151,19 +173,21 @@ static void query_history(struct takeovers *takeovers, struct takeover_answer *a
 static void query_breaker(struct takeovers *takeovers, struct takeover_answer *answer, size_t index,
                           const struct breaker *breaker)
 {
-    struct effect_query success = {.kind = EFFECT_QUERY_LATEST, .limit = 1};
-    struct effect_query later = {
-        .kind = EFFECT_QUERY_RUNS, .limit = BREAKER_COUNT_MAX, .since_ms = breaker->cleared_ms};
+    struct takeover_query later = {.item = index,
+                                   .kind = EFFECT_QUERY_RUNS,
+                                   .limit = BREAKER_COUNT_MAX,
+                                   .since_ms = breaker->cleared_ms};
     // A run that failed after the last success may have been due before it.
     for (size_t i = 0; i < breaker->count; i++)
         later.since_ms = MIN_OF(later.since_ms, breaker->failures[i].key.due_ms);
-    start_query(takeovers, answer, &success, &(struct takeover_query){.item = index});
-    start_query(takeovers, answer, &later, &(struct takeover_query){.item = index});
+    start_query(takeovers, answer,
+                (struct takeover_query){.item = index, .kind = EFFECT_QUERY_LATEST, .limit = 1});
+    start_query(takeovers, answer, later);
 }
 
 void takeover_records_query(struct takeovers *takeovers, struct takeover_answer *answer)
 {
-    tree_init(&answer->records, by_id);
+    tree_init(&answer->records, by_key_descending);
     for (size_t i = 0; i < answer->item_count; i++) {
         coalesce_write_job(takeovers->runs, answer->items[i].request.job);
         provisional_write_job(takeovers->ledger, answer->items[i].request.job);
@@ -187,6 +211,17 @@ void takeover_records_query(struct takeovers *takeovers, struct takeover_answer 
         answer->items[i].request.open_causes = answer->items[i].request.finished = (struct bytes){0};
 }
 
+void takeover_records_next_page(struct takeovers *takeovers, struct takeover_answer *answer)
+{
+    assert(answer->has_next_page && answer->sent_size == answer->records_size);
+    clear_page(answer);
+    answer->sent_count = 0;
+    answer->page_start = answer->page_end;
+    answer->has_next_page = false;
+    for (size_t i = 0; i < answer->query_count && answer->queries[i].item == answer->queries[0].item; i++)
+        send_query(takeovers, answer, i);
+}
+
 // --- query results ---
 
 static struct takeover_answer *find_query(struct takeovers *takeovers, uint64_t query,
@@ -202,30 +237,50 @@ static struct takeover_answer *find_query(struct takeovers *takeovers, uint64_t 
     return NULL;
 }
 
-// Returns true if a record fits into this node's takeover reply. A job whose records do not fit is normally
-// left out and requested again. The first job in the reply is never left out, or a job with many records
-// could never be taken over; it gets 50% extra space instead, and space for a task on each node. Its records
-// beyond that are dropped, so their due times may run again.
-static bool fits_in_reply(const struct takeovers *takeovers, struct takeover_answer *answer,
-                          const struct takeover_query *query, size_t size)
+static bool is_on_page(const struct takeover_answer *answer, const struct takeover_key *key)
 {
-    const size_t extra_size =
-        TAKEOVER_ANSWER_SIZE_MAX / 2 + TAKEOVER_TASK_SIZE * takeovers->self->directory.nodes.count;
-    bool is_first = query->item == answer->queries[0].item;
-    if (answer->records_size + size <= TAKEOVER_ANSWER_SIZE_MAX + (is_first ? extra_size : 0))
-        return true;
-    answer->items[query->item].is_omitted = !is_first;
-    return false;
+    return memcmp(key, &answer->page_start, sizeof *key) >= 0 &&
+           (!answer->has_next_page || memcmp(key, &answer->page_end, sizeof *key) < 0);
 }
 
-static void add_record(struct takeover_answer *answer, const struct event_row *row)
+// Leaves the last records to the next page until this one fits in memory. The reply then covers only its
+// first job.
+static void shorten_page(const struct takeovers *takeovers, struct takeover_answer *answer)
 {
+    const size_t page_size =
+        TAKEOVER_ANSWER_SIZE_MAX * 3 / 2 + TAKEOVER_TASK_SIZE * takeovers->self->directory.nodes.count;
+    while (answer->records_size - answer->sent_size > page_size && answer->records.count > 1) {
+        struct takeover_record *last = tree_find_first(&answer->records);
+        for (size_t i = 0; !answer->has_next_page && i < answer->item_count; i++)
+            answer->items[i].is_omitted = i != answer->queries[0].item;
+        answer->has_next_page = true;
+        answer->page_end = last->key;
+        answer->records_size -= last->envelope.size;
+        record_free(tree_remove(&answer->records, &answer->page_end));
+    }
+}
+
+// Adds a record to the reply. A job whose records do not fit is left out and requested again. The first job
+// is never left out, or a job with many records could never be taken over.
+static void add_record(const struct takeovers *takeovers, struct takeover_answer *answer,
+                       const struct takeover_query *query, const struct event_row *row)
+{
+    const struct takeover_key key = {row->kind != EVENT_ROW_CLAIM, row->record};
+    const size_t size = row->envelope.size;
+    struct takeover_item *item = &answer->items[query->item];
+    if (tree_find(&answer->records, &key) || !is_on_page(answer, &key))
+        return;
+    item->is_omitted |=
+        query->item != answer->queries[0].item && answer->records_size + size > TAKEOVER_ANSWER_SIZE_MAX;
+    if (item->is_omitted)
+        return;
     struct takeover_record *record = base_alloc(1, sizeof *record);
-    record->id = row->record;
-    record->is_claim = row->kind == EVENT_ROW_CLAIM;
-    buffer_add(&record->envelope, row->envelope.data, row->envelope.size);
-    tree_add(&answer->records, &record->node, &record->id);
-    answer->records_size += row->envelope.size;
+    record->key = key;
+    buffer_add(&record->envelope, row->envelope.data, size);
+    tree_add(&answer->records, &record->node, &record->key);
+    answer->records_size += size;
+    answer->history_size += query->is_history ? size : 0;
+    shorten_page(takeovers, answer);
 }
 
 // Returns true if the node that is taking over already has this claim, so that our reply can leave it out.
@@ -265,7 +320,7 @@ void takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
         low_water_load(takeovers->jobs, row->is.list);
         return;
     }
-    if (query.is_by_cause && strcmp(row_job(row), answer->items[query.item].request.job) != 0)
+    if (query.kind == EFFECT_QUERY_CAUSE && strcmp(row_job(row), answer->items[query.item].request.job) != 0)
         return;
     if (query.skips_tasks && is_task_of_known_run(takeovers, row))
         return;
@@ -273,25 +328,19 @@ void takeover_row(struct takeovers *takeovers, uint64_t number, const struct eve
     // still sent, since its disk may have lost them.
     bool is_from_candidate = query.is_history && node_id_equal(&row->signer, &answer->to);
     bool is_too_much = query.is_history && answer->history_size + size > TAKEOVER_HISTORY_SIZE_MAX;
-    if (!size || is_from_candidate || is_too_much || tree_find(&answer->records, &row->record) ||
-        candidate_has(takeovers, answer, &answer->items[query.item].request, row) ||
-        !fits_in_reply(takeovers, answer, &query, size))
-        return;
-    if (query.is_history)
-        answer->history_size += size;
-    add_record(answer, row);
+    if (size && !is_from_candidate && !is_too_much &&
+        !candidate_has(takeovers, answer, &answer->items[query.item].request, row))
+        add_record(takeovers, answer, &query, row);
 }
 
 bool takeover_records_send(struct takeovers *takeovers, struct takeover_answer *answer)
 {
-    size_t count = 0;
-    AUTO_FREE struct bytes *envelopes = base_alloc(answer->records.count + 1, sizeof *envelopes);
-    // Claims go first, because a skip record closes only the due times that the candidate has heard of.
-    for (int pass = 0; pass < 2; pass++)
-        for (const struct takeover_record *record = tree_find_first(&answer->records); record;
-             record = tree_find_after(&answer->records, &record->id))
-            if (record->is_claim == (pass == 0))
-                envelopes[count++] = buffer_view(&record->envelope);
+    const size_t count = answer->records.count;
+    AUTO_FREE struct bytes *envelopes = base_alloc(count + 1, sizeof *envelopes);
+    size_t at = count;
+    for (const struct takeover_record *record = tree_find_first(&answer->records); record;
+         record = tree_find_after(&answer->records, &record->key))
+        envelopes[--at] = buffer_view(&record->envelope);
     const size_t first = answer->sent_count, end_size = answer->sent_size + TAKEOVER_ANSWER_SIZE_MAX;
     while (answer->sent_count < count && answer->sent_size < end_size)
         answer->sent_size += envelopes[answer->sent_count++].size;

@@ -406,6 +406,38 @@ static void a_reply_for_many_tasks_is_sent_whole_as_the_link_drains(void **state
     assert_true(answer->sent_count == 120 && answer->arrival_ms);
 }
 
+static void records_beyond_the_size_of_a_reply_follow_in_pages(void **state)
+{
+    (void)state;
+    enum { RECORD_COUNT = 200 };
+    static const uint8_t filling[60000];
+    const struct message_takeover_job asked = {.job = "main/backup",
+                                               .incarnation = 1,
+                                               .epoch_number = 2,
+                                               .decided_ms = SUPPORT_WALL_MS,
+                                               .open = {{SUPPORT_WALL_MS, SUPPORT_WALL_MS}},
+                                               .open_count = 1};
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    message_takeover_encode(&asked, 1, &body);
+    assert_true(takeover_on_request(&core->takeovers, &other, buffer_view(&body)));
+    const struct takeover_answer *answer = core->takeovers.answers[0];
+    links_set_open(&core->net, links_add(&core->net, 2, false), &other);
+    become_durable();
+    while (!answer->arrival_ms) {
+        for (unsigned i = 0; i < RECORD_COUNT; i++)
+            takeover_row(&core->takeovers, answer->first_query,
+                         &(struct event_row){.kind = i % 3 ? EVENT_ROW_RESULT : EVENT_ROW_CLAIM,
+                                             .record = {{(uint8_t)(i * 77)}},
+                                             .envelope = bytes_of(filling, sizeof filling)});
+        assert_true(answer->records.count < RECORD_COUNT / 3);
+        assert_int_equal(answer->unfinished, 1);
+        takeover_rows_done(&core->takeovers, answer->first_query);
+        links_drained(&core->net, answer->link);
+        takeover_settled(&core->takeovers);
+    }
+    assert_int_equal(answer->sent_size, RECORD_COUNT * sizeof filling);
+}
+
 static void per_node_jobs_are_never_taken_over(void **state)
 {
     (void)state;
@@ -504,6 +536,7 @@ int main(void)
         TEST(request_for_unknown_incarnation_waits_for_the_definition),
         TEST(a_job_whose_records_do_not_fit_is_not_answered),
         TEST(a_reply_for_many_tasks_is_sent_whole_as_the_link_drains),
+        TEST(records_beyond_the_size_of_a_reply_follow_in_pages),
         TEST(per_node_jobs_are_never_taken_over),
         TEST(a_node_is_asked_about_more_jobs_as_it_answers),
         TEST(reply_omits_claims_that_the_requester_already_has),
