@@ -232,8 +232,8 @@
         "two nodes are named {node}: node {id} was invited by a restricted key and runs no jobs pinned to " \
         "that name; see `katydid members`, and remove the wrong one with `katydid expel ID`") \
     ROW(FINDING_READ_FAILED, OTHER, \
-        "a read from the database failed at {at:time}, so runs may repeat or be reported wrongly; check the " \
-        "node's memory and disk, then run `katydid restart`") \
+        "a read from the database failed on {node}, so runs may be late, repeat or be reported wrongly; " \
+        "check that node's memory and disk, then run `katydid restart` there") \
     ROW(FINDING_CHANGES_NOT_FETCHED, OTHER, \
         "this node cannot fetch the history of changes from {node}, so `katydid history` may be incomplete; " \
         "run `katydid doctor` on both") \

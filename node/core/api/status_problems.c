@@ -542,8 +542,6 @@ static void find_own(const struct api *api, struct problem_list *found)
                     reason_make(REASON_FINDING_DISK_FULL, api->self->store_space.needed_bytes / 1024));
     if (api->self->storage == EVENT_STORAGE_FAILED)
         problem_add(found, own, reason_make(REASON_FINDING_DISK_FAILED));
-    if (api->self->failed_read_ms && llabs(api->self->wall_ms - api->self->failed_read_ms) < STORAGE_LOSS_MS)
-        problem_add(found, own, reason_make(REASON_FINDING_READ_FAILED, api->self->failed_read_ms));
     if (api->self->is_ready && !api->self->slots)
         problem_add(found, own, reason_make(REASON_FINDING_RUNNER_FAILED));
     if (!clock_is_trusted(api->self))

@@ -64,6 +64,8 @@ struct reason file_problems_find(const struct contents *contents, const struct n
         return (struct reason){0};
     const struct file_problems *own = node_id_equal(node, &contents->self->id) ? contents->problems : NULL;
     const char *name = fleet_node_name(fleet, node), *job = own ? name_short_job(own->kinds[kind].job) : "";
+    if (kind == FILE_PROBLEM_UNREADABLE)
+        return reason_make(REASON_FINDING_READ_FAILED, name);
     if (kind != FILE_PROBLEM_DAMAGED)
         return reason_make(CODES[kind], name, job);
     return reason_make(REASON_FINDING_FILES_DAMAGED, name, job,

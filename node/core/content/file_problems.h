@@ -1,4 +1,4 @@
-// file_problems.h - what has gone wrong with files and payloads on this node, for `status` on any node.
+// file_problems.h - what has gone wrong with stored data on this node, for `status` on any node.
 //
 // A node announces each kind of problem like a feature, which nodes of any version pass on. Only the node
 // itself can name the job.
@@ -13,6 +13,7 @@ enum file_problem {
     FILE_PROBLEM_UNAVAILABLE,
     FILE_PROBLEM_DROPPED,
     FILE_PROBLEM_DAMAGED,
+    FILE_PROBLEM_UNREADABLE, // a query of the database has failed
     FILE_PROBLEM_COUNT
 };
 

@@ -1,8 +1,10 @@
 #include "node/core/handlers/query_router.h"
 
 #include "node/core/alerts/health_report.h"
+#include "node/core/content/file_problems.h"
 #include "node/core/core_state.h"
 #include "node/core/ingest/ledger_apply.h"
+#include "node/core/job/event_log.h"
 #include "node/core/job/low_water_mark.h"
 #include "node/core/job/signer_check.h"
 #include "node/core/query/peer_query.h"
@@ -12,6 +14,9 @@
 #include "node/core/scheduler/self_pause.h"
 #include "node/core/state/query_id.h"
 #include "node/core/triggers/sources/retried_task.h"
+
+// A query that still fails after a minute ends without its rows, so that it cannot hold up a job for good.
+enum { REPEAT_MS = 2000, REPEAT_COUNT_MAX = 30 };
 
 void query_router_row(struct core *core, uint64_t query, const struct event_row *row)
 {
@@ -83,11 +88,41 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
     }
 }
 
+static void repeat_failed(void *outbox, struct timeout *timer)
+{
+    (void)timer;
+    outbox_repeat_failed(outbox);
+}
+
+// Reports a failed query to `status`. Returns true if it will be repeated, so that its module does not
+// conclude anything from the missing rows.
+static bool handle_failure(struct core *core, uint64_t query)
+{
+    struct self *self = &core->self;
+    const enum query_owner owner = query_id_owner(query);
+    if (owner == QUERY_API || owner == QUERY_PEER) // the client or peer gets the failure in its reply
+        return false;
+    if (!features_has_tag(&self->features, features_problem_tag(FILE_PROBLEM_UNREADABLE)))
+        event_log_announce(
+            self, EFFECT_ERROR, NULL, NULL,
+            reason_make(REASON_FINDING_READ_FAILED, fleet_node_name(&core->fleet, &self->id)).packed);
+    file_problems_set(&core->ledger.contents, FILE_PROBLEM_UNREADABLE, "",
+                      self->now_ms + FILE_PROBLEM_LOSS_MS);
+    // These read pages, of which no row may arrive twice. They start over by themselves.
+    const bool starts_over =
+        owner == QUERY_DELIVERIES || owner == QUERY_AUDIT || owner == QUERY_BACKLOG || owner == QUERY_JOIN;
+    if (starts_over || outbox_fail_query(&self->outbox, query) > REPEAT_COUNT_MAX)
+        return false;
+    timer_start(&self->timers, &core->failed_query_timer, self->now_ms + REPEAT_MS, repeat_failed,
+                &self->outbox);
+    return true;
+}
+
 void query_router_done(struct core *core, uint64_t query, bool failed, bool more)
 {
-    // Clients and peers get the failure in their reply. The node's own readers may go on without the rows.
-    if (failed && query_id_owner(query) != QUERY_API && query_id_owner(query) != QUERY_PEER)
-        core->self.failed_read_ms = core->self.wall_ms;
+    if (failed && handle_failure(core, query))
+        return;
+    outbox_end_query(&core->self.outbox, query);
     switch (query_id_owner(query)) {
     case QUERY_API:
         api_rows_done(&core->api, query, failed);

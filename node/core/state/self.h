@@ -69,7 +69,6 @@ struct self {
     bool is_runner_ready; // the runner has reported the runs in progress
     bool is_ready;        // the disk is loaded and the runner is ready, so this node may own jobs
     enum event_storage storage;
-    int64_t failed_read_ms; // wall time of the last failed query that no client or peer awaited, or 0
     struct event_store_space store_space;
     struct event_retention retention;
     uint64_t settled_ticket; // all disk writes up to this sequence number have completed

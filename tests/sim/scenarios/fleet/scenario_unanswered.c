@@ -244,23 +244,25 @@ static void peer_that_never_sends_its_audit_log_is_named(void **state)
     scenario_end(sim);
 }
 
-static void failed_read_reaches_status(void **state)
+static void failed_read_reaches_status_on_every_node(void **state)
 {
     (void)state;
-    struct sim *sim = scenario_begin(7, 2, "2026-09-22 10:00:20");
-    assert_int_equal(findings_after(sim, MINUTES(1), REASON_FINDING_READ_FAILED), 0);
-    sim->nodes[0]->disk.failing_queries = UINT64_MAX;
-    scenario_define(sim->nodes[0], &(struct sim_job){.name = "beat", .every_ms = MINUTES(1)});
-    sim_run(sim, MINUTES(2));
-    sim->nodes[0]->disk.failing_queries = 0;
-    assert_int_equal(findings_after(sim, MINUTES(10), REASON_FINDING_READ_FAILED), 1);
-    scenario_end(sim);
+    for (size_t failing = 0; failing < 2; failing++) {
+        struct sim *sim = scenario_begin(7, 2, "2026-09-22 10:00:20");
+        assert_int_equal(findings_after(sim, MINUTES(1), REASON_FINDING_READ_FAILED), 0);
+        sim->nodes[failing]->disk.failing_queries = UINT64_MAX;
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "beat", .every_ms = MINUTES(1)});
+        sim_run(sim, MINUTES(2));
+        sim->nodes[failing]->disk.failing_queries = 0;
+        assert_int_equal(findings_after(sim, MINUTES(10), REASON_FINDING_READ_FAILED), 1);
+        scenario_end(sim);
+    }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(failed_read_reaches_status),
+        cmocka_unit_test(failed_read_reaches_status_on_every_node),
         cmocka_unit_test(peer_that_never_sends_its_audit_log_is_named),
         cmocka_unit_test(node_that_answers_only_probes_is_named_with_its_jobs),
         cmocka_unit_test(node_that_answers_only_the_last_query_of_a_request_is_named),

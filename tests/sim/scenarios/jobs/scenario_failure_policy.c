@@ -1,5 +1,7 @@
 // scenario_failure_policy.c - a job's failure policy (retries, limits, patterns, auto-pause) holds across
 // owner changes.
+#include "node/core/core_state.h"
+#include "node/ledger/circuit_breaker.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 
@@ -233,6 +235,27 @@ static void a_pause_outlives_weeks_without_power(void **state)
     scenario_end(sim);
 }
 
+static void failed_read_of_old_failures_is_repeated(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(14, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    struct sim_job job = flaky;
+    job.pause_after = 1;
+    scenario_define(node, &job);
+    sim_run(sim, MINUTES(5));
+    sim_node_kill_network(node);
+    node->disk.failing_queries = UINT64_MAX;
+    sim_run(sim, SECONDS(20));
+    const struct breaker *breaker = jobs_find(&node->core->jobs, "main/flaky")->breaker;
+    assert_false(breaker->is_read);
+    node->disk.failing_queries = 0;
+    sim_run(sim, HOURS(1));
+    assert_true(breaker->is_read);
+    assert_int_equal(scenario_starts(sim, "flaky"), 1);
+    scenario_end(sim);
+}
+
 // A new process loads only recent records, and here those all belong to another job.
 static void old_failures_are_read_from_disk_and_reach_the_next_owner(void **state)
 {
@@ -324,6 +347,7 @@ int main(void)
         cmocka_unit_test(run_delayed_beyond_total_limit_is_missed),
         cmocka_unit_test(failure_count_survives_takeover_and_all_report_pause),
         cmocka_unit_test(a_pause_outlives_weeks_without_power),
+        cmocka_unit_test(failed_read_of_old_failures_is_repeated),
         cmocka_unit_test(old_failures_are_read_from_disk_and_reach_the_next_owner),
         cmocka_unit_test(a_pattern_decides_whatever_the_exit_code),
         cmocka_unit_test(pattern_in_dropped_output_is_found_across_restart),
