@@ -202,6 +202,8 @@
     ROW(VERSION_UNUSABLE, OTHER, \
         "the job was edited, and the run cannot continue under its old version; start it again with `katydid run`") \
     ROW(SCHEDULE_CHANGED_BEFORE_START, OTHER, "the schedule was changed before the run started") \
+    ROW(BACKFILL_OVERTAKEN, OTHER, \
+        "the job was edited, and some due times of this backfill may have no run and no record; repeat it with `katydid run --from TIME --missing`") \
     ROW(DELETED_BEFORE_START, OTHER, "the job was deleted before the run started") \
     ROW(JOB_DELETED, OTHER, "the job was deleted") \
     ROW(CANCELLED_BEFORE_START, OTHER, "cancelled before it started") \

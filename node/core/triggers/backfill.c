@@ -10,7 +10,9 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/unclaimed_request.h"
 #include "node/ledger/attempt_table.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/ledger/run_kind.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/ids.h"
 #include "proto/local/runner_frame.h"
 #include "proto/record/change_records.h"
@@ -115,4 +117,18 @@ void backfill_complete(struct schedule *schedule, struct job *job, const struct 
         (void)settle(schedule, job, request, key, may_claim);
         return;
     }
+}
+
+void backfill_record_overtaken(struct schedule *schedule, struct job *job, const struct hash *id)
+{
+    const struct attempts_key whole = {
+        .trigger = OCCURRENCE_RUN_REQUEST, .target = jobs_target(schedule->jobs, job), .cause = *id};
+    bool is_unfinished = false;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *day = &job->attempts.items[i];
+        if (run_kind_of_key(&day->key) == RUN_BACKFILL && hash_equal(&day->key.cause, id))
+            is_unfinished |= run_status_so_far(day) == LEDGER_OPEN || run_status_so_far(day) == LEDGER_MISSED;
+    }
+    if (is_unfinished && schedule_can_claim(schedule, job) && !attempts_is_known(&job->attempts, &whole))
+        schedule_close(schedule, job, &whole, LEDGER_MISSED, REASON_CONST(BACKFILL_OVERTAKEN));
 }

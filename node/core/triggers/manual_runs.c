@@ -45,25 +45,19 @@ static bool concerns(const struct schedule *schedule, const struct job *job,
            recovery_targets_self(schedule, request);
 }
 
+static bool is_run_of(const struct job *job, const struct run_request *request)
+{
+    return request->action == RUN_REQUEST_RUN && job && job->row && job->incarnation == request->incarnation;
+}
+
 // Returns true if this is a run request for the job's current incarnation that applies to this node.
-// A request that an edit has overtaken is left to reconcile/unstarted_runs.c.
+// A request that an edit has overtaken is left to record_overtaken().
 static bool is_runnable(const struct schedule *schedule, const struct job *job,
                         const struct run_request *request)
 {
-    return request->action == RUN_REQUEST_RUN && job && job->row &&
-           job->incarnation == request->incarnation &&
+    return is_run_of(job, request) &&
            cause_earliest_ms(schedule->jobs, job) <= stamp_wall_ms(request->stamp) &&
            !run_version_is_overtaken(schedule->jobs, job, request);
-}
-
-// Returns true if an overtaken run request has expired. It may have arrived only afterwards, and
-// reconcile/unstarted_runs.c sees a request only at its expiry.
-static bool is_overtaken_and_late(const struct schedule *schedule, const struct job *job,
-                                  const struct run_request *request)
-{
-    return request->action == RUN_REQUEST_RUN && job && job->row &&
-           job->incarnation == request->incarnation && schedule->self->wall_ms > request->not_after_ms &&
-           run_version_is_overtaken(schedule->jobs, job, request);
 }
 
 // If `text` fills its buffer, cuts it at a character boundary and appends "...".
@@ -192,6 +186,16 @@ static void list_request(struct schedule *schedule, struct job *job, const struc
         unclaimed_request_inquire(schedule, job, &key, request);
 }
 
+// Sees to the record of a request that an edit has overtaken. reconcile/unstarted_runs.c does that at the
+// request's expiry, but the request may arrive only afterwards.
+static void record_overtaken(struct schedule *schedule, struct job *job, const struct table_run_request *row)
+{
+    if (has_begun(job, &row->record->id.hash))
+        backfill_record_overtaken(schedule, job, &row->record->id.hash);
+    else if (schedule->self->wall_ms > row->body.not_after_ms)
+        unclaimed_request_inquire_overtaken(schedule, job, row);
+}
+
 // --- cancellations ---
 
 // Returns true if the cancellation seems to have come straight from its operator, and not after an outage.
@@ -265,8 +269,8 @@ void manual_runs_execute(struct schedule *schedule, const struct table_run_reque
     if (!schedule->self->is_ready || table_run_request_is_denied(row))
         return;
     JOBS_WORK_ON(schedule->jobs, job);
-    if (is_overtaken_and_late(schedule, job, request) && !has_begun(job, &row->record->id.hash))
-        unclaimed_request_inquire_overtaken(schedule, job, row);
+    if (is_run_of(job, request) && run_version_is_overtaken(schedule->jobs, job, request))
+        record_overtaken(schedule, job, row);
     if (!concerns(schedule, job, request))
         return;
     if (request->action == RUN_REQUEST_CANCEL)

@@ -174,6 +174,18 @@ static void backfill_with_lost_claims_goes_on_after_an_edit(void **state)
     scenario_end(sim);
 }
 
+static void lost_claims_of_a_forgotten_schedule_get_a_record(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(79, 2, TEN);
+    struct sim_node *other = lose_claims(sim);
+    for (int i = 0; i <= LIMIT_REPLACED_COUNT_MAX; i++)
+        define_daily(other, i % 2 ? "2026-09-01 03:00:00" : "2026-09-01 04:00:00");
+    sim_run(sim, MINUTES(10));
+    assert_int_equal(rows_with(other, "main/digest", "some due times of this backfill"), 1);
+    scenario_end(sim);
+}
+
 static void lost_claims_of_an_expired_backfill_get_a_record(void **state)
 {
     (void)state;
@@ -243,6 +255,7 @@ int main(void)
         cmocka_unit_test(backfill_keeps_its_schedule_through_an_edit),
         cmocka_unit_test(backfill_that_an_edit_overtakes_is_missed),
         cmocka_unit_test(backfill_with_lost_claims_goes_on_after_an_edit),
+        cmocka_unit_test(lost_claims_of_a_forgotten_schedule_get_a_record),
         cmocka_unit_test(lost_claims_of_an_expired_backfill_get_a_record),
         cmocka_unit_test(request_that_arrives_long_after_its_expiry_is_missed),
         cmocka_unit_test(oversized_backfill_is_not_started),
