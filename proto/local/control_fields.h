@@ -25,6 +25,11 @@
 //   ID            struct                struct                  hexadecimal
 //   BYTES         size                  struct bytes            a string
 //   LABELS RESOURCES                    struct labels, ...      an object
+//   PART          struct, message       struct                  none; a nested protobuf message
+//
+// These take two protobuf fields. The further argument is the number of the second.
+//   CONTENT       that of the size      struct content_ref      the size
+//   ROOT          that of the cause     struct ledger_root      the time
 //
 // A list is a pointer and a size_t. Its first further arguments are the name of the latter, and its maximum.
 //   TEXTS BLOBS   count, max, size      of texts, struct bytes
@@ -71,6 +76,8 @@
     FIELD(60, BOOL, without_jobs, NULL) /* CONTROL_METRICS */ \
     FIELD(465, BOOL, with_spent, NULL) /* CONTROL_INVITES: all without a final revocation, even used ones */ \
     FIELD(800, RANGE, action, NULL, enum control_content_action, 0, CONTROL_CONTENT_READ) \
+    FIELD(801, CONTENT, content, NULL, 802) \
+    FIELD(803, CONTENT, part, NULL, 804) \
     /* CONTROL_BATCHES. The last three restrict what is counted and listed; 0 for any. */ \
     FIELD(620, BOOL, tasks, NULL) /* list all tasks */ \
     FIELD(621, BOOL, chunks, NULL) /* also for CONTROL_SIGNED: the definitions of transient jobs */ \
@@ -117,6 +124,14 @@
     FIELD(3, ENUM, state, "state", control_voter_state, CONTROL_VOTER_EXPELLED) \
     /* Names of the unavailable nodes that a recovering or pending voter waits for */ \
     FIELD(4, TEXTS, awaited, "waiting_for", awaited_count, LIMIT_VOTER_COUNT_MAX, LIMIT_NAME_SIZE_MAX)
+
+// The newest voter list, as one node sees it; zeroed if the fleet has none. These fields are sent among those
+// of the status, so the codec passes the path to the struct as `in`.
+#define CONTROL_VOTERS_FIELDS(FIELD, in) \
+    FIELD(54, PARTS, in items, "items", in count, LIMIT_VOTER_COUNT_MAX, control_voter, Voter) \
+    FIELD(55, U32, in needed, "needed") /* size of a majority */ \
+    FIELD(56, U32, in available, "available") /* voters that would vote on a new run */ \
+    FIELD(57, BOOL, in is_pending, "pending") /* some online voter cannot use this list yet */
 
 #define CONTROL_STATUS_FIELDS(FIELD) \
     FIELD(2, TEXT, node_name, "node") \
@@ -299,6 +314,10 @@
     FIELD(19, RANGE, trigger, NULL, uint16_t, 0, UINT16_MAX) /* its index, or 0xffff for a manual run */ \
     FIELD(22, TEXT, trigger_text, NULL) /* "" for a manual run, or if the schedule has been replaced */ \
     FIELD(20, ID, cause, NULL, hash) \
+    FIELD(210, ROOT, root, NULL, 211) /* of the first run, if this row covers several */ \
+    FIELD(24, PART, usage, NULL, ledger_usage, Usage) \
+    FIELD(800, CONTENT, files, "files_bytes", 801) /* what the run has collected */ \
+    FIELD(802, CONTENT, task_index, NULL, 803) /* lists what its tasks have collected */ \
     /* For fan-out runs (proto/record/spread_settings.h). JSON has `is_task` and the counts, because */ \
     /* event streams send tasks separately, and the `failed` filter omits some. */ \
     FIELD(212, ID, target, NULL, node_id) /* of a task, or zero */ \

@@ -36,15 +36,14 @@
 #define ROW_COUNTS(n, member, key, count, max)      CODEC_NUMBERS(n, TYPE, member, count, max, 0, 0)
 #define ROW_PARTS(n, member, key, count, max, type, message)                                                 \
     CODEC_PARTS(n, TYPE, member, count, max, struct type, &type##_record)
+#define ROW_PART(n, member, key, type, message) CODEC_PART_OR_NONE(n, TYPE, member, &type##_record)
+#define ROW_CONTENT(n, member, key, second)                                                                  \
+    CODEC_ID_OR_ZERO(n, TYPE, member.hash), CODEC_NUMBER(second, TYPE, member.size_bytes, 0, CONTENT_SIZE_MAX)
+#define ROW_ROOT(n, member, key, second)                                                                     \
+    CODEC_ANY(n, TYPE, member.time_ms), CODEC_ID_OR_ZERO(second, TYPE, member.cause)
 
 #define TYPE struct control_request
-static const struct codec_field REQUEST_FIELDS[] = {
-    CONTROL_REQUEST_FIELDS(ROW) // and the members of nested structs:
-    CODEC_ID_OR_ZERO(801, TYPE, content.hash),
-    CODEC_NUMBER(802, TYPE, content.size_bytes, 0, CONTENT_SIZE_MAX),
-    CODEC_ID_OR_ZERO(803, TYPE, part.hash),
-    CODEC_NUMBER(804, TYPE, part.size_bytes, 0, CONTENT_SIZE_MAX),
-};
+static const struct codec_field REQUEST_FIELDS[] = {CONTROL_REQUEST_FIELDS(ROW)};
 #undef TYPE
 
 static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct control_request),
@@ -66,14 +65,8 @@ static const struct codec_record control_voter_record = {CODEC_ROWS(VOTER_FIELDS
 #undef TYPE
 
 #define TYPE struct control_status
-static const struct codec_field STATUS_FIELDS[] = {
-    CONTROL_STATUS_FIELDS(ROW) // and the members of nested structs:
-    CODEC_PARTS(54, TYPE, voters.items, voters.count, LIMIT_VOTER_COUNT_MAX, struct control_voter,
-                &control_voter_record),
-    CODEC_ANY(55, TYPE, voters.needed),
-    CODEC_ANY(56, TYPE, voters.available),
-    CODEC_ANY(57, TYPE, voters.is_pending),
-};
+static const struct codec_field STATUS_FIELDS[] = {CONTROL_STATUS_FIELDS(ROW)
+                                                       CONTROL_VOTERS_FIELDS(ROW, voters.)};
 #undef TYPE
 
 #define TYPE struct control_member
@@ -90,16 +83,7 @@ static const struct codec_field JOB_FIELDS[] = {CONTROL_JOB_FIELDS(ROW)};
 #undef TYPE
 
 #define TYPE struct control_run
-static const struct codec_field RUN_FIELDS[] = {
-    CONTROL_RUN_FIELDS(ROW) // and the members of nested structs:
-    CODEC_PART_OR_NONE(24, TYPE, usage, &ledger_usage_record),
-    CODEC_ANY(210, TYPE, root.time_ms),
-    CODEC_ID_OR_ZERO(211, TYPE, root.cause),
-    CODEC_ID_OR_ZERO(800, TYPE, files.hash),
-    CODEC_NUMBER(801, TYPE, files.size_bytes, 0, CONTENT_SIZE_MAX),
-    CODEC_ID_OR_ZERO(802, TYPE, task_index.hash),
-    CODEC_NUMBER(803, TYPE, task_index.size_bytes, 0, CONTENT_SIZE_MAX),
-};
+static const struct codec_field RUN_FIELDS[] = {CONTROL_RUN_FIELDS(ROW)};
 #undef TYPE
 
 #define TYPE struct control_log

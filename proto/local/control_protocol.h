@@ -50,6 +50,9 @@ enum {
 #define CONTROL_DECLARE_BYTES(member, ...)                        struct bytes member;
 #define CONTROL_DECLARE_LABELS(member, ...)                       struct labels member;
 #define CONTROL_DECLARE_RESOURCES(member, ...)                    struct resources member;
+#define CONTROL_DECLARE_PART(member, key, type, ...)              struct type member;
+#define CONTROL_DECLARE_CONTENT(member, ...)                      struct content_ref member;
+#define CONTROL_DECLARE_ROOT(member, ...)                         struct ledger_root member;
 #define CONTROL_DECLARE_TEXTS(member, key, count, ...)            const char *const *member; size_t count;
 #define CONTROL_DECLARE_BLOBS(member, key, count, ...)            const struct bytes *member; size_t count;
 #define CONTROL_DECLARE_TIMES(member, key, count, ...)            const int64_t *member; size_t count;
@@ -169,7 +172,6 @@ bool control_is_unprivileged(enum control_request_kind kind);
 
 struct control_request {
     CONTROL_REQUEST_FIELDS(CONTROL_DECLARE)
-    struct content_ref content, part;
 };
 
 enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNCONFIRMED };
@@ -206,12 +208,8 @@ struct control_voter {
     CONTROL_VOTER_FIELDS(CONTROL_DECLARE)
 };
 
-struct control_voters { // the newest voter list, as one node sees it; zeroed if the fleet has none
-    const struct control_voter *items;
-    size_t count;
-    uint32_t needed;    // size of a majority
-    uint32_t available; // voters that would vote on a new run
-    bool is_pending;    // some online voter cannot use this list yet
+struct control_voters {
+    CONTROL_VOTERS_FIELDS(CONTROL_DECLARE, )
 };
 
 struct control_status {
@@ -241,11 +239,7 @@ struct control_job {
 
 struct control_run {
     CONTROL_RUN_FIELDS(CONTROL_DECLARE)
-    bool has_run, is_duplicate;    // whether `run` and `duplicate_of` are set
-    struct ledger_root root;       // of the first run, if this row covers several
-    struct content_ref files;      // what the run has collected
-    struct content_ref task_index; // lists what its tasks have collected
-    struct ledger_usage usage;
+    bool has_run, is_duplicate; // whether `run` and `duplicate_of` are set
 };
 
 struct control_log {

@@ -12,6 +12,8 @@ INTERNAL_ENUMS = {"datagram_state", "datagram_direction", "stream_state", "strea
 # The fields of the control protocol are named after their struct members. These had other names in 1.0.
 FIELDS_OF_1_0 = {
     "Problem.topic": "matter", "Status.accepts_work": "takes_work", "Status.is_clone": "is_copy",
+    "Status.items": "voters", "Status.needed": "voters_needed", "Status.available": "voters_available",
+    "Status.is_pending": "voters_pending", "Run.root": "root_ms",
     "Member.accepts_work": "takes_work", "Member.clone_address": "copy_address", "Member.is_tcp_only": "only_streams",
     "Job.conflict_total": "conflict_count", "Job.next_times_ms": "next_times", "Owner.is_per_node": "is_each",
     "Run.task_count": "part_count", "Run.is_task": "is_part", "Run.task_number": "part_number", "Run.task_text": "part_text",

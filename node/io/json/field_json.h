@@ -29,6 +29,9 @@
 #define KEY_BYTES(value, key, size)        object_bytes(out, key, value)
 #define KEY_LABELS(value, key)             object_labels(out, key, &value)
 #define KEY_RESOURCES(value, key)          object_resources(out, key, &value)
+#define KEY_PART(value, key, ...)          (void)0
+#define KEY_CONTENT(value, key, second)    object_count(out, key, (value).size_bytes)
+#define KEY_ROOT(value, key, second)       object_time(out, key, (value).time_ms)
 #define KEY_TEXTS(value, key, count, ...)  object_texts(out, key, value, it->count)
 #define KEY_BLOBS(value, key, count, ...)  object_blobs(out, key, value, it->count)
 #define KEY_TIMES(value, key, count, max)  object_times(out, key, value, it->count)

@@ -34,7 +34,7 @@ static void describe_control_problem(struct object out, const void *item)
     object_job(out, "subject", it->subject);
 }
 
-static void describe_voter(struct object out, const void *item)
+static void describe_control_voter(struct object out, const void *item)
 {
     const struct control_voter *it = item;
     CONTROL_VOTER_FIELDS(KEY)
@@ -43,11 +43,8 @@ static void describe_voter(struct object out, const void *item)
 
 static void describe_voters(struct object out, const void *item)
 {
-    const struct control_voters *voters = item;
-    object_list(out, "items", OBJECT_ARRAY(voters->items, voters->count), describe_voter);
-    object_count(out, "needed", voters->needed);
-    object_count(out, "available", voters->available);
-    object_bool(out, "pending", voters->is_pending);
+    const struct control_voters *it = item;
+    CONTROL_VOTERS_FIELDS(KEY, )
 }
 
 static void describe_status(struct object out, const void *item)
@@ -118,7 +115,6 @@ static void describe_run(struct object out, const void *item)
     }
     object_integer_if(out, "exit_code", it->ended_ms && it->exit_code >= 0, it->exit_code);
     object_integer_if(out, "signal", it->signal, it->signal);
-    object_count(out, "files_bytes", it->files.size_bytes);
     describe_trigger(out, true, it->trigger, it->trigger_text);
     object_bool(out, "manual", it->trigger == UINT16_MAX);
     object_bool(out, "manual_retry", control_run_is_retry(it));
