@@ -198,7 +198,7 @@ bool audit_range_decode(struct bytes body, struct audit_range *ret)
     struct reader reader = reader_of(body);
     reader_copy(&reader, &ret->after, sizeof ret->after);
     reader_copy(&reader, &ret->until, sizeof ret->until);
-    ret->items = reader.rest;
+    ret->items = reader_bytes(&reader, reader_u32(&reader));
     return !reader.failed && memcmp(&ret->after, &ret->until, sizeof ret->after) < 0;
 }
 
@@ -206,5 +206,6 @@ void audit_range_encode(const struct audit_range *range, struct buffer *out)
 {
     buffer_add(out, &range->after, sizeof range->after);
     buffer_add(out, &range->until, sizeof range->until);
+    buffer_add_u32(out, (uint32_t)range->items.size);
     buffer_add(out, range->items.data, range->items.size);
 }

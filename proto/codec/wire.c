@@ -53,6 +53,15 @@ void wire_bytes(struct wire *wire, void *member, size_t size)
         reader_copy(&wire->reader, member, size);
 }
 
+void wire_blob(struct wire *wire, struct bytes *member, size_t size_size)
+{
+    WIRE_NUMBER(wire, member->size, size_size);
+    if (wire->out)
+        buffer_add(wire->out, member->data, member->size);
+    else
+        *member = reader_bytes(&wire->reader, member->size);
+}
+
 void wire_rest(struct wire *wire, struct bytes *member)
 {
     if (wire->out)

@@ -5,7 +5,7 @@
 #include "proto/base/name_validation.h"
 #include "proto/record/content_ref.h"
 
-struct chunk_message { // MESSAGE_CHUNK_WANT, and MESSAGE_CHUNK, which repeats it
+struct chunk_message { // a request, or MESSAGE_CHUNK, which repeats it
     uint64_t number;   // chosen by the requester
     char job[NAME_JOB_SIZE];
     struct hash hash;
@@ -16,9 +16,18 @@ struct chunk_message { // MESSAGE_CHUNK_WANT, and MESSAGE_CHUNK, which repeats i
     struct bytes data; // a view into the body
 };
 
-// Reads the first message of `body`, and leaves the rest there. MESSAGE_CHUNK_WANT may have several.
-bool chunk_message_next(struct bytes *body, struct chunk_message *ret) WARN_UNUSED;
+bool chunk_message_decode(struct bytes body, struct chunk_message *ret) WARN_UNUSED;
 void chunk_message_encode(const struct chunk_message *message, struct buffer *out);
+
+enum { CHUNK_WANT_COUNT_MAX = 64 };
+
+struct chunk_wants { // MESSAGE_CHUNK_WANT
+    struct chunk_message items[CHUNK_WANT_COUNT_MAX];
+    size_t count;
+};
+
+bool chunk_wants_decode(struct bytes body, struct chunk_wants *ret) WARN_UNUSED;
+void chunk_wants_encode(struct chunk_wants *wants, struct buffer *out);
 
 enum chunk_map_kind {
     CHUNK_MAP_NOTE,

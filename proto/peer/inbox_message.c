@@ -38,7 +38,7 @@ static void layout(struct wire *wire, struct inbox_message *message)
     layout_ranges(wire, &message->settled);
     wire_bool(wire, &message->has_more);
     inbox_wire_range(wire, &message->wanted);
-    wire_rest(wire, &message->records);
+    wire_blob(wire, &message->records, 4);
 }
 
 bool inbox_message_decode(struct bytes body, struct inbox_message *ret)

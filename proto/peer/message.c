@@ -16,21 +16,11 @@ bool message_is_query(uint8_t type)
 
 // ---- building blocks: each function both encodes and decodes ----
 
-static void blob(struct wire *wire, struct bytes *member)
-{
-    uint32_t size = wire->out ? (uint32_t)member->size : 0;
-    WIRE_NUMBER(wire, size, 4);
-    if (wire->out)
-        buffer_add(wire->out, member->data, member->size);
-    else
-        *member = reader_bytes(&wire->reader, size);
-}
-
 // Encodes or decodes a string, which must be valid UTF-8 of at most capacity - 1 bytes.
 static void text(struct wire *wire, char *member, size_t capacity)
 {
     struct bytes text = wire->out ? bytes_of_text(member) : (struct bytes){0};
-    blob(wire, &text);
+    wire_blob(wire, &text, 4);
     wire_check(wire, !wire->reader.failed && name_is_text(text, capacity - 1));
     if (wire->out || wire->failed)
         return;
@@ -118,7 +108,7 @@ static size_t write_list(struct buffer *out, const struct list *list)
 static void blob_item(struct wire *wire, struct arena *arena, void *item)
 {
     (void)arena;
-    blob(wire, item);
+    wire_blob(wire, item, 4);
 }
 
 int message_list_decode(struct bytes body, struct arena *arena, struct message_list *ret)
@@ -365,8 +355,8 @@ static void takeover_job(struct wire *wire, struct arena *arena, void *item)
         WIRE_NUMBER(wire, job->open[i].first_ms, 8);
         WIRE_NUMBER(wire, job->open[i].last_ms, 8);
     }
-    blob(wire, &job->open_causes);
-    blob(wire, &job->finished);
+    wire_blob(wire, &job->open_causes, 4);
+    wire_blob(wire, &job->finished, 4);
     wire_check(wire, job->open_causes.size % HASH_SIZE == 0 &&
                          job->open_causes.size / HASH_SIZE <= MESSAGE_OPEN_CAUSE_MAX);
     wire_check(wire, job->finished.size % 8 == 0 && job->finished.size / 8 <= MESSAGE_FINISHED_MAX);
@@ -482,7 +472,7 @@ size_t message_promise_encode(const struct message_promise_job *jobs, size_t cou
 static void arena_string(struct wire *wire, struct arena *arena, const char **member)
 {
     struct bytes text = wire->out && *member ? bytes_of_text(*member) : (struct bytes){0};
-    blob(wire, &text);
+    wire_blob(wire, &text, 4);
     wire_check(wire, !wire->reader.failed && name_is_text(text, LIMIT_TEXT_SIZE_MAX));
     if (!wire->out && !wire->failed)
         *member = arena_text(arena, text);
@@ -569,7 +559,7 @@ static void counts_query(struct wire *wire, struct message_query *query)
 {
     WIRE_NUMBER(wire, query->since_ms, 8);
     wire_bool(wire, &query->failed);
-    blob(wire, &query->jobs);
+    wire_blob(wire, &query->jobs, 4);
     wire_check(wire, !query->jobs.size || query->jobs.data[query->jobs.size - 1] == 0);
 }
 
@@ -657,11 +647,11 @@ static void reply(struct wire *wire, struct arena *arena, struct message_reply *
     for (size_t i = 0; !wire->failed && i < COUNT_OF(lists); i++)
         transcode_list(wire, arena, &lists[i]);
     text(wire, reply->metrics.last_job, sizeof reply->metrics.last_job);
-    blob(wire, &reply->metrics.metrics);
+    wire_blob(wire, &reply->metrics.metrics, 4);
     arena_string(wire, arena, &reply->preflight_problem);
-    blob(wire, &reply->history_end);
+    wire_blob(wire, &reply->history_end, 4);
     wire_bool(wire, &reply->refers_to_all);
-    blob(wire, &reply->counts);
+    wire_blob(wire, &reply->counts, 4);
     if (wire->out ? reply->overload : wire->reader.rest.size)
         WIRE_NUMBER(wire, reply->overload, 1);
 }

@@ -25,7 +25,8 @@ static void check_range(struct bytes body)
     if (!audit_range_decode(body, &range))
         return;
     audit_range_encode(&range, &encoded);
-    assert(bytes_equal(buffer_view(&encoded), body));
+    assert(encoded.size <= body.size &&
+           bytes_equal(buffer_view(&encoded), bytes_of(body.data, encoded.size)));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

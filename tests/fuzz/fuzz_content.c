@@ -8,8 +8,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct bytes input = bytes_of(data, size);
     CLEANUP(buffer_deinit) struct buffer out = {0};
     struct chunk_message message;
-    if (chunk_message_next(&(struct bytes){data, size}, &message)) {
+    if (chunk_message_decode(input, &message)) {
         chunk_message_encode(&message, &out);
+        assert(out.size <= size && memcmp(out.data, data, out.size) == 0);
+    }
+    struct chunk_wants wants;
+    buffer_clear(&out);
+    if (chunk_wants_decode(input, &wants)) {
+        chunk_wants_encode(&wants, &out);
         assert(out.size <= size && memcmp(out.data, data, out.size) == 0);
     }
     struct chunk_map map;

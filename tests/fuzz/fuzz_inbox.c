@@ -1,5 +1,5 @@
 // fuzz_inbox.c - sends MESSAGE_INBOX from a malicious gateway to a simulated node that holds deliveries, and
-// checks that a valid message encodes back to itself.
+// checks that a valid message encodes back to its first bytes.
 //
 // Input: the message. Its job is `main/one` or `main/all`. Series 1 stands for the victim's current one, and
 // each record is the body of an event, which the attacker signs. One fleet is reused for 300 inputs.
@@ -65,7 +65,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (!inbox_message_decode(bytes_of(data, size), &message))
         return 0;
     inbox_message_encode(&message, &again);
-    assert(bytes_equal(buffer_view(&again), bytes_of(data, size)));
+    assert(again.size <= size && bytes_equal(buffer_view(&again), bytes_of(data, again.size)));
     if (count++ % INPUTS_PER_FLEET == 0 || sim->failure[0]) {
         if (sim)
             sim_free(sim);

@@ -18,8 +18,6 @@ SAMPLES = pathlib.Path(fleet.BINARY).parent / "tests/golden/golden_samples"
 # These have no encoder of their own: the core writes a few bytes, or wraps another format that has a sample.
 WITHOUT_ENCODER = {f"MESSAGE_{name}" for name in ("AUTHORITY", "RECONCILE", "PROBE", "CLONE", "MEMBERS", "MEMBERS_WANT", "PATH",
                                                   "ECHO", "CAUSE_CHANGED", "WATCH_FORWARDED", "VIEW", "HEALTH_FORWARDED")}
-# The decoders of these read to the end of the body, so they cannot gain a field (docs/design/protocol.md).
-CLOSED = {str(declared.enums()["message_type"][f"MESSAGE_{name}"]) for name in ("INBOX", "CHUNK_WANT", "CHUNK", "CHUNK_MAP", "AUDIT_WANT", "AUDIT")}
 
 
 def samples(*arguments):
@@ -48,7 +46,7 @@ def facts(folder):
 
 
 def may_grow(line):
-    return line.startswith("message ") and line.split()[1] not in CLOSED
+    return line.startswith("message ")
 
 
 def broken(golden, current):

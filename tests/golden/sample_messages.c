@@ -147,8 +147,9 @@ static struct inbox_message inbox = {.id = {"main/a", 3, INBOX_WEBHOOK},
                                      .has_more = true,
                                      .wanted = {9, 11, 12},
                                      .records = TEXT("\2\0ab")};
-static const struct chunk_message chunk_want = {
-    .number = 1, .job = "main/a", .hash = {{2}}, .offset = 3, .size = 400};
+static struct chunk_wants chunk_wants = {
+    {{.number = 1, .job = "main/a", .hash = {{2}}, .offset = 3, .size = 400}, {.number = 5, .job = "main/b"}},
+    2};
 static const struct chunk_message chunk = {.number = 1,
                                            .job = "main/a",
                                            .hash = {{2}},
@@ -229,8 +230,10 @@ static void encode_since_1_1(enum message_type type, struct buffer *out)
         inbox_message_encode(&inbox, out);
         break;
     case MESSAGE_CHUNK_WANT:
+        chunk_wants_encode(&chunk_wants, out);
+        break;
     case MESSAGE_CHUNK:
-        chunk_message_encode(type == MESSAGE_CHUNK ? &chunk : &chunk_want, out);
+        chunk_message_encode(&chunk, out);
         break;
     case MESSAGE_CHUNK_MAP:
         chunk_map_encode(&chunk_map, out);
@@ -307,6 +310,29 @@ void sample_message_encode(enum message_type type, struct buffer *out)
     }
 }
 
+static bool decode_since_1_1(enum message_type type, struct bytes body)
+{
+    switch (type) {
+    case MESSAGE_LIVE_RUN:
+        return live_run_message_decode(body, &(struct live_run_message){0});
+    case MESSAGE_ROSTER:
+        return roster_message_decode(body, &(struct roster_message){0});
+    case MESSAGE_INBOX:
+        return inbox_message_decode(body, &(struct inbox_message){0});
+    case MESSAGE_CHUNK_WANT:
+        return chunk_wants_decode(body, &(struct chunk_wants){0});
+    case MESSAGE_CHUNK:
+        return chunk_message_decode(body, &(struct chunk_message){0});
+    case MESSAGE_CHUNK_MAP:
+        return chunk_map_decode(body, &(struct chunk_map){0});
+    case MESSAGE_AUDIT_WANT:
+    case MESSAGE_AUDIT:
+        return audit_range_decode(body, &(struct audit_range){0});
+    default:
+        return false;
+    }
+}
+
 int sample_message_decode(enum message_type type, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -348,22 +374,10 @@ int sample_message_decode(enum message_type type, struct bytes body)
     case MESSAGE_HEALTH:
     case MESSAGE_HEALTH_WANT:
         return message_health_decode(body, &arena, &(struct message_health_list){0});
-    case MESSAGE_LIVE_RUN:
-        return !live_run_message_decode(body, &(struct live_run_message){0});
-    case MESSAGE_ROSTER:
-        return !roster_message_decode(body, &(struct roster_message){0});
-    case MESSAGE_INBOX:
-        return !inbox_message_decode(body, &(struct inbox_message){0});
-    case MESSAGE_CHUNK_WANT:
-    case MESSAGE_CHUNK:
-        return !chunk_message_next(&body, &(struct chunk_message){0});
-    case MESSAGE_CHUNK_MAP:
-        return !chunk_map_decode(body, &(struct chunk_map){0});
-    case MESSAGE_AUDIT_WANT:
-    case MESSAGE_AUDIT:
-        return !audit_range_decode(body, &(struct audit_range){0});
     default:
-        return message_is_query((uint8_t)type) ? message_query_decode(type, body, &(struct message_query){0})
-                                               : vote_message_decode(type, body, &(union vote_message){0});
+        if (message_is_query((uint8_t)type))
+            return message_query_decode(type, body, &(struct message_query){0});
+        return vote_message_is((uint8_t)type) ? vote_message_decode(type, body, &(union vote_message){0})
+                                              : !decode_since_1_1(type, body);
     }
 }

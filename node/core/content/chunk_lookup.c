@@ -55,8 +55,8 @@ void chunk_lookup_deinit(struct contents *contents)
 
 static timer_callback on_silence;
 
-static void add_want(struct contents *contents, struct chunk_source *source, struct chunk_lookup *lookup,
-                     struct buffer *body)
+static struct chunk_message next_want(struct contents *contents, struct chunk_source *source,
+                                      struct chunk_lookup *lookup)
 {
     lookup->number = query_id_new(contents->self, QUERY_CONTENT);
     lookup->sent_ms = contents->self->now_ms;
@@ -68,16 +68,21 @@ static void add_want(struct contents *contents, struct chunk_source *source, str
                                  .offset = (uint16_t)lookup->slices.size,
                                  .size = (uint16_t)lookup->slice_bytes};
     snprintf(want.job, sizeof want.job, "%s", lookup->request->job);
-    chunk_message_encode(&want, body);
+    return want;
 }
+
+static_assert((size_t)CHUNK_WINDOW_COUNT <= CHUNK_WANT_COUNT_MAX, "one message can fill the window");
 
 static void fill_window(struct contents *contents, struct chunk_source *source)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct chunk_wants wants = {0};
     struct timer_queue *timers = &contents->self->timers;
     while (source->sent_count < MIN_OF(source->count, (size_t)CHUNK_WINDOW_COUNT) &&
            source->sent_bytes < source->window_bytes)
-        add_want(contents, source, source->queue[source->sent_count++], &body);
+        wants.items[wants.count++] = next_want(contents, source, source->queue[source->sent_count++]);
+    if (wants.count)
+        chunk_wants_encode(&wants, &body);
     if (body.size && !links_send(contents->net, &source->node, MESSAGE_CHUNK_WANT, buffer_view(&body)))
         source->queue[0]->sent_ms = 0;
     const uint64_t since_ms = source->count ? source->queue[0]->sent_ms : contents->self->now_ms;
@@ -275,7 +280,7 @@ bool chunk_lookup_on_reply(struct contents *contents, const struct node_id *from
 {
     struct chunk_message reply;
     size_t at;
-    if (!chunk_message_next(&body, &reply) || body.size)
+    if (!chunk_message_decode(body, &reply))
         return false;
     struct chunk_source *source = find_source(contents, from, &at);
     for (at = 0; source && at < source->sent_count; at++)

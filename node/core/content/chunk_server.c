@@ -136,16 +136,17 @@ static void start_read(struct contents *contents, const struct node_id *from, st
 
 bool chunk_server_on_want(struct contents *contents, const struct node_id *from, struct bytes body)
 {
-    do {
-        struct want want = {0};
-        if (!chunk_message_next(&body, &want.message))
-            return false;
+    struct chunk_wants wants;
+    if (!chunk_wants_decode(body, &wants))
+        return false;
+    for (size_t i = 0; i < wants.count; i++) {
+        const struct want want = {.message = wants.items[i]};
         const bool is_taker = worker_only_takes_files(contents->jobs, from, want.message.job);
         if (is_taker || worker_is_heard(contents->jobs, from, MESSAGE_CHUNK_WANT, want.message.job))
             start_read(contents, from, want,
                        (struct effect_query){
                            .kind = EFFECT_QUERY_CHUNK, .cause = want.message.hash, .is_collected = is_taker});
-    } while (body.size);
+    }
     return true;
 }
 
