@@ -521,6 +521,21 @@ size_t message_health_encode(const struct message_health *items, size_t count, s
     return write_list(out, &(struct list)LIST(items, count, 0, 0, health));
 }
 
+int message_forwarded_health_decode(struct bytes body, struct arena *arena, struct node_id *ret_worker,
+                                    struct message_health_list *ret)
+{
+    struct reader reader = reader_of(body);
+    reader_copy(&reader, ret_worker->b, sizeof ret_worker->b);
+    return reader.failed ? MESSAGE_MALFORMED : message_health_decode(reader.rest, arena, ret);
+}
+
+void message_forwarded_health_encode(const struct node_id *worker, const struct message_health *report,
+                                     struct buffer *out)
+{
+    buffer_add(out, worker->b, sizeof worker->b);
+    (void)message_health_encode(report, 1, out);
+}
+
 // ---- queries and their replies ----
 
 static void optional_filter(struct wire *wire, struct message_query *query)

@@ -92,7 +92,7 @@ enum message_type {
     MESSAGE_VOTE_COPY_WANT,
     MESSAGE_VOTE_COPY,
     MESSAGE_LIVE_RUN, // since 1.1 (proto/peer/live_run_message.h)
-    MESSAGE_VIEW,     // since 1.1; between an attached worker and a peer (node/core/workers/view_sync.h)
+    MESSAGE_VIEW,     // since 1.1 (proto/peer/view_message.h)
     MESSAGE_ROSTER,   // since 1.1 (proto/peer/roster_message.h)
     // Since 1.1. Body: the id of an attached worker | the body of its MESSAGE_HEALTH.
     MESSAGE_HEALTH_FORWARDED,
@@ -408,6 +408,11 @@ int message_health_decode(struct bytes body, struct arena *arena,
                           struct message_health_list *ret) WARN_UNUSED;
 // Encodes as many items as fit in one message, at least one, and returns their number.
 size_t message_health_encode(const struct message_health *items, size_t count, struct buffer *out);
+// The next two are for MESSAGE_HEALTH_FORWARDED.
+int message_forwarded_health_decode(struct bytes body, struct arena *arena, struct node_id *ret_worker,
+                                    struct message_health_list *ret) WARN_UNUSED;
+void message_forwarded_health_encode(const struct node_id *worker, const struct message_health *report,
+                                     struct buffer *out);
 
 // One page of a node's metrics. A page with neither `metrics` nor `last_job` means "not ready, retry later".
 struct message_metrics {

@@ -17,7 +17,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 SAMPLES = pathlib.Path(fleet.BINARY).parent / "tests/golden/golden_samples"
 # These have no encoder of their own: the core writes a few bytes, or wraps another format that has a sample.
 WITHOUT_ENCODER = {f"MESSAGE_{name}" for name in ("AUTHORITY", "RECONCILE", "PROBE", "CLONE", "MEMBERS", "MEMBERS_WANT", "PATH",
-                                                  "ECHO", "CAUSE_CHANGED", "WATCH_FORWARDED", "VIEW", "HEALTH_FORWARDED")}
+                                                  "ECHO", "CAUSE_CHANGED", "WATCH_FORWARDED")}
 
 
 def samples(*arguments):

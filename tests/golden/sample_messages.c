@@ -7,6 +7,7 @@
 #include "proto/peer/live_run_message.h"
 #include "proto/peer/permit_list_message.h"
 #include "proto/peer/roster_message.h"
+#include "proto/peer/view_message.h"
 #include "proto/peer/vote_messages.h"
 #include "tests/golden/samples.h"
 
@@ -140,6 +141,7 @@ static const struct roster_message roster = {.kind = ROSTER_PAGE,
                                                           .silent_ms = 7,
                                                           .record = TEXT("record")},
                                                          {.id = {{8}}}}};
+static const struct view_message view = {.kind = VIEW_WITHDRAW, .subject = {{3}}, .ids = ids, .id_count = 2};
 static struct inbox_message inbox = {.id = {"main/a", 3, INBOX_WEBHOOK},
                                      .kind = INBOX_PAGE,
                                      .held = {{{3, 4, 6}, {7, 8, 10}}, 2},
@@ -222,6 +224,12 @@ static void encode_since_1_1(enum message_type type, struct buffer *out)
     switch (type) {
     case MESSAGE_LIVE_RUN:
         live_run_message_encode(&live_run, out);
+        break;
+    case MESSAGE_VIEW:
+        view_message_encode(&view, out);
+        break;
+    case MESSAGE_HEALTH_FORWARDED:
+        message_forwarded_health_encode(nodes, health, out);
         break;
     case MESSAGE_ROSTER:
         roster_message_encode(&roster, out);
@@ -315,6 +323,8 @@ static bool decode_since_1_1(enum message_type type, struct bytes body)
     switch (type) {
     case MESSAGE_LIVE_RUN:
         return live_run_message_decode(body, &(struct live_run_message){0});
+    case MESSAGE_VIEW:
+        return view_message_decode(body, &(struct view_message){0});
     case MESSAGE_ROSTER:
         return roster_message_decode(body, &(struct roster_message){0});
     case MESSAGE_INBOX:
@@ -374,6 +384,9 @@ int sample_message_decode(enum message_type type, struct bytes body)
     case MESSAGE_HEALTH:
     case MESSAGE_HEALTH_WANT:
         return message_health_decode(body, &arena, &(struct message_health_list){0});
+    case MESSAGE_HEALTH_FORWARDED:
+        return message_forwarded_health_decode(body, &arena, &(struct node_id){0},
+                                               &(struct message_health_list){0});
     default:
         if (message_is_query((uint8_t)type))
             return message_query_decode(type, body, &(struct message_query){0});

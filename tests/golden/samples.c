@@ -11,6 +11,7 @@
 #include "proto/peer/invite_token.h"
 #include "proto/peer/join_messages.h"
 #include "proto/peer/link_hello.h"
+#include "proto/peer/view_message.h"
 #include "proto/record/ballot.h"
 #include "proto/record/job_outline.h"
 #include "proto/record/secret_record.h"
@@ -253,6 +254,13 @@ static void print_all(void)
         sample_message_encode((enum message_type)type, &out);
         flush("message", type, &out);
     }
+    struct buffer out = {0};
+    static const uint8_t change[LEDGER_MEMBER_CHANGE_SIZE] = {4};
+    view_message_encode(&(struct view_message){.kind = VIEW_MEMBER,
+                                               .subject = {{3}},
+                                               .change = bytes_of(change, sizeof change)},
+                        &out);
+    flush("message", MESSAGE_VIEW, &out);
 }
 
 int main(int argc, char **argv)

@@ -205,8 +205,7 @@ static void forward(struct schedule *schedule, const struct node_id *worker,
 {
     const struct health *health = &schedule->sources->health;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    buffer_add(&body, worker->b, sizeof worker->b);
-    (void)message_health_encode(report, 1, &body);
+    message_forwarded_health_encode(worker, report, &body);
     for (size_t i = 0; i < health->recipient_count; i++)
         if (!is_self(schedule, &health->recipients[i]) &&
             !links_is_congested(schedule->net, &health->recipients[i]))
@@ -484,11 +483,10 @@ bool health_report_received(struct schedule *schedule, const struct node_id *fro
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_health_list list = {0};
-    struct reader reader = reader_of(body);
-    const struct node_id *origin = type == MESSAGE_HEALTH_FORWARDED
-                                       ? (const struct node_id *)reader_bytes(&reader, NODE_ID_SIZE).data
-                                       : from;
-    if (reader.failed || message_health_decode(reader.rest, &arena, &list))
+    struct node_id worker;
+    const struct node_id *origin = type == MESSAGE_HEALTH_FORWARDED ? &worker : from;
+    if (type == MESSAGE_HEALTH_FORWARDED ? message_forwarded_health_decode(body, &arena, &worker, &list)
+                                         : message_health_decode(body, &arena, &list))
         return false;
     const bool is_of_worker = fleet_is_attached(schedule->fleet, origin);
     if (type == MESSAGE_HEALTH_WANT) {

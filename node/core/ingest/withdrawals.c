@@ -11,9 +11,9 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
 #include "node/core/triggers/sources/trigger_sources.h"
-#include "node/core/workers/view_sync.h"
 #include "node/core/workers/worker_view.h"
 #include "proto/base/hash_index.h"
+#include "proto/peer/view_message.h"
 
 enum { SWEEP_MS = 10 * 1000 };
 
@@ -173,23 +173,18 @@ static void withdraw(struct ingest *ingest, const struct record_id *id)
 bool withdrawals_receive(struct ingest *ingest, const struct node_id *from, struct bytes body)
 {
     const struct directory_node *own = directory_find(&ingest->self->directory, &ingest->self->id);
-    struct reader reader = reader_of(body);
-    const uint8_t kind = reader_u8(&reader);
-    const struct hash *ids;
-    struct hash subject;
-    size_t count;
-    reader_copy(&reader, &subject, sizeof subject);
-    if (reader.failed || !own || !node_id_equal(from, gossip_home(ingest->fleet->gossip)))
-        return !reader.failed;
-    if (kind == VIEW_MEMBER)
-        member_events_receive(ingest->sources, &subject, reader_bytes(&reader, MEMBER_CHANGE_SIZE));
-    if (kind != VIEW_WITHDRAW || !hash_equal(&subject, &own->record.hash))
-        return true;
-    if (message_ids_decode(reader.rest, &ids, &count))
+    struct view_message message;
+    if (!view_message_decode(body, &message))
         return false;
+    if (!own || !node_id_equal(from, gossip_home(ingest->fleet->gossip)))
+        return true;
+    if (message.kind == VIEW_MEMBER)
+        member_events_receive(ingest->sources, &message.subject, message.change);
+    if (message.kind != VIEW_WITHDRAW || !hash_equal(&message.subject, &own->record.hash))
+        return true;
     const size_t record_count = count_records(ingest->self);
-    for (size_t i = 0; i < count; i++)
-        withdraw(ingest, &(struct record_id){ids[i]});
+    for (size_t i = 0; i < message.id_count; i++)
+        withdraw(ingest, &(struct record_id){message.ids[i]});
     ingest_apply_changes(ingest);
     erase_deleted(ingest->self, record_count);
     return true;

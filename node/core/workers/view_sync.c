@@ -7,6 +7,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
+#include "proto/peer/view_message.h"
 
 enum {
     STEP_EFFORT = BOUND(20000, 64), // see worker_views.effort; about 2 ms
@@ -115,9 +116,11 @@ static void withdraw(struct net *net, const struct view_upload *uploads, size_t 
             buffer_add(&ids, &uploads[i].id, HASH_SIZE);
     if (!ids.size)
         return;
-    buffer_add_u8(&body, VIEW_WITHDRAW);
-    buffer_add(&body, &worker->record, sizeof worker->record);
-    message_ids_encode((const struct hash *)ids.data, ids.size / HASH_SIZE, &body);
+    view_message_encode(&(struct view_message){.kind = VIEW_WITHDRAW,
+                                               .subject = worker->record.hash,
+                                               .ids = (const struct hash *)ids.data,
+                                               .id_count = ids.size / HASH_SIZE},
+                        &body);
     (void)links_send(net, &worker->id, MESSAGE_VIEW, buffer_view(&body));
 }
 

@@ -5,11 +5,6 @@
 // a worker repairs whatever was lost. A reconciliation also brings what the worker holds beyond its view: its
 // own events, or a job that no longer selects it. Once such a record is on the peer's disk, the peer
 // withdraws it (ingest/withdrawals.h). The worker is thus never sent the definition that excludes it.
-//
-// MESSAGE_VIEW has a byte for its kind, and then:
-//   VIEW_WITHDRAW  id of the worker's node record on which the view was based | list of record ids
-//   VIEW_MEMBER    cause | a change of another worker, for a member trigger
-//                  (triggers/sources/member_events.h)
 #ifndef NODE_CORE_WORKERS_VIEW_SYNC_H
 #define NODE_CORE_WORKERS_VIEW_SYNC_H
 
@@ -18,8 +13,6 @@
 
 struct envelope;
 struct net;
-
-enum view_message { VIEW_WITHDRAW = 1, VIEW_MEMBER }; // unknown kinds are ignored
 
 struct view_sync {
     struct timeout timer;

@@ -16,6 +16,7 @@
 #include "node/ledger/run_outcome.h"
 #include "proto/base/hash_index.h"
 #include "proto/base/sorted_array.h"
+#include "proto/peer/view_message.h"
 
 #include <stdlib.h>
 
@@ -117,9 +118,10 @@ static void add_event(struct trigger_sources *sources, enum definition_member_ch
     struct member_events_change *change = get_change(sources, &member, sources->self->wall_ms);
     CLEANUP(buffer_deinit) struct buffer body = {0};
     mark_seen(sources, change);
-    buffer_add_u8(&body, VIEW_MEMBER);
-    buffer_add(&body, &change->cause, sizeof change->cause);
-    buffer_add(&body, change->record, sizeof change->record);
+    view_message_encode(&(struct view_message){.kind = VIEW_MEMBER,
+                                               .subject = change->cause,
+                                               .change = bytes_of(change->record, sizeof change->record)},
+                        &body);
     view_sync_send_member(sources->ledger->net, &node->id, member.change, buffer_view(&body));
 }
 
