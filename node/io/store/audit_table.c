@@ -14,6 +14,8 @@
 
 enum {
     KEY_COUNT = BOUND(1024, 2),
+    GAP_COUNT = UINT8_MAX, // a message counts them in one byte
+    EXPIRE_COUNT = 1000,   // entries that one write deletes
     PAGE_BYTES = BOUND(48 * 1024, 512),
     STEP_BYTES = BOUND(256 * 1024, 512), // of records that one call of audit_table_copy() reads
 };
@@ -132,11 +134,13 @@ static int copy_before_drop(struct database *database, const struct effect_write
 static int expire(struct database *database, int64_t before_ms)
 {
     static const char sql[] =
-        "DELETE FROM audit WHERE row IN (SELECT row FROM audit a WHERE key < ?1 AND arrived < ?2 AND (role < "
-        "2 OR EXISTS (SELECT 1 FROM audit WHERE subject = a.subject AND key > a.key AND key < ?1 AND arrived "
-        "< ?2 AND role > 0)) ORDER BY key LIMIT 1000)";
+        "DELETE FROM audit WHERE row IN (SELECT row FROM audit a WHERE key < ?1 AND arrived < ?2 AND "
+        "(role <> ?3 OR EXISTS (SELECT 1 FROM audit WHERE subject = a.subject AND key > a.key AND key < ?1 "
+        "AND arrived < ?2 AND role <> ?4)) ORDER BY key LIMIT ?5)";
     const struct audit_key key = audit_key_at(stamp_of_wall_ms(before_ms));
-    const int outcome = database_run(database, sql, SQL_VALUES(SQL_ID(key), SQL_NUMBER(before_ms)));
+    const int outcome = database_run(database, sql,
+                                     SQL_VALUES(SQL_ID(key), SQL_NUMBER(before_ms), SQL_NUMBER(AUDIT_VERSION),
+                                                SQL_NUMBER(AUDIT_NOTE), SQL_NUMBER(EXPIRE_COUNT)));
     return outcome ? outcome
                    : database_run(database, "DELETE FROM audit_gap WHERE key < ?1", SQL_VALUES(SQL_ID(key)));
 }
@@ -181,8 +185,8 @@ static int list_keys(struct result_set *set, const struct effect_query *query)
     assert(query->ids.size == sizeof range.after);
     memcpy(&range.after, query->ids.data, sizeof range.after);
     buffer_add_u8(&keys, 0);
-    sqlite3_stmt *rows =
-        database_prepare(set->database, GAPS " WHERE key > ?1 LIMIT 255", SQL_VALUES(SQL_ID(range.after)));
+    sqlite3_stmt *rows = database_prepare(set->database, GAPS " WHERE key > ?1 LIMIT ?2",
+                                          SQL_VALUES(SQL_ID(range.after), SQL_NUMBER(GAP_COUNT)));
     for (struct audit_gap gap = {.class = 0}; database_next(set->database, rows, &outcome); keys.data[0]++) {
         database_column_id(rows, 0, &gap, sizeof gap);
         buffer_add(&keys, &gap, sizeof gap);

@@ -127,7 +127,8 @@ static int evacuate(struct database *database, uint32_t pack)
 // allows.
 static int drop_files(struct transaction *transaction, bool *ret_is_done)
 {
-    static const char next[] = "SELECT row FROM content WHERE state < 2 AND state = 0";
+    static const char next[] =
+        "SELECT row FROM content WHERE" CONTENT_TABLE_IS_INCOMPLETE "AND" CONTENT_TABLE_IS_ABSENT;
     static const char chunks[] =
         "DELETE FROM chunk WHERE row IN (SELECT row FROM chunk WHERE copy = ?1 LIMIT 16)";
     struct database *database = transaction->database;

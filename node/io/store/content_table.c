@@ -3,10 +3,28 @@
 #include <stdio.h>
 
 #include "node/io/store/pack_files.h"
+#include "node/io/store/schema.h"
 #include "node/os/disk_budget.h"
 
-static_assert(EFFECT_CONTENT_RESERVED == 1 && EFFECT_CONTENT_COMPLETE == 2 && LEDGER_LOST == 5,
-              "the SQL hard-codes these");
+static_assert(EFFECT_CONTENT_RESERVED == 1 && EFFECT_CONTENT_COMPLETE == 2, "the SQL hard-codes these");
+
+// Tests and changes of a row of `content`. As in schema.h, they repeat the literals of the partial indexes.
+#define IS_RESERVED  " state = 1 "
+#define IS_COMPLETE  " state = 2 "
+#define IS_UNNEEDED  " need = 0 "
+#define IS_CACHED    " need = 0 AND state > 0 "
+#define IS_COLLECTED " need = 1 "
+#define SET_ABSENT   " state = 0, cost = 0, owner = NULL "
+#define SET_RESERVED " state = max(state, 1) " // unless it is complete
+#define SET_COMPLETE " state = 2 "
+#define SET_UNNEEDED " need = 0 "
+
+// The time since a copy was used. The time of a clock that ran ahead counts as old too.
+#define AGE_MS " abs(?6 - used) "
+// An upload has 10 s to be named by a definition or result.
+#define IS_PAST_GRACE AGE_MS "> 10000 "
+// A use is noted once a second for an upload, and otherwise once an hour.
+#define IS_USE_STALE AGE_MS "> iif(owner IS NULL, 1000, 3600000) "
 
 // ?1 job, ?2 hash, ?3 size, ?4 owner, ?5 account, ?6 time, ?7 hashes in use, ?8 copy, ?9 cost
 #define VALUES_OF(write, copy)                                                                               \
@@ -44,7 +62,7 @@ static int drop(struct database *database, int64_t copy, int64_t dropped_ms)
     return RUN_ALL(
         database, SQL_VALUES(SQL_NUMBER(copy), SQL_NUMBER(dropped_ms)),
         "UPDATE content_use SET copy = NULL, is_complete = 0, dropped = nullif(?2, 0) WHERE copy = ?1",
-        "UPDATE content SET state = 0, cost = 0, owner = NULL WHERE row = ?1");
+        "UPDATE content SET" SET_ABSENT "WHERE row = ?1");
 }
 
 // Walks the (row, cost) of `sql` until `*bytes` are covered, and subtracts the costs. Drops the copies unless
@@ -71,8 +89,9 @@ struct shortage { // in bytes; 0 or less if there is none
 // progress, and the database once more, or the history would be cut (commit_batches.c).
 static int measure(struct database *database, const struct effect_write *write, struct shortage *ret)
 {
-    static const char sql[] = "SELECT total(held), total(needed << (account = ?5)), (SELECT total(cost) FROM "
-                              "content WHERE state < 2 AND instr(?7, hash)) FROM content_share";
+    static const char sql[] =
+        "SELECT total(held), total(needed << (account = ?5)), (SELECT total(cost) FROM "
+        "content WHERE" CONTENT_TABLE_IS_INCOMPLETE "AND instr(?7, hash)) FROM content_share";
     const struct database_files *files = &database->files;
     const int64_t cost = cost_of(write),
                   limit = files->budget_bytes ? (int64_t)files->budget_bytes : INT64_MAX;
@@ -91,18 +110,15 @@ static int measure(struct database *database, const struct effect_write *write, 
 }
 
 static const char OWN_COLLECTED[] =
-    "SELECT row, cost FROM content WHERE need = 1 AND account = ?5 AND ?5 <> x'' "
+    "SELECT row, cost FROM content WHERE" IS_COLLECTED "AND account = ?5 AND ?5 <> x'' "
     "AND NOT instr(?7, hash) ORDER BY used";
 
 // Drops nothing unless that is enough. How much of the disk it frees is known only afterwards, so the
 // reservation is then deferred.
 static int make_space(struct database *database, const struct effect_write *write, bool *ret_fits)
 {
-    // An upload has 10 s to be named by a definition or result.
-    static const char cached[] =
-        "SELECT row, cost FROM content WHERE need = 0 AND state > 0 AND NOT instr(?7, hash) AND (owner IS "
-        "NOT NULL OR state = 1 OR abs(?6 - used) > 10000) ORDER BY used";
-
+    static const char cached[] = "SELECT row, cost FROM content WHERE" IS_CACHED "AND NOT instr(?7, hash) "
+                                 "AND (owner IS NOT NULL OR" IS_RESERVED "OR" IS_PAST_GRACE ") ORDER BY used";
     struct database_files *files = &database->files;
     struct shortage lack = {0};
     int outcome = measure(database, write, &lack);
@@ -124,7 +140,7 @@ static int make_space(struct database *database, const struct effect_write *writ
 static int charge_upload(struct database *database, const struct effect_write *write)
 {
     static const char find[] = "SELECT row FROM content WHERE row =" THIS_COPY
-                               "AND owner IS NULL AND need = 0 AND ?4 IS NOT NULL AND account <> ?5";
+                               "AND owner IS NULL AND" IS_UNNEEDED "AND ?4 IS NOT NULL AND account <> ?5";
     struct shortage lack = {0};
     int64_t copy = 0;
     int outcome = database_number(database, find, VALUES_OF(write, 0), &copy);
@@ -138,9 +154,8 @@ static int charge_upload(struct database *database, const struct effect_write *w
     return bytes > 0 ? drop(database, copy, 0) : displace(database, OWN_COLLECTED, write, false, &lack.share);
 }
 
-// ?3 is the age. The time of a clock that ran ahead counts as old too.
-static const char EXPIRED[] =
-    "SELECT row, 1 FROM content WHERE need = 0 AND state > 0 AND abs(?6 - used) > ?3";
+// ?3 is the age.
+static const char EXPIRED[] = "SELECT row, 1 FROM content WHERE" IS_CACHED "AND" AGE_MS "> ?3";
 
 static struct effect_write expiry_at(const struct database *database, int64_t wall_ms)
 {
@@ -173,11 +188,11 @@ int content_table_reserve(struct database *database, const struct effect_write *
     static const char find[] = "SELECT row FROM content WHERE size = ?3 AND (row =" THIS_COPY
                                "OR hash = ?2 AND owner = ?4) ORDER BY state DESC, row =" THIS_COPY "DESC";
     static const char link[] =
-        "UPDATE content_use SET copy = ?8, size = ?3, dropped = NULL, is_complete = (SELECT state = 2 FROM "
-        "content WHERE row = ?8) WHERE" THIS_USE "AND copy IS NOT ?8 AND NOT is_complete";
-    static const char charge[] =
-        "UPDATE content SET state = max(state, 1), cost = ?9, used = ?6 WHERE row = ?8 AND (state = 0 OR "
-        "need = 0 AND abs(?6 - used) > iif(owner IS NULL, 1000, 3600000))";
+        "UPDATE content_use SET copy = ?8, size = ?3, dropped = NULL, "
+        "is_complete = (SELECT" IS_COMPLETE "FROM content WHERE row = ?8) WHERE" THIS_USE
+        "AND copy IS NOT ?8 AND NOT is_complete";
+    static const char charge[] = "UPDATE content SET" SET_RESERVED ", cost = ?9, used = ?6 WHERE row = ?8 "
+                                 "AND (" CONTENT_TABLE_IS_ABSENT "OR" IS_UNNEEDED "AND" IS_USE_STALE ")";
     int64_t copy = 0;
     bool fits = false;
     int outcome = charge_upload(database, write);
@@ -198,9 +213,9 @@ int content_table_complete(struct database *database, const struct effect_write 
     // Collected files are as old as their run, however late they were fetched, so all replicas drop the same
     // ones.
     static const char seal[] =
-        "UPDATE content SET state = 2, used = min(?6, ifnull((SELECT max(last) FROM item WHERE need = 1 AND "
-        "files = content.hash AND job = ?1), ?6)), chunks = (SELECT count(*) FROM "
-        "chunk WHERE copy = content.row) WHERE row =" THIS_COPY;
+        "UPDATE content SET" SET_COMPLETE ", used = min(?6, ifnull((SELECT max(last) FROM item "
+        "WHERE" IS_COLLECTED "AND files = content.hash AND job = ?1), ?6)), "
+        "chunks = (SELECT count(*) FROM chunk WHERE copy = content.row) WHERE row =" THIS_COPY;
     return RUN_ALL(database, VALUES_OF(write, 0), seal,
                    "UPDATE content_use SET is_complete = 1 WHERE copy =" THIS_COPY);
 }
@@ -247,12 +262,12 @@ int content_table_admit(struct database *database, const struct effect_write *wr
 int content_table_mend(struct database *database)
 {
     return database_execute(
-        database, "UPDATE content SET state = 0, cost = 0, owner = NULL"
-                  " WHERE chunks IS NOT (SELECT count(*) FROM chunk WHERE copy = content.row);"
+        database, "UPDATE content SET" SET_ABSENT
+                  "WHERE chunks IS NOT (SELECT count(*) FROM chunk WHERE copy = content.row);"
                   "DELETE FROM chunk WHERE copy > 0 AND copy NOT IN (SELECT row FROM content);"
-                  "UPDATE content SET need = 0;"
+                  "UPDATE content SET" SET_UNNEEDED ";"
                   "UPDATE content_use SET (copy, is_complete) ="
-                  " (SELECT max(c.row), count(*) FROM content c WHERE c.row = copy AND state = 2),"
+                  " (SELECT max(c.row), count(*) FROM content c WHERE c.row = copy AND" IS_COMPLETE "),"
                   " executor = (SELECT executor FROM item i WHERE files = hash AND i.job = content_use.job);"
                   "DELETE FROM content_share;"
                   "INSERT INTO content_share SELECT account, sum(cost), sum(iif(need, cost, 0)) FROM content"
@@ -260,12 +275,6 @@ int content_table_mend(struct database *database)
 }
 
 // --- queries ---
-
-static int emit(struct result_set *set, struct bytes list)
-{
-    result_set_emit(set, &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = list}, NULL);
-    return 0;
-}
 
 int content_table_read(struct result_set *set, const struct effect_query *query)
 {
@@ -281,7 +290,9 @@ int content_table_read(struct result_set *set, const struct effect_query *query)
                             SQL_VALUES(SQL_TEXT(query->job), SQL_ID(query->cause), SQL_BYTES(hash)), &number);
         buffer_add_u8(&list, (uint8_t)number);
     }
-    return outcome ? outcome : emit(set, buffer_view(&list));
+    if (!outcome)
+        result_set_emit_list(set, buffer_view(&list));
+    return outcome;
 }
 
 static void read_name(sqlite3_stmt *row, int column, char ret[NAME_JOB_SIZE])
@@ -296,7 +307,7 @@ int content_table_list(struct result_set *set, const struct effect_query *query)
 {
     static const char summary[] = "SELECT (SELECT is_complete FROM content_use WHERE" THIS_USE "), * FROM "
                                   "(SELECT total(target = x''), count(DISTINCT nullif(target, x'')) FROM "
-                                  "item WHERE cause = ?3 AND +job = ?1 AND status NOT IN (0, 5)), "
+                                  "item WHERE cause = ?3 AND +job = ?1 AND " SCHEMA_HAS_KNOWN_END "), "
                                   "(SELECT max(dropped), job FROM content_use WHERE dropped IS NOT NULL)";
     static const char missing[] =
         SELECT_FILES "INDEXED BY use_missing WHERE job = ?1 AND NOT is_complete AND dropped IS NULL AND "
@@ -325,5 +336,7 @@ int content_table_list(struct result_set *set, const struct effect_query *query)
         file->ref.size_bytes = (uint64_t)sqlite3_column_int64(row, 3);
         database_column_id(row, 4, &file->executor, NODE_ID_SIZE);
     }
-    return outcome ? outcome : emit(set, bytes_of(&files, sizeof files));
+    if (!outcome)
+        result_set_emit_list(set, bytes_of(&files, sizeof files));
+    return outcome;
 }

@@ -20,6 +20,10 @@ enum {
     CONTENT_TABLE_ROW_BYTES = 1024, // what a copy costs beyond its size
 };
 
+// Conditions on a row of `content`. The index content_open serves only queries that have the first.
+#define CONTENT_TABLE_IS_INCOMPLETE " state < 2 "
+#define CONTENT_TABLE_IS_ABSENT     " state = 0 "
+
 // An estimate of the database's bytes that files take
 #define CONTENT_TABLE_SIZE                                                                                   \
     "(SELECT 200 * COUNT(*) FROM chunk WHERE copy > 0) + (SELECT 400 * COUNT(*) FROM content)"

@@ -10,7 +10,8 @@
 static_assert(ENVELOPE_RUN_REQUEST == 35 && ENVELOPE_CLAIM == 64 && ENVELOPE_RESULT == 66 &&
                   ENVELOPE_SKIP == 67 && ENVELOPE_CURSOR == 68 && ENVELOPE_EVENT == 80,
               "schema.h and the index ledger_cursor hard-code these kinds");
-static_assert(LEDGER_OPEN == 0 && LEDGER_SKIPPED == 4 && LEDGER_CANCELLED == 6 && LEDGER_OK == 9,
+static_assert(LEDGER_OPEN == 0 && LEDGER_SKIPPED == 4 && LEDGER_LOST == 5 && LEDGER_CANCELLED == 6 &&
+                  LEDGER_OK == 9,
               "schema.h and the index item_failed hard-code these statuses");
 static_assert(HISTORY_NOT_COPIED == 4, "the view history_end hard-codes this value");
 

@@ -88,6 +88,7 @@ int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
 #define SCHEMA_IS_OF_RUN       "kind IN (64, 66)" // a claim or a result
 #define SCHEMA_IS_OK           "status = 9"
 #define SCHEMA_HAS_ENDED       "status > 0"
+#define SCHEMA_HAS_KNOWN_END   "status NOT IN (0, 5)"         // neither open nor lost
 #define SCHEMA_IS_UNSUCCESSFUL "status BETWEEN 1 AND 8"       // as in the index item_failed
 #define SCHEMA_IS_PROBLEM      "status IN (1, 2, 3, 5, 7, 8)" // LEDGER_IS_PROBLEM
 

@@ -2,9 +2,7 @@
 //
 //     database_run(database, "DELETE FROM meta WHERE key = ?1", SQL_VALUES(SQL_TEXT(key)));
 //
-// The data must stay valid while the statement runs. Surplus values are ignored. Numeric literals in the
-// store's SQL are record kinds (proto/record/signed_envelope.h: 64 claim, 66 result, 67 skip record, 68
-// cursor) or statuses (proto/record/ledger_records.h: 0 open, 1 to 8 not ok, 9 ok).
+// The data must stay valid while the statement runs. Surplus values are ignored.
 #ifndef NODE_IO_STORE_SQL_BIND_VALUES_H
 #define NODE_IO_STORE_SQL_BIND_VALUES_H
 
