@@ -169,7 +169,7 @@ int64_t run_reply_late_ms(const struct control_run *row, int64_t now_ms)
     const int64_t start_ms = row->started_ms ? row->started_ms : row->status == LEDGER_OPEN ? now_ms : 0;
     const bool is_backfill =
         reason_find(row->reason, REASON_BACKFILL) ||
-        (!hash_is_zero(&row->cause) && row->claimed_ms > row->due_ms + RUN_LATE_MS && row->attempt == 1);
+        (!control_run_is_calendar(row) && row->claimed_ms > row->due_ms + RUN_LATE_MS && row->attempt == 1);
     if (!row->has_run || (row->is_task && !row->is_per_node) || row->count > 1 || is_backfill ||
         (row->is_task && run_reply_is_retrying(row)) ||
         (row->attempt > 1 && ledger_status_is(row->status, LEDGER_IS_FAILURE)))

@@ -265,6 +265,11 @@ static const struct codec_record REPLY = {
 
 CODEC_FUNCTIONS(control_reply, struct control_reply, REPLY);
 
+bool control_run_is_calendar(const struct control_run *run)
+{
+    return hash_is_zero(&run->cause);
+}
+
 bool control_run_is_retry(const struct control_run *run)
 {
     return run->trigger == UINT16_MAX && !ledger_root_is_zero(&run->root) &&

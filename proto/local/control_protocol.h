@@ -378,6 +378,9 @@ void control_reply_encode(const struct control_reply *reply, struct buffer *out)
 // Returns how long the command ran, not counting the time it was frozen; -1 if the run has not both started
 // and ended, or if the row is a range of due times.
 int64_t control_run_took_ms(const struct control_run *run);
+// Returns true if the row is of calendar due times, which have no cause. A row that only counts dropped
+// events also has this form.
+bool control_run_is_calendar(const struct control_run *run);
 // Returns true if `katydid retry` requested the run, which then has the root of another run.
 bool control_run_is_retry(const struct control_run *run);
 

@@ -141,9 +141,14 @@ bool run_request_has_context(const struct run_request *request, const char *entr
     return false;
 }
 
+bool run_request_is_retry(const struct run_request *request)
+{
+    return !ledger_root_is_zero(&request->root);
+}
+
 static void check_retry(struct codec *codec, const struct run_request *request)
 {
-    if (ledger_root_is_zero(&request->root))
+    if (!run_request_is_retry(request))
         codec_check(codec, !request->context_count && !request->done_count && !request->done_nodes.size &&
                                !request->upstream_files.size);
     else
@@ -264,6 +269,11 @@ bool event_series_is_open(uint64_t series, int64_t wall_ms)
 int64_t event_series_expires_ms(uint64_t series)
 {
     return (int64_t)(series >> SERIES_RANDOM_BITS) + SERIES_OPEN_MS + LIMIT_EVENT_MS_MAX;
+}
+
+bool event_record_is_line(const struct event_record *event)
+{
+    return !hash_is_zero(&event->seal);
 }
 
 uint64_t event_record_weight(const struct event_record *event)

@@ -117,6 +117,7 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
 #define RUN_REQUEST_FILES "KATYDID_FILE=" // context: the files of the batch whose token is the root's cause
 #define RUN_REQUEST_BOOT  "KATYDID_BOOT=" // context: the present boot
 
+bool run_request_is_retry(const struct run_request *request);
 struct content_ref run_request_payload(const struct run_request *request); // empty if it has none
 bool run_request_has_context(const struct run_request *request, const char *entry);
 
@@ -159,6 +160,7 @@ struct event_record { // kind 0x50: a custom event
 uint64_t event_series_new(int64_t wall_ms, uint32_t random);
 bool event_series_is_open(uint64_t series, int64_t wall_ms);
 int64_t event_series_expires_ms(uint64_t series); // Unix time by which all its deliveries have expired
+bool event_record_is_line(const struct event_record *event);    // of a stream
 uint64_t event_record_weight(const struct event_record *event); // in bytes; part of the protocol
 struct range event_record_range(const struct event_record *event);
 

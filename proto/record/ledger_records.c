@@ -70,6 +70,16 @@ bool ledger_root_is_zero(const struct ledger_root *root)
     return !root->time_ms && hash_is_zero(&root->cause);
 }
 
+bool ledger_root_is_calendar(const struct ledger_root *root)
+{
+    return hash_is_zero(&root->cause);
+}
+
+bool ledger_root_is_targeted(const struct ledger_root *root)
+{
+    return !hash_is_zero(&root->request);
+}
+
 int64_t ledger_claim_due_ms(const struct ledger_claim *claim, uint32_t index)
 {
     return claim->occurrence.due_ms + (int64_t)(index * claim->step_ms);

@@ -81,6 +81,9 @@ struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_
 // begins with its `cause` if that is 0.
 uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct hash *cause);
 bool ledger_root_is_zero(const struct ledger_root *root);
+bool ledger_root_is_calendar(
+    const struct ledger_root *root); // the chain began with a due time, or is unknown
+bool ledger_root_is_targeted(const struct ledger_root *root); // a run request limits it to some nodes
 
 enum { LEDGER_MEMBER_CHANGE_SIZE = NODE_ID_SIZE + 1 + 2 * 8 }; // node, kind, generation and incarnation
 

@@ -81,6 +81,12 @@ static int wait_for_run(const struct waiting *waiting, const char *job, const st
     return results.count ? report(waiting, results.rows, &tasks, job) : client_end(waiting->client);
 }
 
+// Returns true if a row of an event trigger only counts the events that were dropped in a period.
+static bool is_drop_count(const struct control_run *row)
+{
+    return control_run_is_calendar(row);
+}
+
 // Returns how well the row stands for the event, or 0 if it does not. Best is the event's own run, then a row
 // that counts it as dropped, then the run of a later event that has absorbed it (--quiet-for).
 static int rank_of(const struct waiting *waiting, const struct listener *listener,
@@ -91,7 +97,7 @@ static int rank_of(const struct waiting *waiting, const struct listener *listene
         return 0;
     if (hash_equal(&row->cause, &waiting->id))
         return 3;
-    if (hash_is_zero(&row->cause))
+    if (is_drop_count(row))
         return row->due_ms <= at_ms && at_ms <= row->last_due_ms ? 2 : 0;
     return listener->quiet_ms && row->due_ms >= at_ms + (int64_t)listener->quiet_ms;
 }
@@ -124,8 +130,8 @@ static int wait_for_job(const struct waiting *waiting, const struct listener *li
             return client_end(waiting->client);
         if (found.count) {
             const struct control_run *row = &found.rows[found.count - 1];
-            return hash_is_zero(&row->cause) ? report(waiting, row, &(struct task_rows){0}, listener->job)
-                                             : wait_for_run(waiting, listener->job, &row->cause);
+            return is_drop_count(row) ? report(waiting, row, &(struct task_rows){0}, listener->job)
+                                      : wait_for_run(waiting, listener->job, &row->cause);
         }
         if (round == 20)
             print_notice("%s has not started yet; `katydid why %s` says why", name_short_job(listener->job),

@@ -35,7 +35,8 @@ static struct last_run describe(const struct control_run *run, const struct cont
     const enum ledger_status outcome = run_status_of_reply(run);
     struct last_run last = {
         .status = outcome == LEDGER_OPEN ? run_status_of_reply(culprit) : outcome,
-        .at_ms = hash_is_zero(&run->cause) ? run->last_due_ms : MAX_OF(run->last_due_ms, culprit->started_ms),
+        .at_ms =
+            control_run_is_calendar(run) ? run->last_due_ms : MAX_OF(run->last_due_ms, culprit->started_ms),
         .run = culprit->run,
         .output_bytes = culprit->has_run && !culprit->task_count ? culprit->output_bytes : 0};
     snprintf(last.node, sizeof last.node, "%s", culprit->node);

@@ -7,6 +7,7 @@
 
 #include "node/cli/output/print.h"
 #include "node/cli/output/wrap.h"
+#include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/base/hash_index.h"
@@ -96,7 +97,7 @@ static bool count_exec(struct client *client, struct one_off_item *item)
         const struct control_run *row = &reply.is.run;
         latest_run = latest_run ? latest_run : counter_of(item, row);
         const uint64_t node = short_hash(row->target.b, bytes_of_text(""));
-        if (!node_id_is_zero(&row->target) && !hash_index_get(&counted, node)) {
+        if (run_target_of(&row->target) != RUN_ANY_NODE && !hash_index_get(&counted, node)) {
             hash_index_put(&counted, node, 1);
             ++*counter_of(item, row);
         }

@@ -3,6 +3,7 @@
 #include "node/calendar/join_window.h"
 #include "node/cli/client/run_search.h"
 #include "node/cli/jobfile/zone_file.h"
+#include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
 
 #include <stdio.h>
@@ -20,7 +21,7 @@ static bool has_key(const struct control_run *row, const struct upstream_key *ke
     const struct upstream_result result = result_of(row);
     if (row->count <= 1)
         return upstream_has_key(&result, key);
-    return hash_is_zero(&key->root.cause) && row->last_due_ms >= key->root.time_ms &&
+    return ledger_root_is_calendar(&key->root) && row->last_due_ms >= key->root.time_ms &&
            row->due_ms < MAX_OF(key->end_ms, key->root.time_ms + 1);
 }
 
@@ -53,9 +54,9 @@ static void consider(const struct upstream_trigger *of, const struct control_run
                                                           : best->listed_ms >= row->due_ms)))
         return;
     // Only the node of a task takes that task's files directly.
-    const bool is_indexed =
-        row->task_count || (!node_id_is_zero(&row->target) && !(node && strcmp(node, row->node) == 0));
-    const bool has_due_time = hash_is_zero(&row->root.cause) && row->root.time_ms == row->due_ms;
+    const bool is_indexed = row->task_count || (run_target_of(&row->target) != RUN_ANY_NODE &&
+                                                !(node && strcmp(node, row->node) == 0));
+    const bool has_due_time = ledger_root_is_calendar(&row->root) && row->root.time_ms == row->due_ms;
     *best = (struct upstream_run){.is_found = true,
                                   .fits = fits,
                                   .is_task = row->is_task,

@@ -178,7 +178,7 @@ static bool has_failed(const struct control_run *row)
 static bool scan_row(struct findings *found, const struct alert *alert, const struct control_run *row)
 {
     bool is_match = !found->failed.status && row->status == alert->status &&
-                    row->due_ms <= alert->bad_ms + CLAIM_MS * !hash_is_zero(&row->cause);
+                    row->due_ms <= alert->bad_ms + (control_run_is_calendar(row) ? 0 : CLAIM_MS);
     if (is_match)
         found->failed = copy_row(found, row);
     if (row->status == LEDGER_OK && !found->success.status)
@@ -233,7 +233,7 @@ static void add_facts(const struct alert *alert, const struct findings *found, s
 {
     const struct control_run *failed = &found->failed, *row = failed_row(found);
     CLEANUP(buffer_deinit) struct buffer line = {0};
-    buffer_add_format(&line, "%s %s", hash_is_zero(&failed->cause) ? "due" : "started",
+    buffer_add_format(&line, "%s %s", control_run_is_calendar(failed) ? "due" : "started",
                       time_text(failed->status ? failed->due_ms : alert->bad_ms).text);
     if (failed->count > 1)
         buffer_add_format(&line, " to %s", time_text(failed->last_due_ms).text);

@@ -127,7 +127,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
     if (!job || firing.at_ms <= grouping->complete_ms)
         return NULL;
     // The nodes of a targeted chain follow from its request and the present triggers
-    if (!hash_is_zero(&run->root.request) && (!targeted || !run_version_is_of_schedule(job, &run->key)))
+    if (ledger_root_is_targeted(&run->root) && (!targeted || !run_version_is_of_schedule(job, &run->key)))
         return NULL;
     struct jobs_reach reach = jobs_reach_of(api->jobs, job);
     const struct definition *definition = jobs_definition(api->jobs, job);

@@ -344,7 +344,7 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
             MIN_OF(row->triggered_ms ? row->triggered_ms : history_time_ms(row), view.item->until_ms);
         if (!row->run_count || at_ms <= since_ms || row->incarnation != of->incarnation ||
             row->key.schedule_version != of->schedule_version || row->key.trigger != of->trigger ||
-            run_kind_of_key(&row->key) != RUN_EVENT || !hash_is_zero(&row->root.request))
+            run_kind_of_key(&row->key) != RUN_EVENT || ledger_root_is_targeted(&row->root))
             continue;
         // The local disk reaches further back than the page
         was_present |= node_id_equal(&row->key.target, &api->self->id) && at_ms >= inquiry->page_ms &&

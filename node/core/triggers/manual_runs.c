@@ -90,7 +90,7 @@ struct reason manual_runs_describe(const struct self *self, const struct table_r
     mark_truncation(variables, sizeof variables);
     mark_truncation(arguments, sizeof arguments);
     struct reason entry =
-        reason_make(ledger_root_is_zero(&request->root) ? REASON_LOG_MANUAL_RUN : REASON_LOG_MANUAL_RETRY,
+        reason_make(run_request_is_retry(request) ? REASON_LOG_MANUAL_RETRY : REASON_LOG_MANUAL_RUN,
                     by ? by->name : "an unknown operator", variables, arguments);
     if (request->has_arguments && !request->argument_count)
         reason_append(&entry, REASON_CONST(LOG_NO_ARGUMENTS));

@@ -2,6 +2,7 @@
 
 #include "node/io/json/field_json.h"
 #include "node/io/json/job_json.h"
+#include "node/ledger/occurrence_id.h"
 
 // JSON names of enum values. Each list below must be in the order of its enum.
 const char *const reply_json_member_states[] = {"alive", "suspect", "dead", "left", "unconfirmed"};
@@ -76,7 +77,7 @@ static void describe_member(struct object out, const void *item)
 
 static void describe_trigger(struct object out, bool is_due, uint16_t index, const char *text)
 {
-    const struct object trigger = object_child_if(out, "trigger", is_due && index != UINT16_MAX);
+    const struct object trigger = object_child_if(out, "trigger", is_due && index != OCCURRENCE_RUN_REQUEST);
     object_count(trigger, "index", index);
     object_text_or_null(trigger, "text", text);
 }
@@ -116,9 +117,9 @@ static void describe_run(struct object out, const void *item)
     object_integer_if(out, "exit_code", it->ended_ms && it->exit_code >= 0, it->exit_code);
     object_integer_if(out, "signal", it->signal, it->signal);
     describe_trigger(out, true, it->trigger, it->trigger_text);
-    object_bool(out, "manual", it->trigger == UINT16_MAX);
+    object_bool(out, "manual", it->trigger == OCCURRENCE_RUN_REQUEST);
     object_bool(out, "manual_retry", control_run_is_retry(it));
-    object_id(out, "cause", hash_is_zero(&it->cause) ? NULL : &it->cause, sizeof it->cause);
+    object_id(out, "cause", control_run_is_calendar(it) ? NULL : &it->cause, sizeof it->cause);
     object_id(out, "duplicate_of", it->is_duplicate ? &it->duplicate_of : NULL, sizeof it->duplicate_of);
     describe_usage(out, it);
     object_count_if(out, "shard", it->task_number, it->task_number - 1);

@@ -46,7 +46,7 @@ static const char *cause_text(const struct check *check)
         [DEFINITION_STREAM] = "stream",
     };
     if (check_is_manual(check))
-        return ledger_root_is_zero(&check->request->request.root) ? "manual" : "retry";
+        return run_request_is_retry(&check->request->request) ? "retry" : "manual";
     if (check_is_backfill(check))
         return "backfill";
     if (definition_is_ensured(&check->definition))
@@ -75,8 +75,8 @@ static int64_t root_due_ms(const struct check *check)
     if (!check_is_manual(check))
         return check->start->due_ms;
     const struct run_request *request = &check->request->request;
-    return ledger_root_is_zero(&request->root) ? MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms)
-                                               : request->root.time_ms;
+    return !run_request_is_retry(request) ? MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms)
+                                          : request->root.time_ms;
 }
 
 static void add_root_due(struct environment *environment, int64_t at_ms)

@@ -8,6 +8,7 @@
 #include "node/calendar/time_zone_tzif.h"
 #include "node/calendar/trigger_error.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_kind.h"
 #include "proto/base/sorted_array.h"
 
 struct ballot_box_entry {
@@ -64,7 +65,7 @@ struct ballot ballot_box_describe(const struct ballot_box_start *start, const st
 {
     const struct definition *definition = start->definition;
     const struct ledger_occurrence *occurrence = start->occurrence;
-    const bool is_scheduled = hash_is_zero(&occurrence->cause);
+    const bool is_scheduled = run_kind_of(occurrence) == RUN_CALENDAR;
     const struct definition_trigger *trigger =
         occurrence->trigger < definition->trigger_count ? &definition->triggers[occurrence->trigger] : NULL;
     struct ballot ballot = {

@@ -6,6 +6,7 @@
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
+#include "node/ledger/run_kind.h"
 #include "node/runner/trust/verified_records.h"
 #include "proto/reason/reason.h"
 #include "proto/record/job_outline.h"
@@ -244,7 +245,7 @@ static int feed_request(struct input *input, const struct rollback_signed *by)
     request->target_count = 0;
     // Free the run request's decoded data, which is needed only if it is a retry or overrides the job's
     // arguments or variables. This saves memory, since thousands of requests may be stored.
-    if (!run_request_changes_command(request) && ledger_root_is_zero(&request->root)) {
+    if (!run_request_changes_command(request) && !run_request_is_retry(request)) {
         arena_deinit(&item.arena);
         item.arena = (struct arena){0};
     }
@@ -333,7 +334,7 @@ static struct proofs_result result_of(const struct event_row *row)
     const struct ledger_occurrence *occurrence = row_occurrence(row);
     struct proofs_result result = {.signer = row->signer,
                                    .statement = signer_statement_of(row),
-                                   .is_task = !node_id_is_zero(&occurrence->target),
+                                   .is_task = run_target_of(&occurrence->target) != RUN_ANY_NODE,
                                    .upstream = {.occurrence = row_upstream_id(row, occurrence),
                                                 .due_ms = occurrence->due_ms,
                                                 .root = row_root(row),
@@ -365,7 +366,8 @@ static const char *read_result(const struct envelope *envelope, const struct fra
     if (!row_single(&item, frame->position, &row))
         return "the upstream result is malformed";
     const struct node_id *target = &row_occurrence(&row)->target;
-    if (!node_id_is_zero(target) && !(node_id_equal(target, self) && node_id_equal(&row.signer, self)))
+    if (run_target_of(target) != RUN_ANY_NODE &&
+        !(node_id_equal(target, self) && node_id_equal(&row.signer, self)))
         return "the result covers only one task of a run";
     *ret_result = result_of(&row);
     return NULL;

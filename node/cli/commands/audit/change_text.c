@@ -187,7 +187,7 @@ static void describe_request(struct session *session, const struct change *chang
     DECODE(run_request, change, request);
     out->action = request.action == RUN_REQUEST_CANCEL ? "cancel"
                   : request.action == RUN_REQUEST_EMIT ? "emit"
-                  : ledger_root_is_zero(&request.root) ? "run"
+                  : !run_request_is_retry(&request)    ? "run"
                                                        : "retry";
     if (request.until_ms)
         SAY(out, "from %s until %s", time_of(request.from_ms).text, time_of(request.until_ms).text);

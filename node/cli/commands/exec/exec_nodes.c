@@ -9,6 +9,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/output/progress_bar.h"
 #include "node/cli/output/terminal_escaping.h"
+#include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
@@ -227,7 +228,7 @@ static void finish_output(struct exec_nodes *nodes, struct exec_node *node)
 static void note_row(struct exec_nodes *nodes, const struct control_run *row)
 {
     struct exec_node *node = find_node(nodes, &row->target);
-    if (node_id_is_zero(&row->target)) {
+    if (run_target_of(&row->target) == RUN_ANY_NODE) {
         nodes->has_ended = run_status_of_reply(row) != LEDGER_OPEN;
         reason_copy(nodes->reason.packed, sizeof nodes->reason.packed, row->reason);
     }

@@ -176,8 +176,8 @@ static void add_row(const struct list *list, const struct control_run *row, stru
 
 static bool triggers_differ(const struct control_run *a, const struct control_run *b)
 {
-    return a->trigger != b->trigger && a->trigger != UINT16_MAX && b->trigger != UINT16_MAX &&
-           strcmp(a->job, b->job) == 0;
+    return a->trigger != b->trigger && a->trigger != OCCURRENCE_RUN_REQUEST &&
+           b->trigger != OCCURRENCE_RUN_REQUEST && strcmp(a->job, b->job) == 0;
 }
 
 static bool has_several_triggers(const struct list *list)

@@ -23,6 +23,7 @@
 #include "node/core/triggers/sources/member_change_hash.h"
 #include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_kind.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/base/text.h"
@@ -79,7 +80,7 @@ static int check_outcome(const struct repeat *repeat)
         return print_failure("that run of %s succeeded; `katydid run %s` starts a new chain", job, job);
     if (run->count <= 1)
         return COMMAND_DONE;
-    if (!hash_is_zero(&run->cause))
+    if (!control_run_is_calendar(run))
         return print_failure(
             "that row of %s stands for %llu runs, whose causes are not stored; use `katydid run %s`", job,
             (unsigned long long)run->count, job);
@@ -148,7 +149,7 @@ static bool accepts_event(const struct session *session, const struct event_reco
                                                .authority_number = event->authority_number};
     char name[NAME_JOB_SIZE];
     name_join_job(event->namespace_name, event->name, name);
-    if (!hash_is_zero(&event->seal)) // a line, which copy_event() keeps on the node that has read it
+    if (event_record_is_line(event)) // copy_event() keeps it on the node that has read it
         return node && !node->is_revoked && definition_find_stream(definition) &&
                directory_node_is_selected(node, definition) && strcmp(name, session->view.job) == 0;
     if (event->is_webhook)
@@ -198,7 +199,7 @@ static int copy_event(struct repeat *repeat, struct bytes record)
     repeat->payload = event.payload.hash;
     repeat->request.payload_bytes = event.payload.size_bytes;
     repeat->request.data = event.payload.size_bytes ? bytes_of(&repeat->payload, HASH_SIZE) : event.data;
-    if (!hash_is_zero(&event.seal)) {
+    if (event_record_is_line(&event)) {
         repeat->target_count = 0;
         *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = envelope.signer;
     }
@@ -425,7 +426,7 @@ static int copy_cause(struct repeat *repeat)
             repeat->context[repeat->request.context_count++] = RUN_REQUEST_BOOT;
         return COMMAND_DONE;
     }
-    if (run->trigger != OCCURRENCE_RUN_REQUEST && hash_is_zero(&run->root.cause) &&
+    if (run->trigger != OCCURRENCE_RUN_REQUEST && ledger_root_is_calendar(&run->root) &&
         run->root.time_ms == run->due_ms) {
         add_due(repeat, run->due_ms);
         return COMMAND_DONE;
@@ -452,7 +453,7 @@ static int choose_nodes(struct repeat *repeat, const char *only)
     const struct task_rows *rows = repeat->tasks.count ? &repeat->tasks : &repeat->runs;
     for (const struct control_run *row = rows->rows; row < rows->rows + rows->count; row++) {
         const char *node = row->node[0] ? row->node : row->owner; // a task that never started has no executor
-        if (run_status_of_reply(row) == LEDGER_OK || node_id_is_zero(&row->target) ||
+        if (run_status_of_reply(row) == LEDGER_OK || run_target_of(&row->target) == RUN_ANY_NODE ||
             (only && strcmp(node, only) != 0))
             continue;
         *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = row->target;

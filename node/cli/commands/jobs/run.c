@@ -157,7 +157,7 @@ static void skip_succeeded(struct backfill *backfill, const struct control_run *
 {
     const bool is_manual = row->trigger == OCCURRENCE_RUN_REQUEST;
     const bool may_be_partial = backfill->is_per_node && !backfill->is_at_most_once;
-    if (row->task_text[0] || (is_manual && (may_be_partial || !hash_is_zero(&row->root.cause))))
+    if (row->task_text[0] || (is_manual && (may_be_partial || !ledger_root_is_calendar(&row->root))))
         return;
     const int64_t first_ms = is_manual ? row->root.time_ms : row->due_ms,
                   last_ms = is_manual ? first_ms : row->last_due_ms;

@@ -69,7 +69,7 @@ static struct ledger_root derive_root(const struct trigger_sources *sources, con
     struct ledger_root root = {.cause = key->cause};
     if (key->trigger == OCCURRENCE_RUN_REQUEST) {
         const struct table_run_request *row = jobs_find_request(sources->jobs, &key->cause);
-        if (row && !ledger_root_is_zero(&row->body.root))
+        if (row && run_request_is_retry(&row->body))
             root = row->body.root;
         else if (row)
             root.time_ms = MAX_OF(stamp_wall_ms(row->body.stamp), row->body.not_before_ms);
