@@ -25,6 +25,15 @@ struct occurrence_id occurrence_id_of_run(const struct ledger_occurrence *occurr
     return occurrence_id_of(&run);
 }
 
+struct occurrence_id occurrence_id_as_upstream(const struct ledger_occurrence *occurrence,
+                                               const struct ledger_root *root, bool is_per_node)
+{
+    struct ledger_occurrence run = *occurrence;
+    if (is_per_node && !run.due_ms && !hash_equal(&root->cause, &run.cause))
+        run.schedule_version = 0;
+    return occurrence_id_of_run(&run);
+}
+
 struct run_id run_id_of(const struct occurrence_id *occurrence, const struct node_id *node,
                         uint64_t generation, uint32_t attempt)
 {

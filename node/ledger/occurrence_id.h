@@ -9,6 +9,7 @@
 #include "proto/base/ids.h"
 
 struct ledger_occurrence;
+struct ledger_root;
 
 enum {
     OCCURRENCE_RUN_REQUEST = 0xffff, // the trigger index used for manual runs
@@ -17,6 +18,10 @@ enum {
 struct occurrence_id occurrence_id_of(const struct ledger_occurrence *occurrence);
 // Returns the id that the occurrence has without its target, which all tasks of a run share.
 struct occurrence_id occurrence_id_of_run(const struct ledger_occurrence *occurrence);
+// Returns the id by which a run with this root triggers downstream jobs. The tasks of a dependent per-node
+// run may differ in schedule version (history_node_runs.h), so it is left out.
+struct occurrence_id occurrence_id_as_upstream(const struct ledger_occurrence *occurrence,
+                                               const struct ledger_root *root, bool is_per_node);
 // Returns the id of the run in which `node`, in `generation`, executes `attempt` (counted from 1).
 struct run_id run_id_of(const struct occurrence_id *occurrence, const struct node_id *node,
                         uint64_t generation, uint32_t attempt);

@@ -64,12 +64,9 @@ struct ledger_root row_root(const struct event_row *row)
 
 struct occurrence_id row_upstream_id(const struct event_row *row, const struct ledger_occurrence *occurrence)
 {
-    struct ledger_occurrence run = *occurrence;
     const struct ledger_root root = row_root(row);
-    const bool is_per_node = row_is_summary(row) || run_target_of(&run.target) != RUN_ANY_NODE;
-    if (is_per_node && !run.due_ms && !hash_equal(&root.cause, &run.cause))
-        run.schedule_version = 0;
-    return occurrence_id_of_run(&run);
+    const bool is_per_node = row_is_summary(row) || run_target_of(&occurrence->target) != RUN_ANY_NODE;
+    return occurrence_id_as_upstream(occurrence, &root, is_per_node);
 }
 
 uint64_t row_digest(const struct hash *record, uint32_t index)

@@ -47,9 +47,7 @@ const struct ledger_occurrence *row_occurrence(const struct event_row *row);
 struct bytes row_cause_record(const struct event_row *row); // of a claim, result or skip; may be empty
 // Returns the root that a result or skip record passes downstream: that of its first run, if it has several.
 struct ledger_root row_root(const struct event_row *row);
-// Returns the id by which `occurrence`, one of those in a result or skip record, triggers downstream jobs.
-// The tasks of a dependent per-node run may differ in schedule version (history_node_runs.h), so it is left
-// out.
+// Returns occurrence_id_as_upstream() of `occurrence`, one of those in a result or skip record.
 struct occurrence_id row_upstream_id(const struct event_row *row, const struct ledger_occurrence *occurrence);
 bool row_is_summary(const struct event_row *row);     // see struct ledger_result
 int64_t row_last_due_ms(const struct event_row *row); // the last due time that the row covers

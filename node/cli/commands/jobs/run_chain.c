@@ -30,7 +30,6 @@ struct step { // a run that the chain has triggered
     // After a retry, a per-node job completes its earlier run with this root, which has another cause.
     // Otherwise zero.
     struct ledger_root resumed;
-    int64_t retried_ms; // wall time of the retry
     // Monotonic time until which `skipped` may be that run's outcome from before the retry
     uint64_t resume_ms;
     bool has_ended;
@@ -41,6 +40,7 @@ struct chain {
     struct graph graph;
     uint64_t within_ms;
     uint64_t progress_ms; // monotonic time at which a run was last seen to end
+    int64_t first_ms;     // when the chain's first run was listed
     bool is_retry;
     json_t *document;   // borrowed
     struct step *steps; // owned
@@ -92,8 +92,9 @@ static bool is_resumable(const struct control_run *row, int64_t retried_ms)
 }
 
 // Finds the history row of a step. The row is valid until the next request.
-static bool find_row(struct client *client, const struct step *step, struct control_run *ret_row)
+static bool find_row(const struct chain *chain, const struct step *step, struct control_run *ret_row)
 {
+    struct client *client = chain->client;
     const struct ledger_occurrence *occurrence = &step->occurrence;
     struct control_reply reply;
     bool is_found = false;
@@ -105,7 +106,7 @@ static bool find_row(struct client *client, const struct step *step, struct cont
         const struct control_run *row = &reply.is.run;
         const bool is_resumed =
             !ledger_root_is_zero(&step->resumed) && row->root.time_ms == step->resumed.time_ms &&
-            hash_equal(&row->root.cause, &step->resumed.cause) && is_resumable(row, step->retried_ms);
+            hash_equal(&row->root.cause, &step->resumed.cause) && is_resumable(row, chain->first_ms);
         if (is_found || row->is_task || row->trigger != occurrence->trigger ||
             !(is_resumed || hash_equal(&row->cause, &occurrence->cause)))
             continue;
@@ -126,10 +127,9 @@ static bool is_expected(const struct chain *chain, const struct ledger_occurrenc
     return false;
 }
 
-// Sets the cause of the join's run. Returns why the upstream run that was listed at `listed_ms` does not
-// start that run, or "".
+// Sets the cause of the join's run. Returns why the chain does not start that run, or "".
 static struct print_text check_join(struct chain *chain, const struct upstream_runs_query *query,
-                                    int64_t listed_ms, struct step *step)
+                                    struct step *step)
 {
     struct ledger_occurrence *occurrence = &step->occurrence;
     struct upstream_runs upstream;
@@ -141,9 +141,9 @@ static struct print_text check_join(struct chain *chain, const struct upstream_r
     for (size_t i = 0; i < upstream.count; i++)
         if (!upstream.items[i].fits)
             return print_format("not started: it waits for %s", name_short_job(upstream.items[i].job));
-    if (!find_row(chain->client, step, &row) || row.due_ms >= listed_ms)
+    if (!find_row(chain, step, &row) || row.due_ms >= chain->first_ms)
         return (struct print_text){""};
-    if (query->definition->spread == DEFINITION_SPREAD_ALL && is_resumable(&row, listed_ms)) {
+    if (query->definition->spread == DEFINITION_SPREAD_ALL && is_resumable(&row, chain->first_ms)) {
         step->resume_ms = clock_now_ms() + RESUME_MS; // a skipped task still starts
         return (struct print_text){""};
     }
@@ -160,7 +160,6 @@ struct ended { // a run of the chain that has ended
     struct occurrence_id id;
     struct ledger_root root;
     enum ledger_status status;
-    int64_t first_ms; // when the chain's first run was listed
 };
 
 static void expect(struct chain *chain, const struct ended *ended, const struct graph_job *job, size_t index)
@@ -184,10 +183,9 @@ static void expect(struct chain *chain, const struct ended *ended, const struct 
     if (chain->is_retry && !trigger->all && definition->spread == DEFINITION_SPREAD_ALL &&
         trigger->outcome == DEFINITION_OUTCOME_OK) {
         step.resumed = ended->root;
-        step.retried_ms = ended->first_ms;
         step.resume_ms = clock_now_ms() + RESUME_MS;
     }
-    *note = trigger->all ? check_join(chain, &query, ended->first_ms, &step) : (struct print_text){""};
+    *note = trigger->all ? check_join(chain, &query, &step) : (struct print_text){""};
     if (note->text[0] || is_expected(chain, &step.occurrence))
         return;
     if (job->is_paused || chain->count == STEP_COUNT_MAX) {
@@ -199,18 +197,25 @@ static void expect(struct chain *chain, const struct ended *ended, const struct 
     *APPEND(chain->steps, chain->count, chain->capacity) = step;
 }
 
-static void expect_downstream(struct chain *chain, const struct ended *ended)
+// Adds a step for each run that `row` triggers. That run of `upstream` has ended; its cause is taken from the
+// row.
+static void expect_downstream(struct chain *chain, const struct graph_job *upstream,
+                              struct ledger_occurrence occurrence, const struct control_run *row)
 {
+    occurrence.cause = row->cause;
+    const bool is_per_node = upstream->definition && upstream->definition->spread == DEFINITION_SPREAD_ALL;
+    const struct ended ended = {upstream, occurrence_id_as_upstream(&occurrence, &row->root, is_per_node),
+                                row->root, row->status};
     for (const struct graph_job *job = chain->graph.jobs; job < chain->graph.jobs + chain->graph.count; job++)
         for (size_t i = 0; job->definition && i < job->definition->trigger_count; i++)
             if (job->definition->triggers[i].kind == DEFINITION_AFTER &&
-                upstream_is_named(&job->definition->triggers[i], job->name, ended->job->name,
-                                  ended->job->is_hook))
-                expect(chain, ended, job, i);
+                upstream_is_named(&job->definition->triggers[i], job->name, upstream->name,
+                                  upstream->is_hook))
+                expect(chain, &ended, job, i);
 }
 
 // Looks once at each run that has not ended. Returns false if there was none.
-static bool poll_steps(struct chain *chain, int64_t first_ms)
+static bool poll_steps(struct chain *chain)
 {
     bool is_waiting = false;
     for (size_t i = 0; i < chain->count; i++) {
@@ -218,20 +223,15 @@ static bool poll_steps(struct chain *chain, int64_t first_ms)
         struct control_run row;
         if (step->has_ended)
             continue;
-        const bool is_found = find_row(chain->client, step, &row);
+        const bool is_found = find_row(chain, step, &row);
         const uint32_t status = chain->client->end.exit_status;
         if (is_found && row.status == LEDGER_SKIPPED && clock_now_ms() < step->resume_ms) {
             is_waiting = true;
         } else if (is_found && row.status != LEDGER_OPEN) {
-            struct ledger_occurrence occurrence = step->occurrence;
-            occurrence.cause = row.cause;
-            if (step->job->definition->spread == DEFINITION_SPREAD_ALL)
-                occurrence.schedule_version = 0; // as in row_upstream_id()
             step->has_ended = true;
             chain->progress_ms = clock_now_ms();
             report_run(chain, &row);
-            expect_downstream(chain, &(struct ended){step->job, occurrence_id_of(&occurrence), row.root,
-                                                     row.status, first_ms});
+            expect_downstream(chain, step->job, step->occurrence, &row);
         } else if ((status != COMMAND_DONE && status != COMMAND_PARTIAL) ||
                    (!is_found && clock_now_ms() > step->deadline_ms)) {
             step->has_ended = true;
@@ -254,20 +254,19 @@ int run_chain_follow(struct session *session, const struct control_run *first, u
     struct chain chain = {.client = &session->client,
                           .within_ms = within_ms,
                           .progress_ms = clock_now_ms(),
+                          .first_ms = first->due_ms,
                           .is_retry = control_run_is_retry(first),
                           .document = steps};
     struct ledger_occurrence occurrence = {.incarnation = session->view.signed_.definition.incarnation,
-                                           .trigger = OCCURRENCE_RUN_REQUEST,
-                                           .cause = first->cause};
+                                           .trigger = OCCURRENCE_RUN_REQUEST};
     memcpy(occurrence.job, session->view.job, sizeof occurrence.job);
     fflush(stdout);
     RETURN_IF_ERROR(graph_load(&chain.graph, session));
     chain.notes = base_alloc(chain.graph.count + 1, sizeof *chain.notes);
     const struct graph_job *job = graph_find(&chain.graph, occurrence.job);
     if (job)
-        expect_downstream(&chain, &(struct ended){job, occurrence_id_of(&occurrence), first->root,
-                                                  first->status, first->due_ms});
-    while (poll_steps(&chain, first->due_ms))
+        expect_downstream(&chain, job, occurrence, first);
+    while (poll_steps(&chain))
         poll(NULL, 0,
              (int)MIN_OF(MAX_OF((clock_now_ms() - chain.progress_ms) / 10, (uint64_t)POLL_MS_MIN),
                          (uint64_t)POLL_MS_MAX));
