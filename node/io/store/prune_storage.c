@@ -35,10 +35,10 @@ enum {
                               "e.job = c.job AND e.last >= c.last AND e." SCHEMA_IS_NO_CLAIM ")") ")"
 
 // True if item `i` shows that a stored event or run request has been handled. A numbered task does not,
-// because the record of its whole run does; its target is zero but for the last four bytes.
+// because the record of its whole run does.
 #define ANSWERS_CAUSE                                                                                        \
     "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR " SCHEMA_ANSWERS_DELIVERY                       \
-    ") AND (target = x'' OR substr(target, 1, 8) <> zeroblob(8)))"
+    ") AND NOT " SCHEMA_IS_NUMBERED_TASK ")"
 
 // True if waiting work may depend on item `i`, according to its job's hold. `among` is a condition on
 // items `e` that holds for all `i`, and bounds the search.
@@ -58,7 +58,7 @@ enum {
 // True for a claim of a triggered run. It is filed with the run's first, but a retry, a takeover or the cause
 // of a node's task may have come much later. Deleting it therefore raises the low-water mark to its own time.
 #define IS_LATER_CLAIM                                                                                       \
-    "(" SCHEMA_IS_CLAIM " AND cause IS NOT NULL AND at > last AND substr(target, 1, 8) IS NOT zeroblob(8))"
+    "(" SCHEMA_IS_CLAIM " AND cause IS NOT NULL AND at > last AND NOT " SCHEMA_IS_NUMBERED_TASK ")"
 
 // True if item `i` of job ?1, due in [?2, ?3), belongs to a run with a cause that has records from time ?4
 // on. A backfill is filed under the dates that it is for, but ages from when it ran.
@@ -386,17 +386,15 @@ static int drop_oldest_items(struct database *database, const struct prune_progr
     return outcome;
 }
 
-#define IS_NUMBERED_TASK "substr(target, 1, 8) = zeroblob(8)"
-
 // Deletes the tasks of the oldest finished chunk of a batch. The record of its whole run stays.
 static int drop_oldest_tasks(struct database *database, size_t *ret_count)
 {
     static const char oldest[] =
         "SELECT job, cause, (SELECT COUNT(*) FROM item WHERE job = i.job AND cause = i.cause "
-        "AND " IS_NUMBERED_TASK ") AS tasks FROM item i WHERE target = x'' AND " SCHEMA_IS_NO_CLAIM
+        "AND " SCHEMA_IS_NUMBERED_TASK ") AS tasks FROM item i WHERE target = x'' AND " SCHEMA_IS_NO_CLAIM
         " AND " SCHEMA_IS_TRANSIENT " AND tasks > 0 ORDER BY ledger, position LIMIT 1";
     static const char tasks[] =
-        "SELECT ledger, position, run FROM item WHERE job = ?1 AND cause = ?2 AND " IS_NUMBERED_TASK;
+        "SELECT ledger, position, run FROM item WHERE job = ?1 AND cause = ?2 AND " SCHEMA_IS_NUMBERED_TASK;
     char job[NAME_JOB_SIZE] = "";
     struct hash cause = {{0}};
     int outcome;

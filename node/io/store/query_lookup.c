@@ -93,7 +93,7 @@ static int emit_meta(struct result_set *set, const char *sql, const char *prefix
 // True for a numbered task of a batch's chunk that has succeeded. The record of the whole chunk stands for
 // it.
 #define IS_DONE_TASK                                                                                         \
-    "(substr(target, 1, 8) IS zeroblob(8) AND cause IS NOT NULL AND (job, cause) IN (SELECT job, cause "     \
+    "(" SCHEMA_IS_NUMBERED_TASK " AND cause IS NOT NULL AND (job, cause) IN (SELECT job, cause "             \
     "FROM item WHERE target = x'' AND " SCHEMA_IS_OK " AND cause IS NOT NULL AND " SCHEMA_IS_TRANSIENT "))"
 #define IS_LOADED_BY_CAUSE                                                                                   \
     "(cause IS NOT NULL AND (cause IN (" SCHEMA_CAUSES ") OR " SCHEMA_ANSWERS_DELIVERY                       \

@@ -92,6 +92,9 @@ int schema_migrate(struct database *database, int64_t target) WARN_UNUSED;
 #define SCHEMA_IS_UNSUCCESSFUL "status BETWEEN 1 AND 8"       // as in the index item_failed
 #define SCHEMA_IS_PROBLEM      "status IN (1, 2, 3, 5, 7, 8)" // LEDGER_IS_PROBLEM
 
+// True if the item is of a shard or of a task of a batch, whose target is zero but for the last four bytes.
+#define SCHEMA_IS_NUMBERED_TASK "(substr(target, 1, 8) IS zeroblob(8))"
+
 // True if the column `job` has the name of a transient job (proto/record/transient_job.h).
 #define SCHEMA_IS_TRANSIENT "substr(job, -19) GLOB '.????????.tmp[0-9][0-9][0-9][0-9][0-9][0-9]'"
 
