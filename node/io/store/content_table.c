@@ -38,15 +38,8 @@ static_assert(EFFECT_CONTENT_RESERVED == 1 && EFFECT_CONTENT_COMPLETE == 2, "the
 #define SET_OWNER                                                                                            \
     "UPDATE content SET owner = ?4, account = ?5 WHERE row =" THIS_COPY                                      \
     "AND ?4 IS NOT NULL AND (owner IS NOT ?4 OR account <> ?5)"
-#define RUN_ALL(database, values, ...) run_all(database, values, (const char *const[]){__VA_ARGS__, NULL})
-
-static int run_all(struct database *database, const struct sql_value *values, const char *const *statements)
-{
-    int outcome = 0;
-    while (!outcome && *statements)
-        outcome = database_run(database, *statements++, values);
-    return outcome;
-}
+#define RUN_ALL(database, values, ...)                                                                       \
+    database_run_all(database, (const char *const[]){__VA_ARGS__, NULL}, values)
 
 static int64_t cost_of(const struct effect_write *write)
 {

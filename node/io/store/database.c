@@ -238,6 +238,14 @@ int database_run(struct database *database, const char *sql, const struct sql_va
     return outcome;
 }
 
+int database_run_all(struct database *database, const char *const *statements, const struct sql_value *values)
+{
+    int outcome = 0;
+    while (!outcome && *statements)
+        outcome = database_run(database, *statements++, values);
+    return outcome;
+}
+
 int database_number(struct database *database, const char *sql, const struct sql_value *values,
                     int64_t *ret_number)
 {

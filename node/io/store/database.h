@@ -73,6 +73,9 @@ sqlite3_stmt *database_prepare(struct database *database, const char *sql,
 bool database_next(struct database *database, sqlite3_stmt *statement, int *ret_outcome) WARN_UNUSED;
 // Prepares and runs a statement to completion, discarding any rows.
 int database_run(struct database *database, const char *sql, const struct sql_value *values) WARN_UNUSED;
+// Runs the statements up to a NULL with the same values, and stops at the first error.
+int database_run_all(struct database *database, const char *const *statements,
+                     const struct sql_value *values) WARN_UNUSED;
 // Reads the first column of the first row. Leaves `*ret_number` unchanged if there is no row or the value is
 // NULL.
 int database_number(struct database *database, const char *sql, const struct sql_value *values,

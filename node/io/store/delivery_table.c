@@ -25,18 +25,16 @@ int delivery_table_add(struct database *database, const char *job, const struct 
         "INSERT OR IGNORE INTO delivery VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, FALSE, ?10)",
         "INSERT INTO delivery_id VALUES (?1, ?7 >> 16, ?11, ?8)",
         ("DELETE FROM delivery_id WHERE job = ?1 AND at < (SELECT MIN(stamp) >> 16 FROM delivery" OF_INBOX
-         " AND is_done = 0) - ?12")};
+         " AND is_done = 0) - ?12"),
+        NULL};
     const struct delivery delivery = delivery_of_row(row);
     const struct sql_value *values =
         SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(row->incarnation), SQL_NUMBER(row->origin),
                    RANGE(delivery.range), SQL_NUMBER(row->stamp), SQL_ID(row->key.cause),
                    SQL_HASH(delivery.event.payload.hash), SQL_BYTES(encoded),
                    SQL_BYTES(bytes_of(delivery.event.delivery.b, ID_SIZE)), SQL_NUMBER(DELIVERY_ID_KEEP_MS));
-    const size_t count = hash_is_zero(&delivery.event.delivery) ? 1 : COUNT_OF(STEPS);
-    int outcome = 0;
-    for (size_t i = 0; !outcome && i < count; i++)
-        outcome = database_run(database, STEPS[i], values);
-    return outcome;
+    const bool has_id = !hash_is_zero(&delivery.event.delivery);
+    return has_id ? database_run_all(database, STEPS, values) : database_run(database, STEPS[0], values);
 }
 
 int delivery_table_add_retry(struct database *database, const struct ledger_occurrence *retry,
@@ -64,12 +62,9 @@ int delivery_table_change(struct database *database, struct bytes encoded)
                                 ("DELETE FROM delivery_id WHERE job = ?1 AND NOT EXISTS (SELECT 1 FROM "
                                  "delivery WHERE job = ?1 UNION ALL SELECT 1 FROM settled WHERE job = ?1)")}};
     struct delivery_span span;
-    int outcome = 0;
     if (!delivery_span_decode(encoded, &span) || span.state >= COUNT_OF(STEPS))
         return 0;
-    for (const char *const *sql = STEPS[span.state]; !outcome && *sql; sql++)
-        outcome = database_run(database, *sql, SQL_VALUES(SPAN(span)));
-    return outcome;
+    return database_run_all(database, STEPS[span.state], SQL_VALUES(SPAN(span)));
 }
 
 int delivery_table_limit_ids(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)

@@ -94,8 +94,7 @@ static int add_item(struct database *database, const struct decoded_record *reco
     static const char sql[] =
         "INSERT OR IGNORE INTO item (ledger, position, kind, run, count, step, status, at," SERIES_COLUMNS
         ", node, root, late, output, files) VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, "
-        "?5, ?6, "
-        "?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20, ?21)";
+        "?5, ?6, ?7, ?8, ?17, ?18, MAX(?19 - ?7, 0), ?20, ?21)";
     struct item item;
     item_of(record, index, &item);
     int outcome = assign_due_time(database, &item);
@@ -344,15 +343,11 @@ static int put_meta(struct database *database, const char *key, struct bytes val
                         SQL_VALUES(SQL_TEXT(key), SQL_BYTES(value)));
 }
 
-static int run_all(struct database *database, const char *const *statements, size_t count,
-                   const struct sql_value *values)
+static int delete_all(struct database *database, const char *const *statements,
+                      const struct sql_value *values)
 {
-    int outcome = 0;
     digests_forget_all(&database->digests);
-    for (size_t i = 0; i < count && !outcome; i++)
-        if (statements[i])
-            outcome = database_run(database, statements[i], values);
-    return outcome;
+    return database_run_all(database, statements, values);
 }
 
 // Matches an item whose due time is still in the future at time ?2. Items get two minutes of tolerance,
@@ -378,8 +373,8 @@ static int undo(struct database *database, const struct effect_write *write)
         "DELETE FROM ledger WHERE row IN (SELECT ledger FROM item AS i WHERE " IN_FUTURE
         " AND (?1 = '' OR job = ?1)) AND NOT EXISTS (SELECT 1 FROM item AS i WHERE i.ledger = ledger.row AND "
         "(NOT (" IN_FUTURE ") OR (?1 <> '' AND i.job <> ?1)))";
-    static const char mark[] = "INSERT OR IGNORE INTO incomplete SELECT id FROM ledger WHERE row IN (SELECT "
-                               "ledger FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1))";
+    static const char mark[] = "INSERT OR IGNORE INTO incomplete SELECT id FROM ledger WHERE ?3 AND row IN "
+                               "(SELECT ledger FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1))";
     static const char items[] = "DELETE FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1)";
     // Keep event-log entries that are dated in the future, but change their timestamps to now.
     static const char event_log[] =
@@ -387,10 +382,11 @@ static int undo(struct database *database, const struct effect_write *write)
     static const char pruned[] = "UPDATE pruned SET last = ?2 WHERE last > ?2 AND (?1 = '' OR job = ?1)";
     static const char omitted[] = "DELETE FROM omitted WHERE last > ?2 AND (?1 = '' OR job = ?1)";
     static const char tombstones[] = "DELETE FROM tombstone WHERE time > ?2 AND (?1 = '' OR job = ?1)";
-    const char *const statements[] = {
-        cursors, ledger, write->is_disputable ? mark : NULL, items, event_log, pruned, omitted, tombstones};
-    return run_all(database, statements, COUNT_OF(statements),
-                   SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
+    static const char *const statements[] = {cursors, ledger,  mark,       items, event_log,
+                                             pruned,  omitted, tombstones, NULL};
+    return delete_all(
+        database, statements,
+        SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms), SQL_NUMBER(write->is_disputable)));
 }
 
 #define SIGNED_BY " (SELECT row FROM ledger WHERE " SIGNER " = ?1) "
@@ -399,9 +395,9 @@ static int purge(struct database *database, const struct node_id *signer)
 {
     static const char *const statements[] = {
         "DELETE FROM item WHERE ledger IN" SIGNED_BY, "DELETE FROM cursor WHERE signer = ?1",
-        "DELETE FROM tombstone WHERE signer = ?1", "DELETE FROM segment WHERE ledger IN" SIGNED_BY,
-        "DELETE FROM ledger WHERE row IN" SIGNED_BY};
-    return run_all(database, statements, COUNT_OF(statements), SQL_VALUES(SQL_NODE(*signer)));
+        "DELETE FROM tombstone WHERE signer = ?1",    "DELETE FROM segment WHERE ledger IN" SIGNED_BY,
+        "DELETE FROM ledger WHERE row IN" SIGNED_BY,  NULL};
+    return delete_all(database, statements, SQL_VALUES(SQL_NODE(*signer)));
 }
 
 static int add_omitted(struct database *database, const struct effect_write *write)
@@ -421,7 +417,8 @@ static int forget_job(struct database *database, const char *job)
             "segment", "?1") ") AND NOT EXISTS "
                              "(SELECT 1 FROM segment s WHERE s.ledger = ledger.row AND s.run <> ?1)",
         "DELETE FROM segment WHERE (ledger, position) IN (SELECT ledger, position" SCHEMA_OF_RUN("segment",
-                                                                                                 "?1") ")"};
+                                                                                                 "?1") ")",
+        NULL};
     static const char *const of_job[] = {
         ("DELETE FROM ledger WHERE row IN (SELECT ledger FROM item WHERE job = ?1) AND NOT EXISTS "
          "(SELECT 1 FROM item i WHERE i.ledger = ledger.row AND i.job <> ?1)"),
@@ -433,16 +430,17 @@ static int forget_job(struct database *database, const char *job)
         "DELETE FROM tombstone WHERE job = ?1",
         "DELETE FROM backlog WHERE job = ?1",
         "DELETE FROM pruned WHERE job = ?1",
-        "DELETE FROM omitted WHERE job = ?1"};
+        "DELETE FROM omitted WHERE job = ?1",
+        NULL};
     struct run_id run;
     int outcome = 0;
     sqlite3_stmt *runs =
         database_prepare(database, "SELECT DISTINCT run FROM item WHERE job = ?1", SQL_VALUES(SQL_TEXT(job)));
     while (!outcome && database_next(database, runs, &outcome))
         if (database_column_id(runs, 0, run.b, sizeof run.b))
-            outcome = run_all(database, of_run, COUNT_OF(of_run), SQL_VALUES(SQL_ID(run)));
+            outcome = delete_all(database, of_run, SQL_VALUES(SQL_ID(run)));
     sqlite3_reset(runs);
-    return outcome ? outcome : run_all(database, of_job, COUNT_OF(of_job), SQL_VALUES(SQL_TEXT(job)));
+    return outcome ? outcome : delete_all(database, of_job, SQL_VALUES(SQL_TEXT(job)));
 }
 
 int writer_perform(struct database *database, const struct effect_write *write)
