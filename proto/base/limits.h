@@ -101,8 +101,7 @@ enum {
     LIMIT_PARALLEL_COUNT_MAX = 64, // maximum concurrent runs of one job on one node
     LIMIT_GROUP_COUNT_MAX = 10000, // largest concurrency limit of a group
     LIMIT_PERMIT_COUNT_MAX = 256,  // maximum permits of a concurrency group that one node holds or requests
-    // Largest `rate` of a job, in starts per hour: enough to follow a job that runs every second
-    LIMIT_RATE_MAX = 4000, // the starts that are counted at once for a rate, and the highest rate of 1.0
+    LIMIT_RATE_MAX = 4000, // the starts that are counted at once for a `rate`, and the highest one of 1.0
     LIMIT_ATTEMPT_MAX = 64,
     // Maximum retries of one due time. Three attempts are reserved: the first one, and two reruns of a lost
     // run.

@@ -1,7 +1,7 @@
 // runner_frame.h - the IPC protocol between the runner and the network process, one frame per message.
 //
-// Frames go over a SOCK_SEQPACKET pair in a fixed little-endian layout; protobuf is avoided to keep the
-// runner's parser trivial. A START names a signed definition and a due time but no command, user, path or
+// Frames go over a SOCK_SEQPACKET pair in a fixed little-endian layout; only the signed records that they
+// carry are protobuf. A START names a signed definition and a due time but no command, user, path or
 // environment, so the network process cannot make the runner execute anything else. Decoding checks only
 // sizes and ranges, and returns FRAME_MALFORMED on failure.
 //

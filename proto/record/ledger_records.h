@@ -81,8 +81,7 @@ struct ledger_root ledger_root_of(const struct ledger_root *stored, int64_t due_
 // begins with its `cause` if that is 0.
 uint64_t ledger_lineage_after(const char *job, uint64_t lineage, const struct hash *cause);
 bool ledger_root_is_zero(const struct ledger_root *root);
-bool ledger_root_is_calendar(
-    const struct ledger_root *root); // the chain began with a due time, or is unknown
+bool ledger_root_is_calendar(const struct ledger_root *root); // the chain began with a due time; or zero
 bool ledger_root_is_targeted(const struct ledger_root *root); // a run request limits it to some nodes
 
 enum { LEDGER_MEMBER_CHANGE_SIZE = NODE_ID_SIZE + 1 + 2 * 8 }; // node, kind, generation and incarnation
@@ -112,8 +111,8 @@ struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a nod
     // The member change that caused the run, or zero. No other record has it, and the next owner may not have
     // seen it.
     uint8_t member_change[LEDGER_MEMBER_CHANGE_SIZE];
-    struct bytes
-        cause_record; // in place of that of the outcome, if workers that depend on the job get the outcome
+    // In place of that of the outcome, if workers that depend on the job get the outcome
+    struct bytes cause_record;
 };
 
 struct ledger_usage {      // timing and resource usage of a run; 0 means none or unknown
@@ -215,8 +214,8 @@ struct ledger_segment { // kind 0x45: a hash-chained chunk of a run's output
     uint8_t stream;
     int64_t at_ms;
     struct bytes data;
-    uint64_t
-        stream_end; // position in `stream` after `data`; 0 in the head of the output, in notes and from 1.0
+    // Position in `stream` after `data`; 0 in the head of the output, in notes and from 1.0
+    uint64_t stream_end;
     struct ledger_cut cut; // zero unless this segment displaces earlier ones
     uint32_t matches;      // with a cut, which may delete their notes: bit 0 and 1 if the success and failure
                            // pattern matched

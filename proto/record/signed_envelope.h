@@ -126,7 +126,7 @@ void envelope_keypair(const uint8_t seed[32], struct public_key *ret_key, struct
 
 const char *envelope_outcome_text(int outcome);
 
-// Shared only by signed_envelope.c, merkle_group_signing.c and job_outline.c.
+// The parts of signing and writing, for code that assembles envelopes itself.
 struct hash envelope_group_root(const struct hash *id, struct bytes proof);
 void envelope_group_signed_bytes(const struct hash *root, struct buffer *out);
 size_t envelope_body_max(uint8_t kind);
