@@ -84,7 +84,7 @@ def missing_samples():
         yield from (f"{name} has no sample: add one to tests/golden/sample*.c" for name, number in enums[enum].items()
                     if (kind, str(number)) not in sampled and name not in WITHOUT_ENCODER)
     file = yaml.load((HERE / "jobs.yaml").read_text("utf-8"), yaml.BaseLoader)
-    used = {*keys_of([file["defaults"], *file["jobs"].values()]), "attach.content"}  # that one names files that a fleet has
+    used = set(keys_of([file["defaults"], *file["jobs"].values()]))
     yield from (f"the job key {key} has no sample: add one to tests/golden/jobs.yaml" for key in declared.job_keys() if key not in used)
 
 

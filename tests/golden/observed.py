@@ -1,5 +1,6 @@
 # observed.py - archives a node, and lists what a real agent makes of such an archive, one fact per line.
 import json
+import pathlib
 import re
 import shlex
 import tarfile
@@ -29,6 +30,15 @@ def set_clock(nodes, wall_s):
     nodes.environment["KATYDID_CLOCK_OFFSET_MS"] = str(int((wall_s - time.time()) * 1000))
 
 
+def upload_kept(nodes, node):
+    """Gives the job `kept` the files that jobs.yaml names by their hash."""
+    kept, jobs = (pathlib.Path(nodes.path(name)) for name in ("kept.txt", "kept.yaml"))
+    kept.write_text("kept\n")
+    kept.chmod(0o644)
+    jobs.write_text("{katydid: 1, namespace: keys, jobs: {kept: {attach: {paths: [kept.txt]}, user: nobody, shell: 'true'}}}")
+    node.run("apply", str(jobs))
+
+
 def write_archives(nodes, folder):
     """Gives a new node some history, and writes its backup and its data directory to `folder`."""
     set_clock(nodes, WRITTEN_S)
@@ -37,6 +47,7 @@ def write_archives(nodes, folder):
     node.start()
     node.operator("anna", "--namespace", "lab")
     node.run("secret", "set", "TOKEN", "--node", "old", stdin="a secret value")
+    upload_kept(nodes, node)
     node.run("apply", str(folder / "jobs.yaml"))
     node.add("good", "--directory", "/", "--shell", "yes compressible | head -n 100")
     for job in ("bad", "held", "deleted"):
