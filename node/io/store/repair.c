@@ -113,6 +113,7 @@ static int restore_identity(struct database *database, struct bytes identity)
 static int note_loss(const struct repair *repair, struct database *database, int64_t at_ms)
 {
     bool is_whole = false;
+    database->wall_ms = at_ms;
     int outcome = mirror_restore(repair->directory, database, &is_whole);
     if (!outcome && !is_whole)
         outcome = restore_identity(database, repair->options->identity);

@@ -65,6 +65,7 @@ static int replay(struct transaction *transaction)
     struct effect_write write;
     int outcome = redo_log_read(&transaction->log, &entries);
     struct reader reader = reader_of(buffer_view(&entries));
+    transaction->database->wall_ms = clock_wall_ms(); // the log lacks the times of arrival
     while (!outcome && reader.rest.size)
         outcome = redo_entry_decode(&reader, &write) ? writer_perform(transaction->database, &write)
                                                      : STORE_CORRUPT;

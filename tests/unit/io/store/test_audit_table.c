@@ -11,22 +11,27 @@
 #include "node/io/store/audit_table.h"
 #include "node/io/store/row_writer.h"
 #include "node/io/store/store.h"
+#include "node/io/store/transaction.h"
 #include "node/ledger/audit_entry.h"
 #include "proto/record/change_records.h"
 #include "proto/record/secret_record.h"
+#include "tests/unit/support/support_dir.h"
 
 static struct database database;
 static enum effect_write_kind write_kind; // of store()
+static struct transaction *transaction;   // that perform() writes through, or NULL
 
 static void perform(struct effect_write write)
 {
-    assert_int_equal(audit_table_on_write(&database, &write), 0);
+    assert_int_equal(
+        transaction ? transaction_write(transaction, &write) : audit_table_on_write(&database, &write), 0);
 }
 
 static int set_up(void **state)
 {
     (void)state;
     write_kind = EFFECT_WRITE_RECORD;
+    transaction = NULL;
     assert_int_equal(database_open(&database, ":memory:", &(struct store_options){0}), 0);
     perform((struct effect_write){.kind = EFFECT_WRITE_META, .key = AUDIT_META, .value = bytes_of_text("1")});
     return 0;
@@ -172,6 +177,35 @@ static void a_backdated_entry_ages_from_its_arrival(void **state)
     assert_int_equal(number_of("SELECT count(*) FROM audit"), 1);
 }
 
+static void a_backdated_entry_from_the_redo_log_ages_from_the_restart(void **state)
+{
+    (void)state;
+    char directory[SUPPORT_DIR_SIZE], path[SUPPORT_DIR_SIZE + 8];
+    struct transaction crashed, restarted;
+    support_dir_make(directory);
+    snprintf(path, sizeof path, "%s/db", directory);
+    transaction = &crashed;
+    assert_int_equal(transaction_open(&crashed, &database, path, UINT32_MAX), 0);
+    assert_int_equal(transaction_allocate_log(&crashed, 4096), 0);
+    for (int64_t at_ms = 10; at_ms <= 20; at_ms += 10) { // the first batch is committed, the second logged
+        assert_int_equal(transaction_begin(&crashed), 0);
+        database.wall_ms = 1000;
+        pause_job(1, "job", at_ms);
+        assert_int_equal(transaction_end(&crashed, 0, true), 0);
+    }
+    assert_int_equal(database_end(&database, STORE_FAILED), STORE_FAILED);
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 1);
+    transaction_close(&crashed);
+    transaction = NULL;
+    database.wall_ms = 0;
+
+    assert_int_equal(transaction_open(&restarted, &database, path, UINT32_MAX), 0);
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE, .before_ms = 500});
+    transaction_close(&restarted);
+    support_dir_remove(directory);
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 2);
+}
+
 static void invented_entries_displace_no_witnessed_one(void **state)
 {
     (void)state;
@@ -238,6 +272,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_new_log_gets_all_stored_records_in_steps, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_backdated_entry_ages_from_its_arrival, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_backdated_entry_from_the_redo_log_ages_from_the_restart, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(invented_entries_displace_no_witnessed_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_flood_displaces_only_its_own_share, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_gap_keeps_only_its_own_share_from_being_fetched, set_up, tear_down),
