@@ -5,16 +5,26 @@
 
 #include <string.h>
 
+static bool has_anchor(const struct definition_trigger *trigger)
+{
+    return trigger->kind == DEFINITION_EVERY && !trigger->from_end;
+}
+
+// Triggers are paired by period and then by order, because an edit of other triggers changes their positions.
 void job_change_keep_anchors(struct job_schema_job *job, const struct definition *base)
 {
-    struct definition_trigger *triggers = job->triggers;
-    for (size_t i = 0; base && i < job->definition.trigger_count && i < base->trigger_count; i++) {
-        bool is_written = job->anchored >> i & 1;
-        if (is_written || triggers[i].kind != DEFINITION_EVERY ||
-            base->triggers[i].kind != DEFINITION_EVERY || base->triggers[i].from_end ||
-            triggers[i].period_ms != base->triggers[i].period_ms)
-            continue;
-        triggers[i].anchor_ms = base->triggers[i].anchor_ms;
+    bool is_paired[LIMIT_TRIGGER_COUNT_MAX] = {false};
+    for (size_t i = 0; base && i < job->definition.trigger_count; i++) {
+        struct definition_trigger *trigger = &job->triggers[i];
+        for (size_t k = 0; has_anchor(trigger) && k < base->trigger_count; k++) {
+            const struct definition_trigger *before = &base->triggers[k];
+            if (is_paired[k] || !has_anchor(before) || before->period_ms != trigger->period_ms)
+                continue;
+            is_paired[k] = true;
+            if (!(job->anchored >> i & 1))
+                trigger->anchor_ms = before->anchor_ms;
+            break;
+        }
     }
 }
 

@@ -529,6 +529,21 @@ static void a_period_keeps_its_phase_unless_it_changes(void **state)
     job_set_deinit(&written);
 }
 
+static void a_period_keeps_its_phase_when_other_triggers_change(void **state)
+{
+    (void)state;
+    struct job_set before, after;
+    read_text(LINE_3("{every: [1h, {period: 7d, anchor: \"2026-01-01T00:00Z\"}, "
+                     "{period: 7d, anchor: \"2026-01-04T00:00Z\"}], run: [x]}"),
+              &before);
+    read_text(LINE_3("{daily: [\"01:00\", \"02:00\"], every: [7d, 7d], run: [x]}"), &after);
+    job_change_keep_anchors(&after.jobs[0], &before.jobs[0].definition);
+    for (size_t i = 1; i <= 2; i++)
+        assert_int_equal(after.jobs[0].triggers[i + 1].anchor_ms, before.jobs[0].triggers[i].anchor_ms);
+    job_set_deinit(&before);
+    job_set_deinit(&after);
+}
+
 static void jobs_without_an_anchor_do_not_start_at_once(void **state)
 {
     (void)state;
@@ -647,6 +662,7 @@ int main(void)
         cmocka_unit_test(export_has_no_trailing_spaces_or_zeros),
         cmocka_unit_test(all_trigger_kinds_round_trip),
         cmocka_unit_test(a_period_keeps_its_phase_unless_it_changes),
+        cmocka_unit_test(a_period_keeps_its_phase_when_other_triggers_change),
         cmocka_unit_test(jobs_without_an_anchor_do_not_start_at_once),
         cmocka_unit_test(only_a_schedule_change_bumps_schedule_version),
         cmocka_unit_test(order_of_labels_and_variables_is_ignored),
