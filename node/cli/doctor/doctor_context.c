@@ -71,12 +71,25 @@ static void record_unreachable(struct doctor_context *doctor, const char *node)
         doctor_copy(doctor, node);
 }
 
+// Reports the first query that fails, because the checks would take its missing rows for good news.
+static void check_answer(struct doctor_context *doctor)
+{
+    const struct control_reply *end = &doctor->client.end;
+    if (doctor->timed_out || client_has_answer(&doctor->client) || end->exit_status == COMMAND_NOT_FOUND ||
+        report_has_kind(&doctor->report, "agent"))
+        return;
+    report_add(&doctor->report, &(struct report_finding){.kind = "agent", .needs_action = true},
+               "the agent could not answer a query, so this report may miss problems: %s", end->text);
+    report_command(&doctor->report, "katydid status");
+}
+
 bool doctor_next(struct doctor_context *doctor, enum control_reply_kind kind, struct control_reply *ret_reply)
 {
     if (!doctor->timed_out && client_next(&doctor->client, kind, ret_reply))
         return true;
     for (size_t i = 0; i < doctor->client.end.unreachable_count; i++)
         record_unreachable(doctor, doctor->client.end.unreachable[i]);
+    check_answer(doctor);
     return false;
 }
 

@@ -43,7 +43,7 @@ bool doctor_open(struct doctor_context *doctor, const char *directory);
 void doctor_close(struct doctor_context *doctor);
 
 // Like client_send() and client_next(), but they do nothing once the agent has timed out, and they record
-// unreachable nodes.
+// unreachable nodes and failed queries.
 void doctor_send(struct doctor_context *doctor, const struct control_request *request);
 bool doctor_next(struct doctor_context *doctor, enum control_reply_kind kind,
                  struct control_reply *ret_reply);

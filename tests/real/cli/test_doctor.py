@@ -9,6 +9,7 @@ import socket
 import subprocess
 import time
 
+import control
 import fleet
 import network
 import processes
@@ -112,6 +113,14 @@ class Jobs(Case):
         self.assertRegex(self.read(one, "fine", "--since", "now"), r"not due in that period \(schedule: every 30d\); last due .*; next due ")
         self.assertIn("fine", one.run("doctor", "fime", status=fleet.NOT_FOUND).stderr)
         one.run("doctor", "--since", "in 1h", status=fleet.USAGE)
+
+    def test_a_query_that_fails_is_not_taken_for_an_empty_history(self):
+        one = self.fleet.first_node()
+        one.add("fine", "--every", "30d", "--", "true")
+        with control.failing(one, control.RUNS, "the disk cannot be read"):
+            finding, *_ = self.doctor(one, "fine")["findings"]
+            self.assertEqual((finding["kind"], finding["needs_person"]), ("agent", True))
+            self.assertRegex(self.read(one), "1 problem needs attention(?s:.*)the disk cannot be read")
 
     def test_failure_is_traced_to_its_edit_and_downstream_jobs(self):
         one = self.fleet.first_node()

@@ -1,11 +1,14 @@
 # control.py - direct client for an agent's control socket, for tests where the command line is too slow.
 #
 # Uses the protobuf frames of proto/local/control_fields.h, but only the few fields that the tests need.
+import contextlib
 import os
 import socket
+import socketserver
 import struct
+import threading
 
-STATUS, EMIT = 1, 15  # proto/local/control_protocol.h, enum control_request_kind
+STATUS, RUNS, EMIT = 1, 7, 15  # proto/local/control_protocol.h, enum control_request_kind
 
 
 def varint(number):
@@ -49,10 +52,10 @@ def fields(message):
 
 
 class Client:
-    def __init__(self, node):
+    def __init__(self, node, name="control"):
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
-            self.socket.connect(os.path.join(node.directory, "control"))
+            self.socket.connect(os.path.join(node.directory, name))
         except OSError:
             self.socket.close()
             raise
@@ -68,14 +71,17 @@ class Client:
             raise EOFError("the agent hung up")
         return data
 
-    def replies(self, request):
-        """Sends a request and yields the fields of each reply. Field 2 marks the last reply."""
+    def messages(self, request):
+        """Sends a request and yields each encoded reply. Field 2 marks the last reply."""
         self.socket.sendall(struct.pack("<I", len(request)) + request)
         while True:
-            reply = fields(self._read(struct.unpack("<I", self._read(4))[0]))
-            yield reply
-            if reply.get(2):
+            message = self._read(struct.unpack("<I", self._read(4))[0])
+            yield message
+            if fields(message).get(2):
                 return
+
+    def replies(self, request):
+        return map(fields, self.messages(request))
 
     def ask(self, request):
         """Sends a request and returns the exit status and text of the final reply."""
@@ -84,6 +90,30 @@ class Client:
 
     def emit(self, event, until_ms, data=b""):
         return self.ask(field(1, EMIT) + field(2, event.encode()) + field(4, data) + field(6, until_ms))
+
+
+@contextlib.contextmanager
+def failing(node, kind, text):
+    """Puts a proxy in front of the node's control socket that answers all requests of one kind with an error."""
+    error = field(1, 1) + field(2, 1) + field(3, 1) + field(4, text.encode())
+
+    class Proxy(socketserver.StreamRequestHandler):
+        def handle(self):
+            with contextlib.closing(Client(node, "real")) as agent:
+                while head := self.rfile.read(4):
+                    request = self.rfile.read(struct.unpack("<I", head)[0])
+                    for message in [error] if fields(request)[1] == kind else agent.messages(request):
+                        self.wfile.write(struct.pack("<I", len(message)) + message)
+
+    path, real = (os.path.join(node.directory, name) for name in ("control", "real"))
+    os.rename(path, real)
+    with socketserver.ThreadingUnixStreamServer(path, Proxy) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            yield
+        finally:
+            server.shutdown()
+            os.rename(real, path)
 
 
 def count(node, what):
