@@ -118,35 +118,37 @@ static bool refuse_used(struct ingest *ingest, struct link *link, const struct i
                   uses->last->body.admission.name, when);
 }
 
-// Refuses the join request if the node name that it asks for is taken. Names of nodes that left or were
-// expelled are free. A dead node's name is reused only if explicitly requested. The new node then keeps the
-// name, and the jobs pinned to that name, even if the old node comes back online. With the invite of a
-// restricted key, only the names of expelled nodes are free.
+// Refuses the join request if the node name that it asks for is taken. Names of expelled nodes are free. A
+// token that may replace a node also takes the name of one that has left, or on explicit request that of a
+// dead one. The new node then keeps the name, and the jobs pinned to it, even if the old node comes back.
 static bool is_name_refused(struct ingest *ingest, struct link *link, const struct directory_record *invite,
                             const struct admission *admission, bool is_chosen)
 {
     const struct node_id by = node_id_of(&admission->node_key);
-    const bool may_reuse = directory_record_is_unrestricted(invite, NULL, &ingest->self->authority);
     const struct invite *terms = &invite->body.invite;
+    // A token for several uses may lie on every copy of an image, so it replaces no node.
+    const bool may_reuse =
+        terms->uses == 1 && directory_record_is_unrestricted(invite, NULL, &ingest->self->authority);
     for (const struct directory_node *node = NULL;
          (node = directory_next_named(&ingest->self->directory, admission->name, node));) {
-        enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
-        // A token for several uses may lie on every copy of an image, so it displaces no node.
-        const bool may_replace =
-            may_reuse && state == FLEET_DEAD && terms->uses == 1 && (node->is_worker || !terms->is_worker);
-        if (node_id_equal(&node->id, &by) || node->is_revoked || (may_reuse && state == FLEET_LEFT) ||
-            (may_replace && is_chosen))
+        const enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
+        const bool may_replace = may_reuse && (node->is_worker || !terms->is_worker);
+        if (node_id_equal(&node->id, &by) || node->is_revoked ||
+            (may_replace && (state == FLEET_LEFT || (state == FLEET_DEAD && is_chosen))))
             continue;
-        if (may_replace)
+        if (may_replace && state == FLEET_DEAD)
             (void)refuse(
                 ingest, link,
                 "%s is the name of a dead node; use --name %s to replace that node, or choose another name",
                 node->name, node->name);
         else
             (void)refuse(ingest, link,
-                         "a node named %s already exists; choose another name with --name, or get a token "
-                         "from `katydid invite --replace %s`",
-                         node->name, node->name);
+                         "a node named %s %s; choose another name with --name, or get a token from "
+                         "`katydid invite --replace %s`",
+                         node->name,
+                         state == FLEET_LEFT ? "has left, and this token cannot take its name"
+                                             : "already exists",
+                         node->name);
         return true;
     }
     return false;

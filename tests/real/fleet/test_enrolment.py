@@ -68,6 +68,12 @@ class Tokens(Peers):
         for options, status in (("--worker",), fleet.FAILED), (("--uses", "2"), fleet.FAILED), ((), fleet.DONE):
             self.fleet.node("new").run("join", "-", "--name", "b", stdin=self.a.run("invite", *options).stdout, status=status)
 
+    def test_the_same_holds_for_the_name_of_a_peer_that_has_left(self):
+        self.b.run("leave")
+        fleet.wait_until(lambda: names(self.a, "left") == ["b"], 60, "b has left")
+        for options, status in (("--worker",), fleet.FAILED), (("--uses", "2"), fleet.FAILED), ((), fleet.DONE):
+            self.fleet.node("new").run("join", "-", "--name", "b", stdin=self.a.run("invite", *options).stdout, status=status)
+
     def test_surplus_after_a_partition_is_reported_and_revocation_covers_all_peers(self):
         token, unused = (self.a.run("invite", "--worker", "--uses", uses).stdout for uses in "25")
         self.await_left(self.b, 2, 5)
