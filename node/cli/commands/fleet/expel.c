@@ -126,7 +126,8 @@ static void print_screen(const struct expelling *expelling)
                    expelling->node, secrets);
     if (pinned)
         result_notice("jobs pinned to %s will wait until a node with that name joins: add one with `katydid "
-                      "invite --replace %s`, or move a job with `katydid edit JOB`",
+                      "invite --replace %s`, or move a job with `katydid edit JOB`; any token in `katydid "
+                      "invite --list` can take that name too",
                       expelling->node, expelling->node);
 }
 

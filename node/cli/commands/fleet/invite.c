@@ -355,7 +355,8 @@ static void revoke_invite(struct listing *listing, struct invite *invite)
     invite->kept = invite->is_final ? buffer_view(&kept) : (struct bytes){0};
     if (listing->is_unrestricted && !invite->is_final)
         print_notice("a token admitted too many nodes to list them, so only the peers that accept it enforce "
-                     "the revocation");
+                     "its revocation; if one of them is stolen, the thief can add nodes until you `katydid "
+                     "expel` that peer or `katydid key revoke` the key that issued the token");
     sign_invite(&listing->session, invite);
 }
 
