@@ -216,13 +216,11 @@ static const struct command_option HOOK[] = {
     "cron,daily,every,at,event,after,catch-up,shell,user,env,where,node,spread,time-limit,retry"
 
 static const struct command COMMANDS[] = {
-    COMMAND(
-        "add", commands_add, "NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1, "create a job",
-        .example = "add backup --daily 02:30 --node nas --time-limit 2h -- /usr/local/bin/backup /srv",
-        .takes_rest = true, .more_options = job_keys_option, .common_options = COMMON_JOB_OPTIONS,
-        .details =
-            "A job needs at least one trigger and a command. DUR is a duration like 90s, 5m or 2h30m. See "
-            "also `katydid help triggers` and `katydid help dependencies`."),
+    COMMAND("add", commands_add, "NAME TRIGGER [OPTION]... -- COMMAND ARG...", 1, 1, "create a job",
+            .example = "add backup --daily 02:30 --node nas --time-limit 2h -- /usr/local/bin/backup /srv",
+            .takes_rest = true, .more_options = job_keys_option, .common_options = COMMON_JOB_OPTIONS,
+            .details = "Without a trigger, only `katydid run` starts the job. DUR is a duration like 90s, 5m "
+                       "or 2h30m. See also `katydid help triggers` and `katydid help dependencies`."),
     COMMAND(
         "apply", commands_apply, "FILE...|FOLDER|-", 1, 256, "create or update jobs from YAML job files",
         .reach = COMMAND_SSH_OR_HTTP, .example = "apply jobs.yaml --dry-run", COMMAND_OPTIONS(APPLY),

@@ -145,7 +145,7 @@ static const struct command_option EXIT_CODES[] = {
 
 const struct help_topic help_topics[] = {
     {"triggers", "when jobs run: schedules, events and catching up",
-     "A job has 1 to 16 triggers and runs whenever one of them fires. `katydid next JOB` shows its "
+     "A job has up to 16 triggers and runs whenever one of them fires. `katydid next JOB` shows its "
      "next due times.\n\n"
      "If no node could start a scheduled run, the last missed due time is run late, but only "
      "within the catch-up window. By default the window is the interval of the schedule, at most "
@@ -220,7 +220,7 @@ const struct help_topic help_topics[] = {
      "      where: {role: sensor}\n"
      "      spread: all\n"
      "      shell: read-sensor >> ~/readings          # or a line for /bin/sh\n\n"
-     "A job needs at least one trigger and exactly one of `run` and `shell`. Without `zone`, times "
+     "A job needs exactly one of `run`, `shell` and `script`. Without `zone`, times "
      "are in UTC. Unknown keys are errors. Most keys match an option of `katydid help add --all`.\n\n"
      "Below, `retry.delay` means the key `delay` in the map under `retry`. A plain value is short "
      "for the first nested key: `retry: 3` means `retry: {times: 3}`.\n",
