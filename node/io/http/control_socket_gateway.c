@@ -248,8 +248,10 @@ static void handle_reply(struct gateway_exchange *exchange, struct bytes message
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply reply = {.kind = CONTROL_REPLY_END};
-    if (control_reply_decode(message, &arena, &reply))
+    if (control_reply_decode(message, &arena, &reply)) {
         fail_exchange(exchange);
+        return;
+    }
     if (reply.kind != CONTROL_REPLY_END) {
         exchange->call.route->format->add(&exchange->body, &reply);
         exchange->body.reply_count++;
