@@ -1,13 +1,13 @@
 #include "crdt/job_table.h"
 
 #include "crdt/hlc_stamp.h"
+#include "proto/base/time_units.h"
 #include "proto/record/incarnation.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define HOUR_MS      (3600LL * 1000)
-#define TABLE_OLD_MS (35 * 24 * HOUR_MS)
+#define TABLE_OLD_MS (35 * DAY_MS)
 
 enum {
     RECORDS_PER_JOB = 4,  // the table holds this many times `job_count_max` records, besides tombstones

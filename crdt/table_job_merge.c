@@ -1,6 +1,7 @@
 #include "crdt/table_job_merge.h"
 
 #include "crdt/hlc_stamp.h"
+#include "proto/base/sorted_array.h"
 #include "proto/record/incarnation.h"
 #include "proto/record/secret_record.h"
 
@@ -264,11 +265,6 @@ static bool is_resume_of(const struct table_record *record, uint64_t incarnation
            table_record_counts(record);
 }
 
-static int compare_hashes(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(struct hash));
-}
-
 static void collect_lifted(const struct table_job *job, struct derived *derived)
 {
     size_t count = 0;
@@ -285,13 +281,13 @@ static void collect_lifted(const struct table_job *job, struct derived *derived)
                record->lift_count * sizeof *record->lifts);
         derived->lifted_count += record->lift_count;
     }
-    qsort(derived->lifted, count, sizeof *derived->lifted, compare_hashes);
+    qsort(derived->lifted, count, sizeof *derived->lifted, sorted_by_hash);
 }
 
 static bool is_lifted(const struct derived *derived, const struct table_record *pause)
 {
     return derived->lifted_count && bsearch(&pause->id.hash, derived->lifted, derived->lifted_count,
-                                            sizeof *derived->lifted, compare_hashes);
+                                            sizeof *derived->lifted, sorted_by_hash);
 }
 
 // Returns true if the author of the job's current definition, `active`, knew of the definition `record` when

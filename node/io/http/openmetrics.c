@@ -350,11 +350,8 @@ static void write_job(const struct writer *writer, enum family family)
         number(writer, "", job->failing && !job->failing_count);
     static const char *const STATES[] = {"healthy", "failing", "offline"};
     const uint32_t counts[] = {job->healthy_count, job->failing_count, job->offline_count};
-    for (size_t i = 0; family == JOB_NODES && job->is_per_node && i < COUNT_OF(STATES); i++) {
-        begin(writer, "");
-        label(writer, "state", STATES[i]);
-        end_with(writer, counts[i]);
-    }
+    for (size_t i = 0; family == JOB_NODES && job->is_per_node && i < COUNT_OF(STATES); i++)
+        labelled(writer, "state", STATES[i], counts[i]);
     if (family == JOB_PAUSED)
         number(writer, "", job->paused);
 }
