@@ -526,7 +526,7 @@ const char *event_set_outcome_text(int outcome)
         [EVENT_SET_OUT_OF_SCOPE] = "the signer may not trigger jobs in that namespace",
         [EVENT_SET_VOID] = "its signer is revoked",
         [EVENT_SET_FORGED] = "invalid signature",
-        [EVENT_SET_MALFORMED] = "the event is malformed or has a lifetime of more than a day",
+        [EVENT_SET_MALFORMED] = "the event is malformed or has a lifetime of more than 30 days",
         [EVENT_SET_EXPIRED] = "the event has expired",
         [EVENT_SET_AHEAD] = "the event's timestamp is ahead of this node's clock",
     };

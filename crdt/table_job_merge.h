@@ -29,9 +29,8 @@ enum { TABLE_JOB_DECODED_COUNT_MAX = BOUND(64, 1) }; // definitions that the cac
 
 // Decoded definitions, in the order of decoding. A fleet may have 100,000 jobs, but only a few are in use at
 // a time. Lookups only add entries; the owner of the table frees them where it holds no pointer.
-struct table_job_cache {
-    bool is_expired; // the next trim frees all entries
-                     // a zeroed struct is an empty cache
+struct table_job_cache { // a zeroed struct is an empty cache
+    bool is_expired;     // the next trim frees all entries
     struct table_job_decoded *newest, *oldest;
     size_t count;
 };

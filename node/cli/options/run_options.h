@@ -1,6 +1,5 @@
 // run_options.h - parses the options of `run` that go into a run request: replacement arguments, --env,
-// --data and
-// --on.
+// --data, and the node of --on.
 #ifndef NODE_CLI_OPTIONS_RUN_OPTIONS_H
 #define NODE_CLI_OPTIONS_RUN_OPTIONS_H
 

@@ -13,8 +13,7 @@
 int node_selection_check(struct session *session, const struct definition *definition,
                          struct demand_nodes *nodes) WARN_UNUSED;
 
-// `exec` also takes selectors that a job cannot have: several --node, patterns of names, and --where
-// K!=V.
+// `exec` also takes selectors that a job cannot have: several --node, patterns of names, --where K!=V.
 
 // Returns `line` without those selectors. The result borrows from `line` and `arena`.
 struct command_line node_selection_strip(const struct command_line *line, struct arena *arena);

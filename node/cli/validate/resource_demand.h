@@ -1,9 +1,8 @@
 // resource_demand.h - checks a job's resource and node requirements before its definition is signed.
 //
-// A job is rejected if it needs more resources than any eligible node has, needs more nodes than match, or
-// would roll over more nodes than a rolling run supports. Each node counts with the capacity that it last
-// reported, even while it is offline. If no eligible node has reported a capacity, the job is accepted,
-// because a suitable node may join later.
+// A job is rejected if it needs more resources than any eligible node has, or more nodes than match. Each
+// node counts with the capacity that it last reported, even while it is offline. If no eligible node has
+// reported a capacity, the job is accepted, because a suitable node may join later.
 #ifndef NODE_CLI_VALIDATE_RESOURCE_DEMAND_H
 #define NODE_CLI_VALIDATE_RESOURCE_DEMAND_H
 

@@ -6,9 +6,8 @@
 #include "node/cli/client/session.h"
 #include "node/cli/jobfile/job_schema_parser.h"
 
-// Warns of a rate that is too low and of inputs that can have no value, and refuses upstream files that
-// cannot be had. Upstream jobs are looked up in `jobs`, then in the fleet. Returns a command_status and
-// prints errors to stderr.
+// Warns of a rate that is too low and of inputs that can have no value. Upstream jobs are looked up in
+// `jobs`, then in the fleet. Returns a command_status and prints errors to stderr.
 int upstream_warnings_print(struct job_schema_job *jobs, size_t count, struct session *session) WARN_UNUSED;
 
 #endif
