@@ -152,11 +152,25 @@ static int is_glob_error(const char *path, int error)
     return error != ENOENT && error != ENOTDIR;
 }
 
-// As in a shell, a pattern without matches may still be the name of a file, such as "[id].js".
+// Returns the first wildcard of `pattern`, or its end. A name that exists, such as "[id].js", has none. A
+// star always counts, because a careless `touch *` must not hide the other files.
+static const char *find_wildcard(const char *pattern)
+{
+    AUTO_FREE char *path = base_copy_text(pattern);
+    size_t size = strlen(path);
+    for (; size && (strchr(path, '*') || !file_exists(AT_FDCWD, path)); path[size] = '\0')
+        while (--size && path[size] != '/')
+            ;
+    return pattern + size + strcspn(pattern + size, "*?[\\");
+}
+
 static int expand(const char *pattern, glob_t *found)
 {
-    return glob(pattern, GLOB_NOSORT | (file_exists(AT_FDCWD, pattern) ? GLOB_NOCHECK : 0), is_glob_error,
-                found);
+    CLEANUP(buffer_deinit) struct buffer escaped = {0};
+    for (const char *at = pattern, *wildcard = find_wildcard(pattern); *at; at++)
+        buffer_add_format(&escaped, "%s%c", at < wildcard && strchr("?[\\", *at) ? "\\" : "", *at);
+    buffer_add_u8(&escaped, 0);
+    return glob((const char *)escaped.data, GLOB_NOSORT, is_glob_error, found);
 }
 
 bool archive_has_match(const char *pattern)
@@ -172,10 +186,10 @@ static bool add_matches(struct packer *packer, const char *pattern, struct items
     const int outcome = expand(pattern, &found);
     if (outcome && outcome != GLOB_NOMATCH)
         return refuse(packer, pattern, "a folder on this path cannot be read");
-    const char *text = add_item(&normal, pattern)->path, *wildcard = text + strcspn(text, "*?[\\");
+    const char *text = add_item(&normal, pattern)->path, *wildcard = find_wildcard(text);
     const char *kept = *text == '/' ? (const char *)memrchr(text, '/', (size_t)(wildcard - text)) + 1 : text;
-    const char *mark = strstr(pattern, "/./");
-    if (mark && mark < pattern + strcspn(pattern, "*?[\\"))
+    for (const char *mark = pattern, *end = find_wildcard(pattern);
+         (mark = strstr(mark, "/./")) && mark < end; mark++)
         kept = text + strlen(text) - strlen(add_item(&normal, mark + 1)->path);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         if (archive_names_contents(found.gl_pathv[i])) // ".*" matches "." and ".."

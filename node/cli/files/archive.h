@@ -18,9 +18,9 @@
 enum { ARCHIVE_DEPTH_MAX = 64, ARCHIVE_ERROR_SIZE = 512 };
 
 // A path is stored under its last component; if that is "." or "..", the folder's contents are stored. A
-// match of a glob keeps its path, except for what precedes "/./" (as with rsync --relative) or, in an
-// absolute glob, the component with the first wildcard. Links that are named are followed; links that are
-// found are stored, and must stay in their folder.
+// match of a glob keeps its path, except for what precedes the last "/./" before its first wildcard (as with
+// rsync --relative) or, in an absolute glob, the component with that wildcard. Links that are named are
+// followed; links that are found are stored, and must stay in their folder.
 struct archive_source {
     const char *const *paths; // relative to the working directory
     size_t path_count;

@@ -95,7 +95,6 @@ class Attachments(fleet_case.FleetCase):
         self.sh('katydid cp $U ":$PWD/to/*/f" back; katydid cp $U b:$PWD/link back/renamed')
         self.assertEqual(self.tree("back"), {"a/data/f": "one", "b/data/f": "one", "renamed": "two"})
         self.assertIn("No such file", self.sh("katydid cp $U b:$PWD/none back", 1))
-        self.sh("echo x >'[id].js'; katydid cp $U b:$PWD/'[id].js' odd/; grep x 'odd/[id].js'")
         self.assertIn("2 failed", self.sh("katydid cp $U :$PWD/g g", 1))
         self.sh("katydid cp $U a:x b:y", 2)
         self.assertIn("all but 2", self.sh("ln -s /etc src/a; mkfifo src/b; katydid cp $U b:$PWD/src rest", 1))
@@ -113,6 +112,14 @@ class Attachments(fleet_case.FleetCase):
         self.sh("katydid cp $U g b:$PWD/late --within 1h", 5)
         b.start()
         fleet.wait_until((self.here / "late").exists, 60, "b gets the file on return")
+
+    def test_a_name_that_exists_is_no_wildcard(self):
+        self.sh("mkdir -p i '[id]' all; for f in i.js '[id].js' i/p.js '[id]/p.js' '[id]/q.js' all/a 'all/*'; do echo \"$f\" >\"$f\"; done")
+        self.sh('katydid cp $U a:$PWD/{"[id].js","[id]/p.js","[id]/q*","[hi]/p.js","all/*"} to')
+        self.assertEqual(self.tree("to"), {"[id].js": "[id].js", "p.js": "[id]/p.js", "q.js": "[id]/q.js", "i/p.js": "i/p.js",
+                                           "a": "all/a", "*": "all/*"})
+        self.sh("katydid add j $U --directory $PWD --collect '[id]/p.js' -- true; katydid run j --wait; katydid fetch j got")
+        self.assertEqual(self.tree("got"), {"[id]/p.js": "[id]/p.js"})
 
     def test_a_busy_folder_is_copied_without_its_vanished_files(self):
         self.sh("head -c 3M /dev/urandom >src/kept; (for ((i = 0;; i++)); do : >src/t$i; rm -f src/t$((i - 9)); done) & "

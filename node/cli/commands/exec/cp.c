@@ -4,6 +4,7 @@
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec.h"
 #include "node/cli/files/destination.h"
+#include "node/cli/jobfile/job_file_yaml_tree.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/runner/exec/spawn.h"
@@ -31,18 +32,26 @@ static struct operand read_operand(const char *text, struct arena *arena)
     return (struct operand){arena_text(arena, bytes_of(text, size)), *path ? path : "."};
 }
 
-// Collects `path` without the folders before its first wildcard or last component. Returns that component.
-static const char *add_collect(struct command_line *exec, const char *path, struct arena *arena)
+// Collects `path` without the folders before its first wildcard or last component, and lets `target` accept
+// that component. Only the node knows whether "[id]" is a name or a wildcard, so each candidate gets a "/./".
+static void add_collect(struct command_line *exec, const char *path, struct archive_target *target,
+                        struct arena *arena)
 {
     size_t at = strcspn(path, "*?[\\");
     while (at && !path[at + strspn(path + at, "/")])
         at--;
     while (at && path[at - 1] != '/')
         at--;
-    exec_add_option(exec, "--collect",
-                    at ? arena_text_format(arena, "%.*s./%s", (int)at, path, path + at) : path, arena);
-    return archive_names_contents(path) ? ""
-                                        : arena_text(arena, bytes_of(path + at, strcspn(path + at, "/")));
+    const char *marked = arena_text(arena, bytes_of(path, at));
+    for (const char *rest = path + at, *next; *rest; rest = next) {
+        const size_t size = strcspn(rest, "/");
+        const char *name = archive_names_contents(path) ? "" : arena_text(arena, bytes_of(rest, size));
+        target->patterns =
+            job_file_extend(arena, target->patterns, &target->pattern_count, &name, sizeof name);
+        next = memchr(rest, '*', size) ? strchr(rest, '\0') : rest + size + strspn(rest + size, "/");
+        marked = arena_text_format(arena, "%s%s%.*s", marked, *marked ? "./" : "", (int)(next - rest), rest);
+    }
+    exec_add_option(exec, "--collect", marked, arena);
 }
 
 static int download_all(void *context, struct exec_nodes *nodes)
@@ -65,8 +74,8 @@ int commands_cp(const struct command_line *line)
 {
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     const size_t count = line->argument_count - 1;
-    const char **words = arena_alloc(&arena, count + 3, sizeof *words),
-               **names = arena_alloc(&arena, count, sizeof *names);
+    const char **words = arena_alloc(&arena, count + 3, sizeof *words);
+    struct archive_target target = {.policy = ARCHIVE_REPLACE};
     struct operand to = read_operand(line->arguments[count], &arena);
     const char *node = to.node ? to.node : read_operand(line->arguments[0], &arena).node;
     struct command_line exec = *line;
@@ -87,7 +96,7 @@ int commands_cp(const struct command_line *line)
         if (to.node)
             exec_add_option(&exec, "--attach", from.path, &arena);
         else
-            names[i] = add_collect(&exec, from.path, &arena);
+            add_collect(&exec, from.path, &target, &arena);
     }
     const bool is_many =
         count > 1 || archive_names_contents(words[3]) || (!to.node && strpbrk(words[3], "*?["));
@@ -105,11 +114,9 @@ int commands_cp(const struct command_line *line)
         words[3] = to.path;
         return exec_run(&exec, NULL, NULL);
     }
-    struct copying copying = {
-        .destination = {.path = to.path,
-                        .target = {.policy = ARCHIVE_REPLACE, .patterns = names, .pattern_count = count}},
-        .has_subfolders = !*node || strpbrk(node, "*?"),
-        .awaits_offline = command_line_has(line, "within")};
+    struct copying copying = {.destination = {.path = to.path, .target = target},
+                              .has_subfolders = !*node || strpbrk(node, "*?"),
+                              .awaits_offline = command_line_has(line, "within")};
 
     return exec_run(&exec, download_all, &copying);
 }
