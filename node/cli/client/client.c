@@ -22,6 +22,7 @@
 
 enum {
     RECONNECT_COUNT_MAX = 50,
+    DROP_COUNT_MAX = 3, // an agent of another version that drops a request this often does not know it
 };
 
 // What this process knows about its requests through a tunnel, on all of its connections
@@ -196,6 +197,7 @@ void client_close(struct client *client)
     if (client->directory && client->socket >= 0)
         close(client->socket);
     free(client->directory);
+    free(client->refusal);
     remote_free(client->remote);
     buffer_deinit(&client->input);
     buffer_deinit(&client->request);
@@ -264,6 +266,8 @@ void client_send(struct client *client, const struct control_request *request)
     client->decoded_size = 0;
     client->reply_count = 0;
     client->reconnect_count = 0;
+    free(client->refusal);
+    client->refusal = NULL;
     client->change = is_change(request->kind) ? CLIENT_CHANGE_UNSENT : CLIENT_CHANGE_NONE;
     client->is_ended = client->is_truncated = false;
     client->end = (struct control_reply){.text = ""};
@@ -305,6 +309,26 @@ static bool wait_for_bytes(struct client *client)
     }
 }
 
+// Asks for the agent's version on a second connection. If it is not this program's, sets `client->refusal`.
+static bool is_other_version(struct client *client)
+{
+    CLEANUP(client_close) struct client probe = {0};
+    uint64_t end_ms = clock_now_ms() + CLIENT_NOTICE_MS;
+    struct control_reply reply;
+    if (!client_open_until(client, &end_ms, &probe))
+        return false;
+    client_send(&probe, &(struct control_request){.kind = CONTROL_STATUS, .local = true, .overview = true});
+    probe.reconnect_count = RECONNECT_COUNT_MAX;
+    if (!client_next(&probe, CONTROL_REPLY_STATUS, &reply) ||
+        strcmp(reply.is.status.version, KATYDID_VERSION) == 0)
+        return false;
+    client->refusal =
+        print_new("the agent has version %s and does not know this request of version " KATYDID_VERSION
+                  "; upgrade it by running `katydid restart` on its machine, with the new program",
+                  reply.is.status.version);
+    return true;
+}
+
 // Reconnects and resends the request after the agent closed the connection. Requests are idempotent, so this
 // is safe as long as no reply has arrived.
 static bool reconnect(struct client *client)
@@ -314,7 +338,9 @@ static bool reconnect(struct client *client)
         return fail_request(client, "the agent disconnected in the middle of its response; try again");
     if (client->reconnect_count++ >= RECONNECT_COUNT_MAX)
         return fail_request(client, "the agent keeps closing the connection, perhaps because too many "
-                                    "clients are connected or it is an older version; see its log");
+                                    "clients are connected; see its log");
+    if (client->reconnect_count % DROP_COUNT_MAX == 0 && is_other_version(client))
+        return fail_request(client, client->refusal);
     poll(NULL, 0, 100);
     close(client->socket);
     client->socket = -1;

@@ -40,6 +40,7 @@ struct client {
     unsigned reconnect_count; // reconnects since the request was sent
     bool is_ended;            // true once the final reply has arrived or the request has failed
     bool is_truncated;        // true if the agent disconnected in the middle of its response
+    char *refusal;            // owned; the error if the agent is too old for the request, otherwise NULL
     struct arena end_arena;
     struct control_reply end; // the final reply; valid once client_next() has returned false
 };

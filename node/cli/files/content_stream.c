@@ -33,6 +33,8 @@ static int receive(const struct content_stream *stream, struct buffer *out)
             report(stream, reply.is.log.offset);
         else if (out->size <= CONTENT_PIECE_SIZE_MAX + CONTENT_CHUNK_SIZE_MAX)
             buffer_add(out, reply.is.log.data.data, reply.is.log.data.size);
+    if (stream->client->refusal)
+        return CONTROL_CONTENT_INVALID;
     return (int)stream->client->end.exit_status; // a lost connection has that of CONTROL_CONTENT_INTERRUPTED
 }
 

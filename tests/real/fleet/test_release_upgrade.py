@@ -247,6 +247,12 @@ class SmallFleets(fleet_case.FleetCase):
             node.start()
         self.check_single_node(replace)
 
+    def test_an_old_agent_refuses_new_requests_at_once(self):
+        node = self.fleet.first_node(binary=self.old)
+        node.binary = None
+        for command in ("history",), ("add", "job", *fleet.USER, "--attach", __file__, "--", "true"):
+            self.assertRegex(node.run(*command, status=fleet.FAILED).stderr, "version 1.0.0 .* upgrade it")
+
     def test_unseen_old_node_does_not_run_without_input(self):
         new = self.fleet.first_node("new")
         old = self.fleet.join("old", new, binary=self.old, start=False)
