@@ -6,6 +6,7 @@
 #include "crdt/secret_reach.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "proto/base/sorted_array.h"
 
 enum { JOINED_COUNT_MAX = 20 };
@@ -117,12 +118,5 @@ json_t *secrets_list_exposed(const struct verified_secrets *secrets, const struc
 
 char *secrets_join(const json_t *names)
 {
-    const size_t count = json_array_size(names);
-    struct buffer text = {0};
-    for (size_t i = 0; i < MIN_OF(count, (size_t)JOINED_COUNT_MAX); i++)
-        buffer_add_format(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
-    if (count > JOINED_COUNT_MAX)
-        buffer_add_format(&text, " and %zu more", count - JOINED_COUNT_MAX);
-    buffer_add_u8(&text, 0);
-    return (char *)text.data;
+    return result_join(names, JOINED_COUNT_MAX);
 }

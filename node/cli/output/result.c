@@ -52,6 +52,33 @@ void result_write_line(json_t *item)
     write_json(item, JSON_COMPACT);
 }
 
+void result_add(json_t *result, json_t *part)
+{
+    if (!result)
+        write_json(part, JSON_COMPACT);
+    else if (json_is_array(result))
+        json_array_append_new(result, part);
+    else
+        json_object_update_new(result, part);
+}
+
+const char *result_text(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+char *result_join(const json_t *texts, size_t count_max)
+{
+    const size_t count = json_array_size(texts);
+    struct buffer text = {0};
+    for (size_t i = 0; i < MIN_OF(count, count_max); i++)
+        buffer_add_format(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(texts, i)));
+    if (count > count_max)
+        buffer_add_format(&text, " and %zu more", count - count_max);
+    buffer_add_u8(&text, 0);
+    return (char *)text.data;
+}
+
 json_t *result_list(json_t *items, bool is_complete, const struct control_reply *end)
 {
     return json_pack("{s:o, s:b, s:o}", "items", items, "complete", is_complete, "unreachable",

@@ -17,6 +17,16 @@ bool result_is_json(void);
 // While `is_shown`, stdout works as without --json: for an editor, or for output that has only one form.
 void result_show_text(bool is_shown);
 
+// Each of these evaluates `document` or `part`, a new reference, with --json, and otherwise the call `text`.
+#define RESULT_SHOW(document, text) (result_is_json() ? result_write(document) : (void)(text))
+// For a result that arrives in parts. Appends `part` to an array, or adds its keys to an object. If `result`
+// is NULL, prints `part` as one line of a stream.
+#define RESULT_ADD(result, part, text) (result_is_json() ? result_add(result, part) : (void)(text))
+// Ends a result whose text has been printed part by part.
+#define RESULT_FINISH(document) RESULT_SHOW(document, 0)
+// For advice and progress, which a script does not need. Never for a warning or a failure.
+#define RESULT_HINT(text) (result_is_json() ? (void)0 : (void)(text))
+
 // Both take a new reference, and evaluate their arguments only with --json.
 #define RESULT_PRINT(document)    (result_is_json() ? result_write(document) : (void)0)
 #define RESULT_APPEND(list, item) (result_is_json() ? (void)json_array_append_new(list, item) : (void)0)
@@ -24,6 +34,13 @@ void result_show_text(bool is_shown);
 // These print JSON even without --json, and release the caller's reference.
 void result_write(json_t *document);
 void result_write_line(json_t *item); // one compact line of a stream
+
+void result_add(json_t *result, json_t *part); // for RESULT_ADD()
+
+// For text that is made from a document. Returns the string at `key`, or NULL.
+const char *result_text(const json_t *object, const char *key);
+// Returns "a, b and 7 more" for an array of strings. The caller frees it.
+char *result_join(const json_t *texts, size_t count_max);
 
 // Returns a new {"items", "complete", "unreachable"}, and takes the reference to `items`. `end` is the final
 // reply of the query.

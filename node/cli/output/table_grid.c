@@ -188,3 +188,11 @@ void grid_print(const struct grid *grid, FILE *out)
     for (size_t i = 0; i < grid->cell_count; i += grid->column_count)
         print_row(grid, &layout, &grid->cells[i]);
 }
+
+void grid_print_or(const struct grid *grid, const char *if_empty)
+{
+    if (grid_row_count(grid))
+        grid_print(grid, stdout);
+    else if (if_empty)
+        print_line("%s", if_empty);
+}

@@ -44,5 +44,7 @@ void grid_sort(struct grid *grid); // Sorts the rows by their first column.
 
 size_t grid_row_count(const struct grid *grid); // Returns the number of rows, not counting the headings.
 void grid_print(const struct grid *grid, FILE *out);
+// Prints the table to stdout if it has rows, and otherwise the line `if_empty` unless that is NULL.
+void grid_print_or(const struct grid *grid, const char *if_empty);
 
 #endif

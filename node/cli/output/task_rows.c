@@ -53,8 +53,7 @@ void task_rows_print(const struct task_rows *tasks)
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (size_t i = 0; i < tasks->count; i++)
         add_row(&grid, &tasks->rows[i]);
-    if (tasks->count)
-        grid_print(&grid, stdout);
+    grid_print_or(&grid, NULL);
 }
 
 json_t *task_rows_document(const struct task_rows *tasks)
