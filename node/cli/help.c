@@ -219,7 +219,6 @@ int commands_help(const struct command_line *line)
 int commands_version(const struct command_line *line)
 {
     (void)line;
-    RESULT_PRINT(json_pack("{s:s}", "version", KATYDID_VERSION));
-    printf("katydid %s\n", KATYDID_VERSION);
+    RESULT_SHOW(json_pack("{s:s}", "version", KATYDID_VERSION), printf("katydid %s\n", KATYDID_VERSION));
     return COMMAND_DONE;
 }

@@ -29,9 +29,10 @@ struct print_text inventory_print(const struct inventory *inventory)
 
 json_t *inventory_document(const struct inventory *inventory)
 {
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "jobs", document_number(inventory->jobs), "paused",
-                     document_number(inventory->paused), "secrets", document_number(inventory->secrets),
-                     "operators", document_number(inventory->operators), "nodes",
-                     document_number(inventory->nodes), "history_records",
-                     document_number(inventory->history));
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "jobs", document_number(inventory->jobs),
+                     "paused", document_number(inventory->paused), "secrets",
+                     document_number(inventory->secrets), "operators", document_number(inventory->operators),
+                     "nodes", document_number(inventory->nodes), "history_records",
+                     document_number(inventory->history), "jobs_without_their_files",
+                     document_number(inventory->attaching));
 }

@@ -284,17 +284,17 @@ static void print_key_notes(const struct backup *backup)
 {
     AUTO_FREE char *root = keystore_path(backup->session.trust.keys, KEYSTORE_ROOT_FILE);
     if (backup->key_name[0])
-        result_notice(
+        print_notice(
             "the backup includes the key of operator %s: anyone with the file and passphrase can act as %s",
             backup->key_name, backup->key_name);
     else
-        result_notice(
+        print_notice(
             "the backup includes no operator key, and `init --from` needs one: store one separately");
     if (access(root, F_OK) == 0)
-        result_notice("root keys are never backed up; %s is still on this machine: move it somewhere safe",
-                      root);
+        print_notice("root keys are never backed up; %s is still on this machine: move it somewhere safe",
+                     root);
     else
-        result_notice("root keys are never backed up");
+        print_notice("root keys are never backed up");
 }
 
 static json_t *summary_document(const struct backup *backup)
@@ -305,17 +305,13 @@ static json_t *summary_document(const struct backup *backup)
     return document;
 }
 
-static void print_summary(struct backup *backup)
+static void print_summary(const struct backup *backup)
 {
-    inventory_count(&backup->inventory, &backup->session.trust.log, &backup->table);
-    if (backup->unreachable[0])
-        print_notice("%s is unreachable; the history may be incomplete", backup->unreachable);
-    RESULT_PRINT(summary_document(backup));
-    result_notice("backed up fleet %s: %s", backup->session.trust.log.genesis.name,
-                  inventory_print(&backup->inventory).text);
+    print_notice("backed up fleet %s: %s", backup->session.trust.log.genesis.name,
+                 inventory_print(&backup->inventory).text);
     if (backup->inventory.attaching)
-        result_notice("the files attached to %s are not backed up: keep their originals",
-                      print_count(backup->inventory.attaching, "job").text);
+        print_notice("the files attached to %s are not backed up: keep their originals",
+                     print_count(backup->inventory.attaching, "job").text);
     print_key_notes(backup);
 }
 
@@ -340,8 +336,12 @@ int commands_backup(const struct command_line *line)
         status = archive_ask_passphrase(line, true, &passphrase);
     if (status == COMMAND_DONE)
         status = path ? write_file(&backup, path, passphrase) : write_all(&backup, stdout, passphrase);
-    if (status == COMMAND_DONE)
-        print_summary(&backup);
+    if (status == COMMAND_DONE) {
+        inventory_count(&backup.inventory, &backup.session.trust.log, &backup.table);
+        if (backup.unreachable[0])
+            print_notice("%s is unreachable; the history may be incomplete", backup.unreachable);
+        RESULT_SHOW(summary_document(&backup), print_summary(&backup));
+    }
     passphrase_wipe(passphrase);
     sodium_memzero(&backup.writer, sizeof backup.writer);
     free(backup.written.items);

@@ -61,8 +61,7 @@ static int show_clock(struct client *client)
 {
     struct control_reply reply;
     RETURN_IF_ERROR(client_query_self(client, &reply));
-    RESULT_PRINT(clock_document(&reply.is.status));
-    print_clock(&reply.is.status);
+    RESULT_SHOW(clock_document(&reply.is.status), print_clock(&reply.is.status));
     return COMMAND_DONE; // the command succeeds even if it reports that the clock is not trusted
 }
 
@@ -75,9 +74,9 @@ static int trust(const struct command_line *line, struct client *client)
         snprintf(node, sizeof node, "%s", reply.is.status.node_name);
     if (client_execute(client, &request) != COMMAND_DONE)
         return client_end(client);
-    RESULT_PRINT(json_pack("{s:o, s:b, s:s}", "node", document_text(node), "vouched", !request.undo, "text",
-                           client->end.text));
-    print_line("%s", client->end.text);
+    RESULT_SHOW(json_pack("{s:o, s:b, s:s}", "node", document_text(node), "vouched", !request.undo, "text",
+                          client->end.text),
+                print_line("%s", client->end.text));
     return COMMAND_DONE;
 }
 

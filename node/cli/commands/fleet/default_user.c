@@ -21,10 +21,8 @@ int commands_default_user(const struct command_line *line)
         RETURN_IF_ERROR(session_open(line, &session));
         user = trust_default_user(&session.trust);
     }
-    RESULT_PRINT(json_pack("{s:s?}", "user", user));
-    if (user)
-        print_line("new jobs and commands run as %s, unless they name a user", user);
-    else
-        print_line("the fleet has no default user; set one with `katydid default-user NAME`");
+    RESULT_SHOW(json_pack("{s:s?}", "user", user),
+                user ? print_line("new jobs and commands run as %s, unless they name a user", user)
+                     : print_line("the fleet has no default user; set one with `katydid default-user NAME`"));
     return COMMAND_DONE;
 }

@@ -125,10 +125,10 @@ static void print_screen(const struct expelling *expelling)
         print_line("rotate the secrets that %s could read, each with `katydid secret set NAME`: %s",
                    expelling->node, secrets);
     if (pinned)
-        result_notice("jobs pinned to %s will wait until a node with that name joins: add one with `katydid "
-                      "invite --replace %s`, or move a job with `katydid edit JOB`; any token in `katydid "
-                      "invite --list` can take that name too",
-                      expelling->node, expelling->node);
+        print_notice("jobs pinned to %s will wait until a node with that name joins: add one with `katydid "
+                     "invite --replace %s`, or move a job with `katydid edit JOB`; any token in `katydid "
+                     "invite --list` can take that name too",
+                     expelling->node, expelling->node);
 }
 
 int commands_expel(const struct command_line *line)
@@ -159,8 +159,7 @@ int commands_expel(const struct command_line *line)
     if (!is_listed || !has_secrets || wait_for_owners(&session, &expelling) != COMMAND_DONE)
         print_notice("the lists of the node's jobs and secrets may be incomplete; see `katydid jobs` and "
                      "`katydid secret list`");
-    RESULT_PRINT(expelled_document(&expelling));
-    print_screen(&expelling);
+    RESULT_SHOW(expelled_document(&expelling), print_screen(&expelling));
     voter_advice_notice_removal(&session, &node->id, node->name);
     return COMMAND_DONE;
 }

@@ -192,16 +192,20 @@ static int save_node(const struct agent_dir *dir, struct setup *setup)
 
 // ---- output ----
 
-static void print_created(const struct command_line *line, const struct setup *setup, const char *directory)
+static json_t *created_document(const struct setup *setup, const char *directory)
 {
-    struct print_text fleet = print_hex(&setup->fleet, HASH_SIZE);
     const struct public_key key = agent_keys_node_key(&setup->node);
     const struct node_id id = node_id_of(&key);
-    RESULT_PRINT(json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
-                           setup->fleet_name, "node", setup->node_name, "id", document_hex(&id, sizeof id),
-                           "dir", document_text(directory), "keys", document_text(setup->keys)));
-    print_line("created fleet %s (%.16s) with this machine as node %s", setup->fleet_name, fleet.text,
-               setup->node_name);
+    return json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "fleet", print_hex(&setup->fleet, HASH_SIZE).text,
+                     "fleet_name", setup->fleet_name, "node", setup->node_name, "id",
+                     document_hex(&id, sizeof id), "dir", document_text(directory), "keys",
+                     document_text(setup->keys));
+}
+
+static void print_created(const struct command_line *line, const struct setup *setup, const char *directory)
+{
+    print_line("created fleet %s (%.16s) with this machine as node %s", setup->fleet_name,
+               print_hex(&setup->fleet, HASH_SIZE).text, setup->node_name);
     print_line("your keys  %s/%s, %s and %s", setup->keys, KEYSTORE_OPERATOR_FILE, KEYSTORE_ROOT_FILE,
                KEYSTORE_SPARE_FILE);
     wrap_field("           ", "move the two root keys off this machine, to two safe places: they control who "
@@ -218,7 +222,7 @@ static int make_and_save(const struct command_line *line, struct setup *setup, c
     RETURN_IF_ERROR(save_user_keys(setup));
     RETURN_IF_ERROR(node_setup_save_runner_key(dir, &setup->runner_key));
     RETURN_IF_ERROR(save_node(dir, setup));
-    print_created(line, setup, dir->path);
+    RESULT_SHOW(created_document(setup, dir->path), print_created(line, setup, dir->path));
     return COMMAND_DONE;
 }
 
@@ -247,8 +251,9 @@ int commands_init(const struct command_line *line)
     RETURN_IF_ERROR(restores ? restore_fleet(line) : make_fleet(line));
     RETURN_IF_ERROR(service_finish(line));
     if (!restores)
-        print_line("%s       katydid add hello --every 1m%s --shell \"echo hello\"",
-                   command_line_has(line, "service") ? "next" : "    ",
-                   location_user() || command_line_has(line, "default-user") ? "" : " --user root");
+        RESULT_HINT(
+            print_line("%s       katydid add hello --every 1m%s --shell \"echo hello\"",
+                       command_line_has(line, "service") ? "next" : "    ",
+                       location_user() || command_line_has(line, "default-user") ? "" : " --user root"));
     return COMMAND_DONE;
 }

@@ -243,31 +243,25 @@ static int put_invite(struct inviting *inviting)
     return session_put(&inviting->session);
 }
 
-static void print_token(const struct command_line *line, const struct inviting *inviting)
+static void print_token(const struct command_line *line, const struct inviting *inviting, struct bytes text)
 {
-    CLEANUP(buffer_deinit) struct buffer text = {0};
-    token_encode(&inviting->token, &text);
-    RESULT_PRINT(json_pack("{s:o, s:o, s:I}", "token", document_bytes(buffer_view(&text)), "expires",
-                           document_time(inviting->invite.expires_ms), "uses",
-                           (json_int_t)inviting->invite.uses));
     print_line("%.*s", (int)text.size, (const char *)text.data);
-    result_notice("pass this token on stdin to `katydid join -` on the new machine; it admits %u "
-                  "%s%s and expires %s",
-                  inviting->invite.uses, inviting->invite.is_worker ? "worker" : "machine",
-                  inviting->invite.uses == 1 ? "" : "s",
-                  print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
+    print_notice("pass this token on stdin to `katydid join -` on the new machine; it admits %u "
+                 "%s%s and expires %s",
+                 inviting->invite.uses, inviting->invite.is_worker ? "worker" : "machine",
+                 inviting->invite.uses == 1 ? "" : "s",
+                 print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
     CLEANUP(buffer_deinit) struct buffer others = {0};
     for (size_t i = 0; i < inviting->other_count; i++)
         buffer_add_format(&others, ", %s", inviting->others[i].node->name);
     buffer_add_u8(&others, 0);
     if (inviting->invite.uses > 1)
-        result_notice("peers that accept it: %s%s",
-                      directory_find(&inviting->session.directory, &inviting->invite.inviter)->name,
-                      (const char *)others.data);
+        print_notice("peers that accept it: %s%s",
+                     directory_find(&inviting->session.directory, &inviting->invite.inviter)->name,
+                     (const char *)others.data);
     if (inviting->expels.size)
-        result_notice("once the token is used, the current %s will be expelled",
-                      command_line_find(line, "replace"));
-    sodium_memzero(text.data, text.size);
+        print_notice("once the token is used, the current %s will be expelled",
+                     command_line_find(line, "replace"));
 }
 
 static int invite(const struct command_line *line, struct inviting *inviting)
@@ -294,7 +288,13 @@ static int invite(const struct command_line *line, struct inviting *inviting)
     RETURN_IF_ERROR(load_addresses(inviting));
     RETURN_IF_ERROR(check_reachable(&inviting->session.client));
     RETURN_IF_ERROR(put_invite(inviting));
-    print_token(line, inviting);
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    token_encode(&inviting->token, &text);
+    RESULT_SHOW(json_pack("{s:o, s:o, s:I}", "token", document_bytes(buffer_view(&text)), "expires",
+                          document_time(inviting->invite.expires_ms), "uses",
+                          (json_int_t)inviting->invite.uses),
+                print_token(line, inviting, buffer_view(&text)));
+    sodium_memzero(text.data, text.size);
     return COMMAND_DONE;
 }
 
@@ -433,19 +433,17 @@ static int fetch_invites(const struct command_line *line, struct listing *listin
 static void print_invites(struct listing *listing)
 {
     size_t count = json_array_size(listing->documents);
-    RESULT_PRINT(json_incref(listing->documents));
-    if (count)
-        grid_print(&listing->grid, stdout);
+    RESULT_SHOW(json_incref(listing->documents), grid_print_or(&listing->grid, NULL));
     if (listing->foreign_count)
-        result_notice("your own invite tokens are now invalid (%zu revoked); other keys issued %zu more, "
-                      "which only a key without restrictions may revoke",
-                      count, listing->foreign_count);
+        print_notice("your own invite tokens are now invalid (%zu revoked); other keys issued %zu more, "
+                     "which only a key without restrictions may revoke",
+                     count, listing->foreign_count);
     else if (listing->revokes)
-        result_notice("all invite tokens are now invalid (%zu revoked); `katydid members` shows the nodes "
-                      "that already joined",
-                      count);
+        print_notice("all invite tokens are now invalid (%zu revoked); `katydid members` shows the nodes "
+                     "that already joined",
+                     count);
     else if (!count)
-        result_notice("no valid invite tokens");
+        RESULT_HINT(print_notice("no valid invite tokens"));
 }
 
 static int list_or_revoke(const struct command_line *line)

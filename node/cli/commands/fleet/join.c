@@ -416,17 +416,21 @@ static int save(struct joining *joining)
 
 // ---- output ----
 
+static json_t *joined_document(const struct joining *joining)
+{
+    const struct directory_node *self = joining->new_node.self;
+    return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "fleet",
+                     print_hex(&joining->token.fleet, HASH_SIZE).text, "fleet_name",
+                     document_text(joining->new_node.log.genesis.name), "node", document_text(self->name),
+                     "id", document_hex(&self->id, sizeof self->id), "labels", document_labels(&self->labels),
+                     "dir", document_text(joining->dir.path));
+}
+
 static void print_joined(const struct command_line *line, const struct joining *joining)
 {
     const struct join_verify *new_node = &joining->new_node;
     const struct directory_node *self = new_node->self;
     struct print_text fleet = print_hex(&joining->token.fleet, HASH_SIZE);
-    if (strcmp(joining->name, self->name) != 0)
-        print_notice("this machine was admitted to the fleet under the name %s", self->name);
-    RESULT_PRINT(json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
-                           document_text(new_node->log.genesis.name), "node", document_text(self->name), "id",
-                           document_hex(&self->id, sizeof self->id), "labels", document_labels(&self->labels),
-                           "dir", document_text(joining->dir.path)));
     print_line("joined fleet %s (%.16s) as node %s", new_node->log.genesis.name, fleet.text, self->name);
     for (size_t i = 0; i < self->labels.count; i++)
         print_line("%s %s=%s", i ? "      " : "labels", self->labels.items[i].key,
@@ -504,8 +508,10 @@ static int join_fleet(const struct command_line *line)
     if (command_line_has(line, "new-identity"))
         RETURN_IF_ERROR(leave_clear_dir(line, path, &former));
     int status = agent_dir_create(&joining.dir, path) ? print_failure("%s", joining.dir.why) : join(&joining);
+    if (status == COMMAND_DONE && strcmp(joining.name, joining.new_node.self->name) != 0)
+        print_notice("this machine was admitted to the fleet under the name %s", joining.new_node.self->name);
     if (status == COMMAND_DONE)
-        print_joined(line, &joining);
+        RESULT_SHOW(joined_document(&joining), print_joined(line, &joining));
     agent_dir_close(&joining.dir);
     if (former)
         leave_finish(path, former, status == COMMAND_DONE);
@@ -547,8 +553,7 @@ static int rejoin(struct client *client, const struct socket_lookup *host)
     client->awaited = "a node to answer at that address";
     if (client_execute(client, &request) != COMMAND_DONE)
         return client_end(client);
-    RESULT_PRINT(json_pack("{s:s}", "text", client->end.text));
-    print_line("%s", client->end.text);
+    RESULT_SHOW(json_pack("{s:s}", "text", client->end.text), print_line("%s", client->end.text));
     return COMMAND_DONE;
 }
 

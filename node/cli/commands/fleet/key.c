@@ -148,12 +148,10 @@ static int list(const struct command_line *line)
     json_auto_t *documents = json_array();
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     RETURN_IF_ERROR(session_open(line, &session));
-    for (size_t i = 0; i < session.trust.log.operator_count; i++) {
-        add_operator(&grid, &zone, &session.trust.log.operators[i]);
-        json_array_append_new(documents, operator_document(&session.trust.log.operators[i]));
-    }
-    RESULT_PRINT(json_incref(documents));
-    grid_print(&grid, stdout);
+    for (size_t i = 0; i < session.trust.log.operator_count; i++)
+        RESULT_ADD(documents, operator_document(&session.trust.log.operators[i]),
+                   add_operator(&grid, &zone, &session.trust.log.operators[i]));
+    RESULT_SHOW(json_incref(documents), grid_print(&grid, stdout));
     return COMMAND_DONE;
 }
 

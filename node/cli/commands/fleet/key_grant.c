@@ -95,12 +95,13 @@ static void print_request(const struct keystore_key *key, const char *path)
     char text[KEY_REQUEST_SIZE];
     memcpy(request.name, key->name, sizeof request.name);
     key_request_print(&request, text);
-    RESULT_PRINT(json_pack("{s:s, s:s, s:s, s:o}", "name", key->name, "id", hex.text, "request", text, "file",
-                           document_text(path)));
-    print_line("%s", text);
-    result_notice("your key %.8s is saved in %s; send the line above, which is not secret, to the holder of "
-                  "the root key. They run `katydid key grant FILE`, which should show the same key id, %.8s",
-                  hex.text, path, hex.text);
+    RESULT_SHOW(json_pack("{s:s, s:s, s:s, s:o}", "name", key->name, "id", hex.text, "request", text, "file",
+                          document_text(path)),
+                print_line("%s", text));
+    RESULT_HINT(print_notice(
+        "your key %.8s is saved in %s; send the line above, which is not secret, to the holder of "
+        "the root key. They run `katydid key grant FILE`, which should show the same key id, %.8s",
+        hex.text, path, hex.text));
 }
 
 int key_request(const struct command_line *line)
@@ -312,14 +313,10 @@ static int read_scope(const struct command_line *line, struct granting *granting
 
 // ---- grant: signing and output ----
 
-static void print_granted(const struct granting *granting)
+static void print_granted(const struct granting *granting, struct print_text hex)
 {
     const char *name = granting->entry.operator_.name;
-    const struct node_id id = node_id_of(&granting->entry.operator_.key);
-    const struct print_text hex = print_hex(&id, sizeof id);
     int64_t end_ms = granting->entry.operator_.not_after_ms;
-    RESULT_PRINT(json_pack("{s:s, s:s, s:o, s:o}", "name", name, "id", hex.text, "number",
-                           document_number(granting->entry.number), "expires", document_time(end_ms)));
     if (granting->before)
         print_line("changed the permissions of operator %s (%.8s)", name, hex.text);
     else
@@ -365,6 +362,11 @@ int key_grant(const struct command_line *line)
         RETURN_IF_ERROR(key_sign_kept(&granting.session, &root, &granting.entry.operator_.key));
     key_root_sign(&root, &granting.entry, session_add(&granting.session));
     RETURN_IF_ERROR(session_put(&granting.session));
-    print_granted(&granting);
+    const struct node_id id = node_id_of(&granting.entry.operator_.key);
+    const struct print_text hex = print_hex(&id, sizeof id);
+    RESULT_SHOW(json_pack("{s:s, s:s, s:o, s:o}", "name", granting.entry.operator_.name, "id", hex.text,
+                          "number", document_number(granting.entry.number), "expires",
+                          document_time(granting.entry.operator_.not_after_ms)),
+                print_granted(&granting, hex));
     return COMMAND_DONE;
 }

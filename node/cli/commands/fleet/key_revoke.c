@@ -25,7 +25,7 @@ struct revocation {
     struct record_prefix *keep; // owned
     size_t keep_count, keep_capacity;
     size_t stop_count; // number of deletions, pauses and resumes in `keep`
-    json_t *nodes;     // owned: names of the nodes that this key admitted
+    json_t *nodes;     // names of the nodes that this key admitted, or NULL
 };
 
 static void add_node(struct revocation *revocation, struct bytes body)
@@ -48,7 +48,7 @@ static bool keep_record(struct revocation *revocation, struct bytes record)
         return false;
     struct record_prefix *kept = APPEND(revocation->keep, revocation->keep_count, revocation->keep_capacity);
     memcpy(kept->b, record.data, sizeof kept->b);
-    if (envelope.kind == ENVELOPE_ADMISSION)
+    if (envelope.kind == ENVELOPE_ADMISSION && revocation->nodes)
         add_node(revocation, envelope.body);
     revocation->stop_count += envelope.kind == ENVELOPE_PAUSE || envelope.kind == ENVELOPE_DELETE;
     return true;
@@ -91,11 +91,10 @@ static void revocation_sign(const struct revocation *revocation, const struct pu
 int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key)
 {
     const struct node_id id = node_id_of(key);
-    struct revocation list = {.nodes = json_array()};
+    struct revocation list = {0};
     int status = revocation_gather(&session->client, &id, &list);
     if (status == COMMAND_DONE)
         revocation_sign(&list, key, root, session, true);
-    json_decref(list.nodes);
     free(list.keep);
     return status;
 }
@@ -118,6 +117,7 @@ struct revoking {
     bool is_root;    // the key is a root key, not an operator key
     bool is_revoked; // the key was already revoked
     bool adopts;
+    json_t *result;      // owned; owns the lists below, and the nodes of `revocation`
     json_t *jobs;        // names of the jobs whose current definition this key signed
     json_t *not_adopted; // names of the jobs that --adopt leaves stopped; they are not in `jobs`
     json_t *secrets;     // names of the secrets whose current record this key signed
@@ -414,12 +414,9 @@ static bool collect_one_off(const struct command_line *line, struct revoking *re
 
 static void print_names(const char *title, const json_t *names, const char *after)
 {
-    CLEANUP(buffer_deinit) struct buffer text = {0};
-    for (size_t i = 0; i < json_array_size(names); i++)
-        buffer_add_format(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
-    buffer_add_u8(&text, 0);
-    if (json_array_size(names))
-        print_line("%-9s %s%s", title, (const char *)text.data, after);
+    AUTO_FREE char *text = result_join(names, SIZE_MAX);
+    if (text[0])
+        print_line("%-9s %s%s", title, text, after);
 }
 
 static bool has_others(const struct revoking *revoking)
@@ -433,12 +430,7 @@ static bool has_others(const struct revoking *revoking)
 
 static void print_revoked(const struct revoking *revoking)
 {
-    json_t *nodes = revoking->revocation.nodes;
     const struct print_text id = print_hex(&revoking->id, sizeof revoking->id);
-    RESULT_PRINT(json_pack("{s:s, s:s, s:O, s:b, s:O, s:O, s:O, s:O, s:O, s:O}", "name", revoking->name, "id",
-                           id.text, "jobs", revoking->jobs, "adopted", revoking->adopts, "not_adopted",
-                           revoking->not_adopted, "secrets", revoking->secrets, "rotate", revoking->rotate,
-                           "nodes", nodes, "batches", revoking->batches, "execs", revoking->execs));
     print_line("the key of %s (%.8s) is revoked: its signatures are no longer accepted, whatever their date",
                revoking->name, id.text);
     if (revoking->adopts)
@@ -469,18 +461,14 @@ static void print_revoked(const struct revoking *revoking)
                                  : ": set by this key, so runs that use them are denied");
     print_names("rotate", revoking->rotate,
                 ": the key could read these secrets; change each with `katydid secret set NAME`");
-    print_names("admitted", nodes, ": they remain in the fleet; see `katydid members`");
+    print_names("admitted", revoking->revocation.nodes, ": they remain in the fleet; see `katydid members`");
     if (revoking->revocation.stop_count)
         print_line("kept      its existing pauses, resumes and deletions");
-    if (!has_others(revoking))
-        result_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "
-                      "authorize it with `katydid key grant`, and sign with `--operator FILE`");
 }
 
 static int revoke(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
-    revoking->adopts = command_line_has(line, "adopt");
     RETURN_IF_ERROR(session_open(line, session));
     RETURN_IF_ERROR(select_key(line, revoking));
     if (revoking->is_revoked && !revoking->adopts)
@@ -500,7 +488,12 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
         put_adopted(revoking);
     }
     is_complete &= collect_one_off(line, revoking);
-    print_revoked(revoking);
+    json_object_set_new(revoking->result, "name", json_string(revoking->name));
+    json_object_set_new(revoking->result, "id", document_hex(&revoking->id, sizeof revoking->id));
+    RESULT_SHOW(json_incref(revoking->result), print_revoked(revoking));
+    if (!has_others(revoking))
+        print_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "
+                     "authorize it with `katydid key grant`, and sign with `--operator FILE`");
     if (is_complete)
         return COMMAND_DONE;
     print_notice("the key is revoked, but not all of its jobs and secrets could be listed%s",
@@ -510,21 +503,21 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
 
 int key_revoke(const struct command_line *line)
 {
-    struct revoking revoking = {.jobs = json_array(),
+    struct revoking revoking = {.adopts = command_line_has(line, "adopt"),
+                                .jobs = json_array(),
                                 .not_adopted = json_array(),
                                 .secrets = json_array(),
                                 .rotate = json_array(),
                                 .batches = json_array(),
                                 .execs = json_array(),
                                 .revocation.nodes = json_array()};
+    revoking.result =
+        json_pack("{s:n, s:n, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o}", "name", "id", "jobs", revoking.jobs,
+                  "adopted", revoking.adopts, "not_adopted", revoking.not_adopted, "secrets",
+                  revoking.secrets, "rotate", revoking.rotate, "nodes", revoking.revocation.nodes, "batches",
+                  revoking.batches, "execs", revoking.execs);
     int status = revoke(line, &revoking);
-    json_decref(revoking.jobs);
-    json_decref(revoking.not_adopted);
-    json_decref(revoking.secrets);
-    json_decref(revoking.rotate);
-    json_decref(revoking.batches);
-    json_decref(revoking.execs);
-    json_decref(revoking.revocation.nodes);
+    json_decref(revoking.result);
     free(revoking.revocation.keep);
     free(revoking.adoptions);
     key_root_close(&revoking.root);

@@ -70,7 +70,6 @@ static int change_all(const struct command_line *line, const struct directory_no
 
 static void print_labels(const char *name, const struct labels *labels)
 {
-    RESULT_PRINT(json_pack("{s:o, s:o}", "node", document_text(name), "labels", document_labels(labels)));
     print_line("%s has %s", name, labels->count ? "these labels now:" : "no labels now");
     for (size_t i = 0; i < labels->count; i++)
         print_line("  %s=%s", labels->items[i].key, labels->items[i].value);
@@ -142,8 +141,9 @@ static int label_matches(const struct command_line *line, struct session *sessio
         return print_status(COMMAND_NOT_FOUND, "no node matches `%.80s`; `katydid members` lists them",
                             pattern);
     RETURN_IF_ERROR(session_put(session));
-    RESULT_PRINT(json_pack("{s:O}", "items", items));
-    print_line("labelled %s; `katydid members` shows the labels", print_count(matches.count, "node").text);
+    RESULT_SHOW(json_pack("{s:O}", "items", items),
+                print_line("labelled %s; `katydid members` shows the labels",
+                           print_count(matches.count, "node").text));
     return job_view_each(&session->client, &session->trust, report_job_of_matches, &matches);
 }
 
@@ -165,7 +165,8 @@ int commands_label(const struct command_line *line)
     record.labels = labels;
     nodes_sign(&session, &record, session_add(&session));
     RETURN_IF_ERROR(session_put(&session));
-    print_labels(node->name, &labels);
+    RESULT_SHOW(json_pack("{s:s, s:o}", "node", node->name, "labels", document_labels(&labels)),
+                print_labels(node->name, &labels));
     return job_view_each(&session.client, &session.trust, report_job, &(struct relabel){node, &record});
 }
 
@@ -215,8 +216,8 @@ int commands_role(const struct command_line *line)
     record.is_worker = is_worker;
     nodes_sign(&session, &record, session_add(&session));
     RETURN_IF_ERROR(session_put(&session));
-    RESULT_PRINT(json_pack("{s:o, s:s}", "node", document_text(node->name), "role", role));
-    print_line("%s is a %s now", node->name, role);
+    RESULT_SHOW(json_pack("{s:o, s:s}", "node", document_text(node->name), "role", role),
+                print_line("%s is a %s now", node->name, role));
     if (is_worker && !node->is_worker)
         print_notice("the history and output that %s stored as a peer stay on its disk", node->name);
     return job_view_each(&session.client, &session.trust, report_job, &(struct relabel){node, &record});

@@ -63,17 +63,17 @@ static json_t *compare_owners(json_t *before, json_t *after, const char *own_nam
     return moved;
 }
 
-static void print_moved(const struct command_line *line, const char *text, json_t *moved)
+static json_t *drain_document(const struct command_line *line, json_t *moved, const char *text)
 {
-    json_t *item;
-    size_t index;
-    RESULT_PRINT(json_pack("{s:b, s:O, s:s}", "drained", !command_line_has(line, "undo"), "moved", moved,
-                           "text", text));
-    json_array_foreach(moved, index, item)
-    {
-        print_line("%s moved to %s", json_string_value(json_object_get(item, "job")),
-                   json_string_value(json_object_get(item, "to")));
-    }
+    return json_pack("{s:b, s:o, s:s}", "drained", !command_line_has(line, "undo"), "moved", moved, "text",
+                     text);
+}
+
+static void print_moved(const json_t *moved, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(moved); i++)
+        print_line("%s moved to %s", result_text(json_array_get(moved, i), "job"),
+                   result_text(json_array_get(moved, i), "to"));
     print_line("%s", text);
 }
 
@@ -100,8 +100,7 @@ static int await_node(const struct command_line *line, struct client *client, co
         confirmed_ms = clock_now_ms();
     }
     AUTO_FREE char *sentence = print_new("%s %s", name, text);
-    json_auto_t *moved = json_array();
-    print_moved(line, sentence, moved);
+    RESULT_SHOW(drain_document(line, json_array(), sentence), print_line("%s", sentence));
     return COMMAND_DONE;
 }
 
@@ -157,7 +156,7 @@ int commands_drain(const struct command_line *line)
         return client_end(&client);
     AUTO_FREE char *text = base_copy_text(client.end.text);
     json_auto_t *after = fetch_owners(&client), *moved = compare_owners(before, after, own_name);
-    print_moved(line, text, moved);
+    RESULT_SHOW(drain_document(line, json_incref(moved), text), print_moved(moved, text));
     return COMMAND_DONE;
 }
 
@@ -324,8 +323,8 @@ int commands_leave(const struct command_line *line)
     AUTO_FREE char *directory = location_dir(line);
     RETURN_IF_ERROR(leave(line, directory, is_erased));
     service_retire(directory);
-    RESULT_PRINT(json_pack("{s:b, s:b}", "left", true, "erased", is_erased));
-    print_line("left the fleet; this node's agent has stopped%s",
-               is_erased ? "; its directory is erased" : "");
+    RESULT_SHOW(json_pack("{s:b, s:b}", "left", true, "erased", is_erased),
+                print_line("left the fleet; this node's agent has stopped%s",
+                           is_erased ? "; its directory is erased" : ""));
     return COMMAND_DONE;
 }

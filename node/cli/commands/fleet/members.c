@@ -100,16 +100,14 @@ static int print_members(struct client *client, const struct command_line *line,
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(client, CONTROL_REPLY_MEMBER, &reply)) {
-        if (!is_selected(line, wanted, &reply.is.member))
-            continue;
-        RESULT_APPEND(items, reply_json(&reply, NULL));
-        if (command_line_has(line, "all") || reply.is.member.state != CONTROL_LEFT)
-            add_member(&grid, &reply.is.member, up_ms);
+        const bool is_shown = command_line_has(line, "all") || reply.is.member.state != CONTROL_LEFT;
+        if (is_selected(line, wanted, &reply.is.member))
+            RESULT_ADD(items, reply_json(&reply, NULL),
+                       is_shown ? add_member(&grid, &reply.is.member, up_ms) : (void)0);
     }
     grid_sort(&grid);
     RETURN_IF_ERROR(client_end(client));
-    RESULT_PRINT(json_pack("{s:O}", "items", items));
-    grid_print(&grid, stdout);
+    RESULT_SHOW(json_pack("{s:O}", "items", items), grid_print(&grid, stdout));
     return COMMAND_DONE;
 }
 
@@ -150,7 +148,6 @@ int commands_owner(const struct command_line *line)
         request.name_count++;
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_OWNER, &reply));
-    RESULT_PRINT(reply_json(&reply, NULL));
-    print_owner(&reply.is.owner);
+    RESULT_SHOW(reply_json(&reply, NULL), print_owner(&reply.is.owner));
     return COMMAND_DONE;
 }

@@ -183,13 +183,8 @@ static void warn_service_path(const struct restart *restart)
                      first, restart->program);
 }
 
-static void print_done(const struct restart *restart, uint64_t took_ms)
+static void print_done(const char *former, int count, uint64_t took_ms)
 {
-    const char *former = restart->offer.words[HOT_UPGRADE_BUILD];
-    int count = atoi(restart->answer.words[HOT_UPGRADE_DETAIL]);
-    RESULT_PRINT(json_pack("{s:s, s:o, s:o, s:i, s:o}", "version", KATYDID_VERSION, "former_version",
-                           document_text(former), "program", document_text(restart->program), "running",
-                           count, "took_ms", document_number(took_ms)));
     struct print_text was =
         strcmp(former, KATYDID_VERSION) ? print_format(" (was %s)", former) : (struct print_text){""};
     struct print_text runs = count == 0   ? print_format("nothing was running")
@@ -231,7 +226,13 @@ int commands_restart(const struct command_line *line)
     RETURN_IF_ERROR(check_options(line->table, &restart));
     RETURN_IF_ERROR(request_upgrade(&restart));
     RETURN_IF_ERROR(await_agent(line, &restart));
-    print_done(&restart, clock_now_ms() - start_ms);
+    const uint64_t took_ms = clock_now_ms() - start_ms;
+    const char *former = restart.offer.words[HOT_UPGRADE_BUILD];
+    const int count = atoi(restart.answer.words[HOT_UPGRADE_DETAIL]);
+    RESULT_SHOW(json_pack("{s:s, s:o, s:o, s:i, s:o}", "version", KATYDID_VERSION, "former_version",
+                          document_text(former), "program", document_text(restart.program), "running", count,
+                          "took_ms", document_number(took_ms)),
+                print_done(former, count, took_ms));
     warn_service_path(&restart);
     return COMMAND_DONE;
 }

@@ -454,8 +454,8 @@ static void print_restored(struct restoring *restoring, const char *directory)
     json_auto_t *missing = list_missing(restoring);
     inventory_count(&restoring->inventory, &restoring->session.trust.log, &restoring->table);
     restoring->inventory.nodes = json_array_size(missing) + 1;
-    RESULT_PRINT(restored_document(restoring, missing, directory));
-    print_screen(restoring, missing, directory);
+    RESULT_SHOW(restored_document(restoring, missing, directory),
+                print_screen(restoring, missing, directory));
 }
 
 static int create_node(struct restoring *restoring)

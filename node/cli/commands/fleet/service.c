@@ -535,9 +535,9 @@ static int show(const struct command_line *line, const char *manager)
     if (command_line_has(line, "dir"))
         RETURN_IF_ERROR(find_directory(&service));
     manager_write(service.manager, PACKAGED_PROGRAM, service.directory, &text);
-    RESULT_PRINT(json_pack("{s:s, s:o}", "manager", service.manager->name, "text",
-                           document_bytes(buffer_view(&text))));
-    print_lines(buffer_view(&text));
+    RESULT_SHOW(
+        json_pack("{s:s, s:o}", "manager", service.manager->name, "text", document_bytes(buffer_view(&text))),
+        print_lines(buffer_view(&text)));
     return COMMAND_DONE;
 }
 
@@ -570,8 +570,8 @@ int commands_service(const struct command_line *line)
     if (enrols)
         RETURN_IF_ERROR(prepare_enrolment(&service));
     RETURN_IF_ERROR(installs ? install(&service) : remove_service(&service));
-    RESULT_PRINT(json_pack("{s:s, s:b, s:b, s:s, s:s}", "manager", service.manager->name, "installed",
-                           installs, "runs", service.runs, "program", service.program, "dir",
-                           service.directory));
+    RESULT_FINISH(json_pack("{s:s, s:b, s:b, s:s, s:s}", "manager", service.manager->name, "installed",
+                            installs, "runs", service.runs, "program", service.program, "dir",
+                            service.directory));
     return COMMAND_DONE;
 }

@@ -59,6 +59,11 @@ static void print_table(const struct control_voters *voters)
 
 static void print_screen(struct session *session, const struct control_voters *voters)
 {
+    if (!voters->count) {
+        AUTO_FREE char *advice = voter_advice_suggest(session, NULL);
+        wrap_format("the fleet has no voters, which at-most-once jobs need; %s", advice);
+        return;
+    }
     const struct reason finding = voter_view_check(voters);
     bool has_absent = false;
     for (size_t i = 0; i < voters->count; i++)
@@ -82,13 +87,7 @@ static int show(struct session *session)
 {
     struct control_voters voters;
     RETURN_IF_ERROR(fetch_voters(session, &voters));
-    RESULT_PRINT(reply_json_voters(&voters));
-    if (voters.count) {
-        print_screen(session, &voters);
-    } else {
-        AUTO_FREE char *advice = voter_advice_suggest(session, NULL);
-        wrap_format("the fleet has no voters, which at-most-once jobs need; %s", advice);
-    }
+    RESULT_SHOW(reply_json_voters(&voters), print_screen(session, &voters));
     return COMMAND_DONE;
 }
 

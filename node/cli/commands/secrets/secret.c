@@ -72,58 +72,52 @@ static json_t *describe(const struct secret_command *command, struct table_job *
                      document_text_or_null(find_problem(session, entry)));
 }
 
-static const char *text_of(const json_t *item, const char *key)
-{
-    return json_string_value(json_object_get(item, key));
-}
-
 static void add_row(struct grid *grid, const json_t *item, int64_t changed_ms)
 {
     AUTO_FREE char *nodes = secrets_join(json_object_get(item, "nodes"));
     AUTO_FREE char *jobs = secrets_join(json_object_get(item, "jobs"));
-    grid_add(grid, text_of(item, "name"));
+    grid_add(grid, result_text(item, "name"));
     grid_add(grid, print_relative(changed_ms, clock_wall_ms()).text);
-    grid_add(grid, text_of(item, "signer"));
-    grid_add(grid, text_of(item, "selection"));
+    grid_add(grid, result_text(item, "signer"));
+    grid_add(grid, result_text(item, "selection"));
     grid_add(grid, nodes[0] ? nodes : "-");
     grid_add(grid, jobs[0] ? jobs : "-");
 }
 
 static void notice_problems(const json_t *item, bool can_sync)
 {
-    const char *name = text_of(item, "name"), *problem = text_of(item, "problem");
+    const char *name = result_text(item, "name"), *problem = result_text(item, "problem");
     AUTO_FREE char *missing = secrets_join(json_object_get(item, "missing"));
     if (problem)
-        result_notice("%s: %s; set it again with `katydid secret set %s`", name, problem, name);
+        print_notice("%s: %s; set it again with `katydid secret set %s`", name, problem, name);
     else if (missing[0])
-        result_notice("%s is not sealed to %s yet; run `katydid secret %s %s`%s", name, missing,
-                      can_sync ? "sync" : "set", name, can_sync ? "" : " with --node, --where or --all");
+        print_notice("%s is not sealed to %s yet; run `katydid secret %s %s`%s", name, missing,
+                     can_sync ? "sync" : "set", name, can_sync ? "" : " with --node, --where or --all");
+}
+
+static void print_list(const struct secret_command *command, const json_t *items)
+{
+    static const char *const HEADINGS[] = {"SECRET", "CHANGED", "?BY", "?SELECTION", "~NODES", "JOBS"};
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    size_t index = 0;
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    for (struct table_job *entry = NULL; (entry = table_next_secret(&command->secrets.table, entry));)
+        if (entry->active)
+            add_row(&grid, json_array_get(items, grid_row_count(&grid)), stamp_wall_ms(entry->active->stamp));
+    grid_print_or(&grid, "no secrets; add one with `katydid secret set NAME`");
+    for (struct table_job *entry = NULL; (entry = table_next_secret(&command->secrets.table, entry));)
+        if (entry->active)
+            notice_problems(json_array_get(items, index++), secrets_can_sync(&command->session, entry));
 }
 
 static int list(struct secret_command *command)
 {
-    static const char *const HEADINGS[] = {"SECRET", "CHANGED", "?BY", "?SELECTION", "~NODES", "JOBS"};
-    CLEANUP(grid_deinit) struct grid grid = {0};
-    json_auto_t *users = json_object();
-    json_auto_t *items = json_array();
-    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    json_auto_t *users = json_object(), *items = json_array();
     RETURN_IF_ERROR(job_view_each(&command->session.client, &command->session.trust, add_user, users));
-    for (struct table_job *entry = NULL; (entry = table_next_secret(&command->secrets.table, entry));) {
-        if (!entry->active)
-            continue;
-        json_t *item = describe(command, entry, users);
-        add_row(&grid, item, stamp_wall_ms(entry->active->stamp));
-        json_array_append_new(items, item);
-    }
-    RESULT_PRINT(json_pack("{s:O}", "items", items));
-    if (json_array_size(items))
-        grid_print(&grid, stdout);
-    else
-        print_line("no secrets; add one with `katydid secret set NAME`");
-    size_t index = 0;
     for (struct table_job *entry = NULL; (entry = table_next_secret(&command->secrets.table, entry));)
         if (entry->active)
-            notice_problems(json_array_get(items, index++), secrets_can_sync(&command->session, entry));
+            json_array_append_new(items, describe(command, entry, users));
+    RESULT_SHOW(json_pack("{s:O}", "items", items), print_list(command, items));
     return COMMAND_DONE;
 }
 
@@ -148,8 +142,9 @@ static int remove_secret(struct secret_command *command)
     memcpy(removal.name, command->name, NAME_SIZE);
     sign_removal(&session->signer, &removal, session_add(session));
     RETURN_IF_ERROR(session_put(session));
-    RESULT_PRINT(json_pack("{s:s, s:O}", "deleted", name, "jobs", jobs));
-    print_line("deleted secret %s%s%s", name, job_names[0] ? "; runs are now denied for " : "", job_names);
+    RESULT_SHOW(json_pack("{s:s, s:O}", "deleted", name, "jobs", jobs),
+                print_line("deleted secret %s%s%s", name, job_names[0] ? "; runs are now denied for " : "",
+                           job_names));
     return COMMAND_DONE;
 }
 

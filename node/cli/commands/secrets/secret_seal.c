@@ -224,10 +224,10 @@ int secret_set(struct secret_command *command)
     json_auto_t *nodes = list_nodes(&draft.nodes, false);
     AUTO_FREE char *sealed = secrets_join(nodes);
     AUTO_FREE char *omitted = secrets_join(left_out);
-    RESULT_PRINT(json_pack("{s:s, s:o, s:O, s:O}", "name", draft.name.text, "version",
-                           document_number(draft.secret.version), "nodes", nodes, "left_out", left_out));
-    print_line("secret %s is %s, and sealed to %s", draft.name.text,
-               draft.secret.version > 1 ? "changed" : "set", sealed);
+    RESULT_SHOW(json_pack("{s:s, s:o, s:O, s:O}", "name", draft.name.text, "version",
+                          document_number(draft.secret.version), "nodes", nodes, "left_out", left_out),
+                print_line("secret %s is %s, and sealed to %s", draft.name.text,
+                           draft.secret.version > 1 ? "changed" : "set", sealed));
     if (omitted[0])
         print_notice("not sealed to %s; to add new nodes, run `katydid secret sync %s`", omitted,
                      draft.name.text);
@@ -308,18 +308,24 @@ static int sync_one(struct syncing *syncing, struct table_job *entry)
     return COMMAND_DONE;
 }
 
-static void print_change(const json_t *change)
+static void print_changes(const json_t *changes)
 {
-    const char *name = json_string_value(json_object_get(change, "name"));
-    AUTO_FREE char *added = secrets_join(json_object_get(change, "added"));
-    AUTO_FREE char *removed = secrets_join(json_object_get(change, "removed"));
-    if (added[0])
-        print_line("%s: added %s", name, added);
-    if (removed[0])
-        print_line("%s: removed %s, which may still know the value; change it with `katydid secret set %s`",
-                   name, removed, name);
-    if (!added[0] && !removed[0])
-        print_line("%s: the new selection matches the same nodes", name);
+    if (!json_array_size(changes))
+        print_line("nothing to sync: every selected node has its secrets");
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *change = json_array_get(changes, i);
+        const char *name = result_text(change, "name");
+        AUTO_FREE char *added = secrets_join(json_object_get(change, "added"));
+        AUTO_FREE char *removed = secrets_join(json_object_get(change, "removed"));
+        if (added[0])
+            print_line("%s: added %s", name, added);
+        if (removed[0])
+            print_line(
+                "%s: removed %s, which may still know the value; change it with `katydid secret set %s`",
+                name, removed, name);
+        if (!added[0] && !removed[0])
+            print_line("%s: the new selection matches the same nodes", name);
+    }
 }
 
 int secret_sync(struct secret_command *command)
@@ -343,11 +349,6 @@ int secret_sync(struct secret_command *command)
     RETURN_IF_ERROR(session_put(&command->session));
     if (status != COMMAND_DONE && !json_array_size(changes))
         return status;
-    RESULT_PRINT(json_pack("{s:O}", "items", changes));
-    if (!json_array_size(changes))
-        print_line("nothing to sync: every selected node has its secrets");
-    else
-        for (size_t i = 0; i < json_array_size(changes); i++)
-            print_change(json_array_get(changes, i));
+    RESULT_SHOW(json_pack("{s:O}", "items", changes), print_changes(changes));
     return status;
 }
