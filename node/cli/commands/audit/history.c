@@ -20,6 +20,7 @@ struct listing {
     size_t authority_count; // entries of the authority log that are yet to be listed
     uint64_t submission;    // of the last row
     bool has_more;
+    size_t count; // of the rows
     json_t *rows;
     struct grid grid;
     bool prints_diffs;
@@ -41,34 +42,37 @@ static bool is_wanted(struct listing *listing, const struct node_id *signer)
 {
     if (listing->by && strcmp(listing->by, change_signer_name(&listing->list.session->trust, signer)) != 0)
         return false;
-    listing->has_more = json_array_size(listing->rows) == listing->limit;
+    listing->has_more = listing->count == listing->limit;
     return !listing->has_more;
 }
 
-static void add_row(struct listing *listing, const struct change *change, struct change_text *text)
+static json_t *row_document(const struct change *change, const struct change_text *text, const char *name)
 {
     const struct node_id *signer = &change->entry.envelope.signer;
-    const char *name = change_signer_name(&listing->list.session->trust, signer);
-    const int64_t at_ms = stamp_wall_ms(change->entry.stamp);
-    const bool is_signed = audit_entry_is_signed(&change->entry),
-               is_second_hand = change->entry.class == AUDIT_SECOND_HAND;
-    json_t *detail = document_bytes(buffer_view(&text->detail));
-    json_array_append_new(
-        listing->rows,
-        json_pack("{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o}", "at", document_time(at_ms), "by",
-                  name, "key", document_hex(signer, sizeof *signer), "action", text->action, "subject",
-                  text->subject, "version", text->version ? document_number(text->version) : json_null(),
-                  "record", is_signed ? document_hex(&change->id, HASH_SIZE) : json_null(), "verified",
-                  is_signed, "second_hand", is_second_hand, "detail", detail, "diff",
-                  document_text_or_null(text->diff)));
+    const bool is_signed = audit_entry_is_signed(&change->entry);
+    return json_pack("{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o}", "at",
+                     document_time(stamp_wall_ms(change->entry.stamp)), "by", name, "key",
+                     document_hex(signer, sizeof *signer), "action", text->action, "subject", text->subject,
+                     "version", text->version ? document_number(text->version) : json_null(), "record",
+                     is_signed ? document_hex(&change->id, HASH_SIZE) : json_null(), "verified", is_signed,
+                     "second_hand", change->entry.class == AUDIT_SECOND_HAND, "detail",
+                     document_bytes(buffer_view(&text->detail)), "diff", document_text_or_null(text->diff));
+}
+
+static void print_row(struct listing *listing, const struct change *change, const struct change_text *text,
+                      const char *name)
+{
     const struct print_text version = print_format("%llu", (unsigned long long)text->version),
-                            when = time_of(at_ms);
+                            when = time_of(stamp_wall_ms(change->entry.stamp));
     AUTO_FREE char *subject =
         text->version ? print_new("%s v%s", text->subject, version.text) : base_copy_text(text->subject);
-    const char *doubt = is_second_hand ? "(unverified, second-hand) " : "(unverified) ";
-    AUTO_FREE char *words = print_new("%s%s", is_signed ? "" : doubt, json_string_value(detail));
+    const char *doubt =
+        change->entry.class == AUDIT_SECOND_HAND ? "(unverified, second-hand) " : "(unverified) ";
+    AUTO_FREE char *words =
+        print_new("%s%.*s", audit_entry_is_signed(&change->entry) ? "" : doubt, (int)text->detail.size,
+                  text->detail.size ? (const char *)text->detail.data : "");
     const char *const cells[] = {when.text, name, text->action, subject, words};
-    for (size_t i = 0; i < COUNT_OF(cells); i++)
+    for (size_t i = 0; !listing->prints_diffs && i < COUNT_OF(cells); i++)
         grid_add(&listing->grid, cells[i]);
     if (!listing->prints_diffs)
         return;
@@ -79,6 +83,13 @@ static void add_row(struct listing *listing, const struct change *change, struct
             ? print_format("version %.20s, record %.8s", version.text, print_hex(&change->id, 4).text).text
             : words);
     printf("%s\n", text->diff ? text->diff : "");
+}
+
+static void add_row(struct listing *listing, const struct change *change, const struct change_text *text)
+{
+    const char *name = change_signer_name(&listing->list.session->trust, &change->entry.envelope.signer);
+    listing->count++;
+    RESULT_ADD(listing->rows, row_document(change, text, name), print_row(listing, change, text, name));
 }
 
 // Lists the entries of the authority log that are newer than `next`, which may be NULL. One without a time
@@ -190,13 +201,9 @@ int commands_history(const struct command_line *line)
         return print_status(COMMAND_NOT_FOUND,
                             "the history has no job %s; `katydid history` lists all changes",
                             name_short_job(job));
-    RESULT_PRINT(
-        json_pack("{s:O, s:b, s:O}", "changes", listing.rows, "more", listing.has_more, "gaps", gaps));
-    if (!json_array_size(listing.rows))
-        print_line("no changes match");
-    else if (!listing.prints_diffs)
-        grid_print(&listing.grid, stdout);
+    RESULT_SHOW(json_pack("{s:O, s:b, s:O}", "changes", listing.rows, "more", listing.has_more, "gaps", gaps),
+                grid_print_or(&listing.grid, listing.count ? NULL : "no changes match"));
     if (listing.has_more)
-        result_notice("there are older changes; see them with --since or --limit");
+        RESULT_HINT(print_notice("there are older changes; see them with --since or --limit"));
     return COMMAND_DONE;
 }

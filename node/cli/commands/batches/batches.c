@@ -39,7 +39,7 @@ static struct print_text describe_end(const struct control_batch *batch)
 static void print_tasks(struct batch_view *view)
 {
     static const char *const HEADINGS[] = {">TASK", "OUTCOME", "NODE", "?>TOOK", "~REASON", "ARGUMENTS"};
-    struct grid grid;
+    CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (size_t i = 0; i < view->task_count; i++) {
         const struct control_batch_task *task = &view->tasks[i];
@@ -60,9 +60,7 @@ static void print_tasks(struct batch_view *view)
                                 : reason_text_brief(task->reason, NULL).text);
         grid_add(&grid, batch_view_quote(view, task->arguments, task->argument_count));
     }
-    if (view->task_count)
-        grid_print(&grid, stdout);
-    grid_deinit(&grid);
+    grid_print_or(&grid, NULL);
 }
 
 // Says which tasks came from which submission, if the listed ones came from several.
@@ -98,11 +96,10 @@ static json_t *batch_document(const struct batch_ref *ref, const struct batch_vi
     return document;
 }
 
-static void show_batch(const struct batch_ref *ref, struct batch_view *view)
+static void print_batch(const struct batch_ref *ref, struct batch_view *view)
 {
     const struct control_batch *batch = view->batches;
     const struct print_text name = batch_ref_text(ref);
-    RESULT_PRINT(batch_document(ref, view));
     print_tasks(view);
     print_submissions(ref, view);
     print_line("%s: %s%s", name.text, batch_view_describe(batch).text, describe_end(batch).text);
@@ -112,27 +109,31 @@ static void show_batch(const struct batch_ref *ref, struct batch_view *view)
         print_line("retry: katydid retry %s --failed", name.text);
 }
 
-static void show_list(const struct control_reply *end, const struct batch_view *view)
+static json_t *list_document(const struct batch_view *view, const struct control_reply *end)
+{
+    json_t *items = json_array();
+    for (size_t i = 0; i < view->batch_count; i++)
+        json_array_append_new(items, document_of(&view->batches[i]));
+    return result_list(items, end->complete, end);
+}
+
+static void print_list(const struct batch_view *view)
 {
     static const char *const HEADINGS[] = {"BATCH", "?SUBMITTED", ">TASKS", "~COMMAND", "PROGRESS"};
-    json_auto_t *items = json_array();
-    struct grid grid;
+    CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
     for (size_t i = 0; i < view->batch_count; i++) {
         const struct control_batch *batch = &view->batches[i];
-        RESULT_APPEND(items, document_of(batch));
         grid_add(&grid, name_short_job(batch->batch));
         grid_add(&grid, print_relative(batch->submitted_ms, clock_wall_ms()).text);
         grid_add_format(&grid, "%u", batch->task_count);
         grid_add(&grid, batch->command);
         grid_add_format(&grid, "%s%s", batch_view_describe(batch).text, describe_end(batch).text);
     }
-    RESULT_PRINT(result_list(json_incref(items), end->complete, end));
     if (view->batch_count)
         grid_print(&grid, stdout);
     else
-        result_notice("no batches; `katydid submit` creates one");
-    grid_deinit(&grid);
+        print_notice("no batches; `katydid submit` creates one");
 }
 
 int commands_batches(const struct command_line *line)
@@ -147,9 +148,9 @@ int commands_batches(const struct command_line *line)
     const struct control_request request = {.failed = is_failed, .tasks = ref.batch[0] && !is_failed};
     RETURN_IF_ERROR(batch_view_fetch(&client, batch_ref_select(&ref, request), &view));
     if (ref.batch[0])
-        show_batch(&ref, &view);
+        RESULT_SHOW(batch_document(&ref, &view), print_batch(&ref, &view));
     else
-        show_list(&client.end, &view);
+        RESULT_SHOW(list_document(&view, &client.end), print_list(&view));
     if (client.end.unreachable_count)
         client_notice_unreachable(&client.end);
     return COMMAND_DONE;
@@ -227,7 +228,7 @@ int batches_wait(struct client *client, const struct batch_ref *ref)
         RETURN_IF_ERROR(
             batch_view_fetch(client, batch_ref_select(ref, (struct control_request){.failed = true}), &view));
     } while (view.batches->running_count || view.batches->waiting_count);
-    show_batch(ref, &view);
+    RESULT_SHOW(batch_document(ref, &view), print_batch(ref, &view));
     if (view.batches->missing_count)
         return print_status(COMMAND_PARTIAL,
                             "%s never reached this node: `submit` was interrupted, or its node is offline",

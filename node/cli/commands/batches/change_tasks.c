@@ -93,13 +93,14 @@ static void print_result(const struct change *change, const struct batch_ref *re
     const uint32_t count = change->kind == TASK_CHANGE_RESUME
                                ? batch->paused_count
                                : batch->waiting_count + (is_cancel ? batch->running_count : 0);
-    RESULT_APPEND(change->results, json_pack("{s:s, s:o}", "batch", name_short_job(ref->batch), "task_count",
-                                             document_number(count)));
-    if (is_cancel && !count)
-        print_line("%s has ended%s", name.text,
-                   ref->submission || ref->last ? "" : "; `katydid status` no longer lists it");
-    else
-        print_line("%s %s of %s", KINDS[change->kind].done, print_count(count, "task").text, name.text);
+    RESULT_ADD(
+        change->results,
+        json_pack("{s:s, s:o}", "batch", name_short_job(ref->batch), "task_count", document_number(count)),
+        is_cancel && !count
+            ? print_line("%s has ended%s", name.text,
+                         ref->submission || ref->last ? "" : "; `katydid status` no longer lists it")
+            : print_line("%s %s of %s", KINDS[change->kind].done, print_count(count, "task").text,
+                         name.text));
     if (change->kind == TASK_CHANGE_PAUSE && batch->running_count)
         print_notice("%s will finish; `katydid cancel` stops a task",
                      print_count(batch->running_count, "running task").text);
@@ -150,6 +151,6 @@ int batches_change(const struct command_line *line, enum task_change_kind kind, 
     const int status = change_arguments(
         (struct change){.line = line, .kind = kind, .until_ms = until_ms, .results = results});
     if (json_array_size(results))
-        RESULT_PRINT(json_incref(results));
+        RESULT_FINISH(json_incref(results));
     return status;
 }

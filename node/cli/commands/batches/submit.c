@@ -120,16 +120,17 @@ static int print_submitted(struct submission *submission, size_t task_count, uin
         print_line("%s", id.text);
         return COMMAND_DONE;
     }
-    print_line("submitted %s to batch %s%s%s, to start within %s", print_count(task_count, "task").text, name,
-               first ? " as " : "", first ? batch_ref_text(&tasks).text : "",
-               print_duration((int64_t)submission->within_ms).text);
+    RESULT_HINT(print_line("submitted %s to batch %s%s%s, to start within %s",
+                           print_count(task_count, "task").text, name, first ? " as " : "",
+                           first ? batch_ref_text(&tasks).text : "",
+                           print_duration((int64_t)submission->within_ms).text));
     if (command_line_has(line, "wait"))
         return batches_wait(&submission->session.client, &submission->ref);
-    RESULT_PRINT(json_pack("{s:s, s:o, s:s, s:o*, s:o*}", "batch", name, "task_count",
-                           document_number(task_count), "id", id.text, "first_task",
-                           first ? document_number(first) : NULL, "last_task",
-                           first ? document_number(tasks.last) : NULL));
-    print_line("wait: katydid wait %s", id.text);
+    RESULT_SHOW(json_pack("{s:s, s:o, s:s, s:o*, s:o*}", "batch", name, "task_count",
+                          document_number(task_count), "id", id.text, "first_task",
+                          first ? document_number(first) : NULL, "last_task",
+                          first ? document_number(tasks.last) : NULL),
+                print_line("wait: katydid wait %s", id.text));
     return COMMAND_DONE;
 }
 

@@ -296,12 +296,11 @@ void exec_report_selection(const struct exec_report *report)
         }
         const char *offline =
             report->awaits_offline ? "  offline; would run it on return" : "  offline; would be left out";
-        RESULT_APPEND(
-            list, json_pack("{s:o, s:b}", "node", document_text(node->name), "offline", node->is_offline));
-        print_line("%s%s", node->name, node->is_offline ? offline : "");
+        RESULT_ADD(list,
+                   json_pack("{s:o, s:b}", "node", document_text(node->name), "offline", node->is_offline),
+                   print_line("%s%s", node->name, node->is_offline ? offline : ""));
     }
-    RESULT_PRINT(json_pack("{s:b, s:O}", "dry_run", true, "nodes", list));
-    fflush(stdout);
+    RESULT_FINISH(json_pack("{s:b, s:O}", "dry_run", true, "nodes", list));
     print_notice("dry run: %s selected; nothing was run",
                  print_count(nodes->count - exec_nodes_count(nodes, EXEC_LEFT_ALONE), "node").text);
 }
@@ -338,12 +337,8 @@ int exec_report_finish(const struct exec_report *report)
         is_unknown |=
             nodes->items[i].state == EXEC_OFFLINE && (report->awaits_offline || nodes->items[i].task.has_run);
     }
-    RESULT_PRINT(nodes_document(nodes));
-    if (nodes->style == EXEC_PLAIN)
-        print_remark(report);
-    else
-        print_totals(nodes);
-    fflush(stdout);
+    RESULT_SHOW(nodes_document(nodes),
+                nodes->style == EXEC_PLAIN ? print_remark(report) : print_totals(nodes));
     if (reason_find(nodes->reason.packed, REASON_ROLLOUT_STOPPED))
         print_notice("%s", reason_text(nodes->reason.packed).text);
     if (incomplete_count)

@@ -216,8 +216,8 @@ int commands_doctor(const struct command_line *line)
     char job[NAME_JOB_SIZE];
     RETURN_IF_ERROR(read_options(line, &doctor, job));
     RETURN_IF_ERROR(run_checks(&doctor, line));
-    RESULT_PRINT(report_document(&doctor.report, doctor.since_ms));
-    report_print(&doctor.report, doctor.job ? name_short_job(job) : doctor.fleet,
-                 doctor_time(&doctor, doctor.since_ms / 60000 * 60000).text);
+    RESULT_SHOW(report_document(&doctor.report, doctor.since_ms),
+                report_print(&doctor.report, doctor.job ? name_short_job(job) : doctor.fleet,
+                             doctor_time(&doctor, doctor.since_ms / 60000 * 60000).text));
     return report_count_urgent(&doctor.report, NULL) ? COMMAND_FAILED : COMMAND_DONE;
 }

@@ -131,12 +131,12 @@ int commands_fetch(const struct command_line *line)
     if (!fetching.fetched_count && !fetching.failed_count)
         return print_status(COMMAND_NOT_FOUND, "%s has collected no files%s", typed,
                             fetching.open_count ? " yet" : "; only those that match --collect are kept");
-    RESULT_PRINT(
+    RESULT_SHOW(
         json_pack("{s:o, s:o, s:o, s:o, s:o}", "file_count", document_number(fetching.destination.file_count),
                   "fetched", document_number(fetching.fetched_count), "failed",
                   document_number(fetching.failed_count), "unfinished", document_number(fetching.open_count),
-                  "without_files", document_number(fetching.empty_count)));
-    print_line("fetched %s to %s", print_count(fetching.destination.file_count, "file").text, path);
+                  "without_files", document_number(fetching.empty_count)),
+        print_line("fetched %s to %s", print_count(fetching.destination.file_count, "file").text, path));
     if (fetching.empty_count)
         print_notice("%s collected no files", print_count(fetching.empty_count, "task").text);
     if (fetching.open_count)

@@ -125,13 +125,8 @@ static void print_output(struct printer *printer, const struct control_log *log)
 static void print_piece(struct printer *printer, const struct control_log *log)
 {
     printer->is_printed[log->stream] = true;
-    if (result_is_json())
-        result_write_line(
-            reply_json(&(struct control_reply){.kind = CONTROL_REPLY_LOG, .is.log = *log}, NULL));
-    else if (log->stream == 0)
-        print_note(printer, log->data);
-    else
-        print_output(printer, log);
+    RESULT_ADD(NULL, reply_json(&(struct control_reply){.kind = CONTROL_REPLY_LOG, .is.log = *log}, NULL),
+               log->stream ? print_output(printer, log) : print_note(printer, log->data));
 }
 
 static void print_chunk(struct printer *printer, const struct control_log *log)
@@ -209,7 +204,8 @@ static int follow(const struct command_line *line, struct client *client, const 
     flush_filter(&printer);
     if (printer.is_raw && !wants_stdout && printer.is_printed[1] && printer.is_printed[2] &&
         !isatty(STDOUT_FILENO))
-        result_notice("the run's standard error is mixed into these bytes; --stdout leaves it out");
+        RESULT_HINT(
+            print_notice("the run's standard error is mixed into these bytes; --stdout leaves it out"));
     if (!has_output && client->end.exit_status == COMMAND_DONE && !client->end.text[0])
         print_notice("no output");
     else if (!has_output && client->end.exit_status == COMMAND_PARTIAL && !client->end.text[0])

@@ -46,8 +46,7 @@ static void print_node(const struct queues *queues, const struct queues_node *no
     for (size_t i = 0; i < node->count; i++)
         add_entry(&grid, &queues->entries[node->first + i], now_ms);
     print_head(&node->queue);
-    if (node->count)
-        grid_print(&grid, stdout);
+    grid_print_or(&grid, NULL);
     if (queues_count_more(node))
         print_line("  and %llu more", (unsigned long long)queues_count_more(node));
 }
@@ -82,10 +81,8 @@ static int show(const struct command_line *line)
     }
     RETURN_IF_ERROR(option_count(line, "limit", QUEUES_LIMIT_MAX, &request.limit));
     RETURN_IF_ERROR(client_open(line, &client));
-    if (queues_fetch(&client, &request, &queues)) {
-        RESULT_PRINT(queues_document(&queues, &client.end));
-        print_screen(&queues);
-    }
+    if (queues_fetch(&client, &request, &queues))
+        RESULT_SHOW(queues_document(&queues, &client.end), print_screen(&queues));
     return client_end(&client);
 }
 
@@ -99,9 +96,10 @@ static int set(const struct command_line *line, const char *discipline)
     if (error)
         return print_usage("--set %.80s: %s", discipline, error);
     RETURN_IF_ERROR(key_put_setting(line, DISCIPLINE_SETTING, discipline));
-    RESULT_PRINT(json_pack("{s:o}", "discipline", document_text(discipline)));
-    print_line("the fleet's queue discipline is now %s; a node started with --queue keeps its own",
-               discipline);
+    RESULT_SHOW(
+        json_pack("{s:o}", "discipline", document_text(discipline)),
+        print_line("the fleet's queue discipline is now %s; a node started with --queue keeps its own",
+                   discipline));
     return COMMAND_DONE;
 }
 

@@ -216,8 +216,24 @@ static void print_grid(struct list *list)
     for (size_t i = 0; i < list->runs.count; i++)
         if (list->has_job || !list->runs.rows[i].is_task || list->runs.rows[i].status != LEDGER_OK)
             add_row(list, &list->runs.rows[i], &grid);
-    if (list->runs.count)
-        grid_print(&grid, stdout);
+    grid_print_or(&grid, NULL);
+}
+
+static void print_list(struct list *list, const struct control_request *request,
+                       const struct control_reply *end)
+{
+    print_grid(list);
+    bool is_empty = list->runs.count == 0 && end->exit_status == COMMAND_DONE;
+    if (reason_code(end->history_end))
+        print_notice("%s%s", is_empty ? "nothing found, but " : "",
+                     local_time_reason(list->zone.zone, end->history_end, clock_wall_ms()).text);
+    else if (is_empty && list->problem)
+        print_notice("nothing has run: %s", reason_text(list->problem).text);
+    else if (is_empty)
+        print_notice("nothing %s", request->failed       ? "failed"
+                                   : request->duplicates ? "ran twice"
+                                   : request->node       ? "ran on that node"
+                                                         : "has been due yet");
 }
 
 static json_t *list_document(const struct list *list, const struct control_reply *end)
@@ -323,23 +339,10 @@ static int show(struct client *client, struct control_request *request, struct l
         fetch_matches(client, *request, list);
     else
         fetch(client, request, &list->runs);
-    int status = (int)client->end.exit_status;
-    if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
+    if (!client_has_answer(client))
         return client_end(client);
     add_queue_state(client, request->job, list);
-    RESULT_PRINT(list_document(list, &client->end));
-    print_grid(list);
-    bool is_empty = list->runs.count == 0 && status == COMMAND_DONE;
-    if (reason_code(client->end.history_end))
-        result_notice("%s%s", is_empty ? "nothing found, but " : "",
-                      local_time_reason(list->zone.zone, client->end.history_end, clock_wall_ms()).text);
-    else if (is_empty && list->problem)
-        result_notice("nothing has run: %s", reason_text(list->problem).text);
-    else if (is_empty)
-        result_notice("nothing %s", request->failed       ? "failed"
-                                    : request->duplicates ? "ran twice"
-                                    : request->node       ? "ran on that node"
-                                                          : "has been due yet");
+    RESULT_SHOW(list_document(list, &client->end), print_list(list, request, &client->end));
     return client_end(client);
 }
 

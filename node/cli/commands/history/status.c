@@ -299,8 +299,8 @@ static void print_retries(const struct overview *overview)
     wrap_line("  retrying   ", text, 13);
 }
 
-static void print_overview(const struct control_status *status, const struct client *client,
-                           uint64_t until_ms)
+static void print_screen(const struct command_line *line, const struct control_status *status,
+                         const struct client *client, uint64_t until_ms)
 {
     struct overview overview = {.until_ms = until_ms};
     bool has_jobs = status->jobs && client_open_quietly(client->directory, &overview.client);
@@ -325,6 +325,11 @@ static void print_overview(const struct control_status *status, const struct cli
         print_next(&overview);
     }
     one_off_print(&work);
+    print_drained(status);
+    print_dropped(status);
+    print_damage(status);
+    if (command_line_has(line, "node"))
+        print_node(status, stored_bytes(client));
     client_close(&overview.client);
     free(overview.failed);
     free(overview.covered);
@@ -350,14 +355,6 @@ int commands_status(const struct command_line *line)
     const struct control_request request = {.kind = CONTROL_STATUS, .overview = !result_is_json()};
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_STATUS, &reply));
-    RESULT_PRINT(status_document(&reply, &client));
-    if (request.overview) {
-        print_overview(&reply.is.status, &client, until_ms);
-        print_drained(&reply.is.status);
-        print_dropped(&reply.is.status);
-        print_damage(&reply.is.status);
-        if (command_line_has(line, "node"))
-            print_node(&reply.is.status, stored_bytes(&client));
-    }
+    RESULT_SHOW(status_document(&reply, &client), print_screen(line, &reply.is.status, &client, until_ms));
     return (int)client.end.exit_status; // nonzero if something needs attention
 }

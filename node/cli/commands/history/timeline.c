@@ -28,8 +28,8 @@ static void print_screen(const struct command_line *line, struct timeline *timel
     CLEANUP(page_deinit)
     struct page page = {.width = screen_size().width, .has_colour = terminal_has_colour(stdout)};
     if (!timeline->row_count) {
-        result_notice("nothing has run since %s; use --since to look further back",
-                      local_time_short(zone, timeline->from_ms, timeline->until_ms).text);
+        print_notice("nothing has run since %s; use --since to look further back",
+                     local_time_short(zone, timeline->from_ms, timeline->until_ms).text);
         return;
     }
     if (!command_line_has(line, "since"))
@@ -50,9 +50,9 @@ static int show(const struct command_line *line, struct client *client, int64_t 
     CLEANUP(timeline_deinit)
     struct timeline timeline = {.from_ms = since_ms, .until_ms = MAX_OF(clock_wall_ms(), since_ms + 1)};
     recent_fill(&recent, &queues, &timeline);
-    RESULT_PRINT(result_list(timeline_document(&timeline), client->end.complete && !recent.complete_since_ms,
-                             &client->end));
-    print_screen(line, &timeline, zone);
+    RESULT_SHOW(result_list(timeline_document(&timeline), client->end.complete && !recent.complete_since_ms,
+                            &client->end),
+                print_screen(line, &timeline, zone));
     if (recent.complete_since_ms)
         print_notice("only the last %d due times are shown, those since %s; use --since to see more",
                      RUN_COUNT_DEFAULT,

@@ -78,9 +78,9 @@ static void print_link(const struct command_line *line, struct server *server)
     address_print(&server->site.http.address, address);
     AUTO_FREE char *link = print_new("http://%s/#token=%s", address, server->site.auth.token);
     unsigned port = server->site.http.address.port;
-    RESULT_PRINT(
-        json_pack("{s:s, s:s, s:s}", "link", link, "address", address, "token", server->site.auth.token));
-    print_line("%s", link);
+    RESULT_SHOW(
+        json_pack("{s:s, s:s, s:s}", "link", link, "address", address, "token", server->site.auth.token),
+        print_line("%s", link));
     fflush(stdout);
     print_notice("anyone with this link can make changes with your key until you press Ctrl-C");
     if (getenv("SSH_CONNECTION"))
@@ -141,10 +141,8 @@ static int print_token(const struct command_line *line)
         status = print_failure("%s/" AUTH_TOKEN_FILE ": %s", path,
                                error == -EBADMSG ? "the file is damaged; `katydid restart` creates a new one"
                                                  : strerror(-error));
-    else {
-        RESULT_PRINT(json_pack("{s:s}", "token", token));
-        print_line("%s", token);
-    }
+    else
+        RESULT_SHOW(json_pack("{s:s}", "token", token), print_line("%s", token));
     if (net >= 0)
         close(net);
     return status;

@@ -142,8 +142,7 @@ struct inquiry {
     char note[JOB_TIME_NOTE_SIZE];       // how the typed time was interpreted, or ""
     const struct definition *definition; // NULL if the job is unknown
     bool is_all;
-    struct print_text last_line; // last output line of a failed run
-    bool has_time;               // the user specified a time
+    bool has_time; // the user specified a time
     bool has_why;
     struct control_why why; // the agent's reply; its strings are valid until the client's next request
     struct task_rows tasks;
@@ -161,8 +160,6 @@ struct inquiry {
 static void add_event(struct inquiry *inquiry, const struct control_log_entry *entry)
 {
     const struct zone *zone = inquiry->zone.zone;
-    const struct control_reply reply = {.kind = CONTROL_REPLY_EVENT_LOG, .is.log_entry = *entry};
-    RESULT_APPEND(inquiry->events, reply_json(&reply, NULL));
     if (!inquiry->is_all && entry->is_internal)
         return;
     bool is_other_day = inquiry->last_at_ms && !local_time_same_day(zone, entry->at_ms, inquiry->last_at_ms);
@@ -276,7 +273,7 @@ static void print_not_due(const struct inquiry *inquiry)
     }
 }
 
-static void print_head(const struct inquiry *inquiry)
+static void print_head(const struct client *client, const struct inquiry *inquiry)
 {
     const struct control_why *why = &inquiry->why;
     bool is_utc = inquiry->zone.zone == zone_utc();
@@ -297,8 +294,12 @@ static void print_head(const struct inquiry *inquiry)
                   is_utc ? "" : ", ", is_utc ? "" : inquiry->zone.name, trigger[0] ? " by " : "", trigger);
     wrap_print(text, (struct wrap){strlen(word), 2, terminal_columns(stdout)}, stdout);
     putchar('\n');
-    if (inquiry->last_line.text[0])
-        wrap_line("  > ", inquiry->last_line.text, 4);
+    if (!ledger_status_is(why->status, LEDGER_IS_COMMAND_FAILURE) || !why->has_run || inquiry->tasks.count)
+        return;
+    const struct print_text last =
+        last_run_fetch_line(client, why->job, &why->run, clock_now_ms() + LAST_RUN_TIMEOUT_MS);
+    if (last.text[0])
+        wrap_line("  > ", last.text, 4);
 }
 
 // Prints what the agent says about the job's present health, unless the run above already shows it.
@@ -319,7 +320,7 @@ static void print_health(const struct inquiry *inquiry)
         wrap_format("not healthy: %s", local_time_reason(inquiry->zone.zone, problem, inquiry->now_ms).text);
 }
 
-static void print_screen(const struct inquiry *inquiry)
+static void print_screen(const struct client *client, const struct inquiry *inquiry)
 {
     const struct control_why *why = &inquiry->why;
     if (inquiry->note[0])
@@ -330,7 +331,7 @@ static void print_screen(const struct inquiry *inquiry)
         return;
     }
     if (why->is_due)
-        print_head(inquiry);
+        print_head(client, inquiry);
     else
         print_not_due(inquiry);
     if (!why->is_due && reason_code(why->reason) != REASON_WHY_NOT_DUE)
@@ -343,8 +344,7 @@ static void print_screen(const struct inquiry *inquiry)
     task_rows_print(&inquiry->tasks);
     if (inquiry->tasks.count)
         putchar('\n');
-    if (grid_row_count(&inquiry->grid))
-        grid_print(&inquiry->grid, stdout);
+    grid_print_or(&inquiry->grid, NULL);
 }
 
 static json_t *build_document(struct inquiry *inquiry, const struct control_reply *end)
@@ -365,15 +365,6 @@ static json_t *build_document(struct inquiry *inquiry, const struct control_repl
     json_object_set_new(object, "complete", json_boolean(end->complete));
     json_object_set_new(object, "unreachable", document_texts(end->unreachable, end->unreachable_count));
     return object;
-}
-
-static void find_last_line(const struct client *client, struct inquiry *inquiry)
-{
-    const struct control_why *why = &inquiry->why;
-    bool has_failed = ledger_status_is(why->status, LEDGER_IS_COMMAND_FAILURE);
-    if (has_failed && why->has_run && !result_is_json() && !inquiry->tasks.count)
-        inquiry->last_line =
-            last_run_fetch_line(client, why->job, &why->run, clock_now_ms() + LAST_RUN_TIMEOUT_MS);
 }
 
 static void find_queue_entry(const struct client *client, struct inquiry *inquiry)
@@ -400,22 +391,20 @@ static const struct run_id *find_run_id(const struct inquiry *inquiry)
     return NULL;
 }
 
-// Adds the beginning of the run's data to the document, and prints it.
+// Shows the beginning of the run's data.
 static void show_data(struct client *client, const char *job, const struct inquiry *inquiry, json_t *document)
 {
     enum { SHOWN_SIZE_MAX = 300 };
     CLEANUP(buffer_deinit) struct buffer data = {0};
     const struct hash *cause = &inquiry->why.cause;
     const int status = hash_is_zero(cause) ? COMMAND_DONE : run_data_fetch(client, job, cause, &data);
-    if (status == COMMAND_DONE && !data.size) {
+    if (status == COMMAND_DONE && !data.size)
         json_object_set_new(document, "data", json_null());
-        return;
-    }
-    json_object_set_new(document, "data", run_data_document(buffer_view(&data), client->end.text));
-    if (status == COMMAND_DONE)
-        run_data_print("data: ", buffer_view(&data), SHOWN_SIZE_MAX);
     else
-        print_line("%s", client->end.text);
+        RESULT_ADD(document,
+                   json_pack("{s:o}", "data", run_data_document(buffer_view(&data), client->end.text)),
+                   status == COMMAND_DONE ? run_data_print("data: ", buffer_view(&data), SHOWN_SIZE_MAX)
+                                          : print_line("%s", client->end.text));
 }
 
 static int print_all_data(struct client *client, const struct control_request *request)
@@ -459,26 +448,24 @@ static int query_and_print(struct client *client, const struct control_request *
         } else if (reply.kind == CONTROL_REPLY_RUN) {
             task_rows_add(&inquiry->tasks, &reply.is.run);
         } else if (reply.kind == CONTROL_REPLY_EVENT_LOG) {
-            add_event(inquiry, &reply.is.log_entry);
+            RESULT_ADD(inquiry->events, reply_json(&reply, NULL), add_event(inquiry, &reply.is.log_entry));
         }
     }
     if (!inquiry->has_why)
         return client_end(client);
     find_queue_entry(client, inquiry);
-    find_last_line(client, inquiry);
     if (inquiry->why.is_due &&
         (inquiry->has_time || upstream_time_ms(&inquiry->upstream) <= inquiry->why.due_ms))
         inquiry->upstream.is_found = false;
     if (inquiry->why.is_due && inquiry->has_time)
         inquiry->join.count = 0;
-    json_auto_t *document = build_document(inquiry, &client->end);
-    print_screen(inquiry);
+    json_auto_t *document = json_object();
+    RESULT_ADD(document, build_document(inquiry, &client->end), print_screen(client, inquiry));
     const int status = client_end(client);
     // This comes last, because further requests invalidate the strings of `why`
     why_values_add(client, inquiry->definition, find_run_id(inquiry), document);
     show_data(client, request->job, inquiry, document);
-    why_values_print(document);
-    RESULT_PRINT(json_incref(document));
+    RESULT_SHOW(json_incref(document), why_values_print(document));
     return status;
 }
 

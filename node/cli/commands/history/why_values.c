@@ -4,6 +4,7 @@
 #include "node/cli/client/upstream_runs.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/cli/output/task_rows.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/step_values.h"
@@ -110,11 +111,9 @@ static void print_list(const json_t *list, const char *what)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *entry = json_array_get(list, i);
-        const char *node = json_string_value(json_object_get(entry, "node"));
-        const char *from = json_string_value(json_object_get(entry, "from"));
+        const char *node = result_text(entry, "node"), *from = result_text(entry, "from");
         print_line("%s%s%s%s%s: %s=%s", what, node ? " on " : "", node ? node : "", from ? " from " : "",
-                   from ? from : "", json_string_value(json_object_get(entry, "name")),
-                   json_string_value(json_object_get(entry, "value")));
+                   from ? from : "", result_text(entry, "name"), result_text(entry, "value"));
     }
 }
 
