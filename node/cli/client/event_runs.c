@@ -7,6 +7,7 @@
 #include "crdt/hlc_stamp.h"
 #include "node/cli/client/run_search.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/cli/output/task_rows.h"
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
@@ -56,16 +57,19 @@ static int add_listener(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
-static int report(const struct waiting *waiting, const struct control_run *row, const struct task_rows *tasks,
-                  const char *job)
+static void print_run(const char *name, const struct control_run *row, const struct task_rows *tasks)
 {
-    const char *name = name_short_job(job);
-    json_t *item = task_rows_result_document(row, tasks);
-    json_object_set_new(item, "name", json_string(name));
-    json_array_append_new(waiting->items, item);
     print_line("%s: %s%s%s%s%s", name, ledger_status_text(row->status), row->reason[0] ? ": " : "",
                reason_text(row->reason).text, row->node[0] ? ", on " : "", row->node);
     task_rows_print(tasks);
+}
+
+static int report(const struct waiting *waiting, const struct control_run *row, const struct task_rows *tasks,
+                  const char *job)
+{
+    json_auto_t *item = task_rows_result_document(row, tasks);
+    json_object_set_new(item, "name", json_string(name_short_job(job)));
+    RESULT_ADD(waiting->items, json_incref(item), print_run(name_short_job(job), row, tasks));
     return row->status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
 }
 

@@ -153,8 +153,8 @@ static void warn_preflight(struct session *session, const struct definition *def
         voter_advice_notice_risk(&session->client);
     else if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE &&
              keystore_mark_noted(session->trust.keys))
-        print_line("note  each side of a network partition runs the job%s",
-                   definition_is_service(definition) ? "" : "; --at-most-once prevents that");
+        RESULT_HINT(print_line("note  each side of a network partition runs the job%s",
+                               definition_is_service(definition) ? "" : "; --at-most-once prevents that"));
     session_notice_problem(session, name);
 }
 
@@ -189,10 +189,10 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     const struct record_id id = sign_definition(&session.signer, &job->definition, session_add(&session));
     RETURN_IF_ERROR(session_put(&session));
     const int status = attachments_replicate(&attachments, &session.client);
-    RESULT_PRINT(json_pack("{s:s, s:o, s:o, s:o}", "name", name_short_job(name), "incarnation",
-                           document_number(definition->incarnation), "record", document_hex(&id, sizeof id),
-                           "next", next_document(preview)));
-    print_added(line, job, preview, name_short_job(name));
+    RESULT_SHOW(json_pack("{s:s, s:o, s:o, s:o}", "name", name_short_job(name), "incarnation",
+                          document_number(definition->incarnation), "record", document_hex(&id, sizeof id),
+                          "next", next_document(preview)),
+                print_added(line, job, preview, name_short_job(name)));
     active_runs_notice(&active, name, ACTIVE_RUNS_RECREATED);
     warn_preflight(&session, definition, name);
     return status;

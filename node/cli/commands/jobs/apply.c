@@ -456,9 +456,8 @@ static json_t *plan_document(const struct command_line *line, const struct plan 
 }
 
 // Prints the steps and totals. `why_not` is the reason that the plan was not applied, or "" if it was.
-static void print_plan(const struct command_line *line, const struct plan *plan, const char *why_not)
+static void print_plan(const struct plan *plan, const char *why_not)
 {
-    RESULT_PRINT(plan_document(line, plan, !why_not[0]));
     for (size_t i = 0; i < plan->count; i++)
         if (plan->steps[i].kind != STEP_UNCHANGED)
             print_step(&plan->steps[i]);
@@ -557,7 +556,7 @@ static int execute_plan(const struct command_line *line, struct plan *plan)
 {
     bool is_dry = command_line_has(line, "dry-run");
     if (plan->totals[STEP_PRUNED] && !is_dry && !command_line_has(line, "yes")) {
-        print_plan(line, plan, "--yes is missing");
+        RESULT_SHOW(plan_document(line, plan, false), print_plan(plan, "--yes is missing"));
         return print_failure("%zu job%s would be deleted; add --yes to confirm, or --dry-run to preview",
                              plan->totals[STEP_PRUNED], plan->totals[STEP_PRUNED] == 1 ? "" : "s");
     }
@@ -566,7 +565,7 @@ static int execute_plan(const struct command_line *line, struct plan *plan)
     if (status != COMMAND_DONE || plan->session.is_printing)
         return status;
     status = attachments_replicate(&plan->attachments, &plan->session.client);
-    print_plan(line, plan, is_dry ? "--dry-run" : "");
+    RESULT_SHOW(plan_document(line, plan, !is_dry), print_plan(plan, is_dry ? "--dry-run" : ""));
     notice_active(plan, unchecked_count);
     warn_never_due(plan);
     if (!is_dry)

@@ -82,8 +82,7 @@ static bool follows_clock(const struct definition *definition)
     return due_count_kind(definition, DEFINITION_CRON) || definition->blackout_count;
 }
 
-static json_t *list_changes(const struct definition *definition, const struct zone *zone, int64_t now_ms,
-                            bool is_silent)
+static json_t *list_changes(const struct definition *definition, const struct zone *zone, int64_t now_ms)
 {
     json_t *list = json_array();
     struct dst_note_change change;
@@ -94,8 +93,6 @@ static json_t *list_changes(const struct definition *definition, const struct zo
         dst_note_print_change(&change, when);
         json_array_append_new(list, json_pack("{s:o, s:s, s:s}", "at", document_time(change.at_s * 1000),
                                               "change", when, "effect", what));
-        if (!is_silent)
-            wrap_field("  clock   ", "%s: %s", when, what);
         at_s = change.at_s;
     }
     return list;
@@ -103,34 +100,10 @@ static json_t *list_changes(const struct definition *definition, const struct zo
 
 // ---- one job ----
 
-// Prints the next due times, and returns them as a JSON array. Those that fall in a blackout are also
-// appended to `ret_blackouts`.
-static json_t *list_times(const struct preview *preview, const struct definition *definition,
-                          json_t *ret_blackouts)
-{
-    json_t *list = json_array();
-    int64_t now_ms = clock_wall_ms(), due_ms = now_ms;
-    char buffer[PREVIEW_WHY_SIZE];
-    const char *never = preview_why_never(preview, definition, now_ms, buffer);
-    for (int i = 0; i < CHECK_NEXT_COUNT && preview_next(preview, due_ms, &due_ms); i++) {
-        preview_print(preview, i ? "        " : "  next  ", due_ms, now_ms);
-        json_array_append_new(list, document_time(due_ms));
-        if (preview_blackout_end_ms(preview, due_ms))
-            json_array_append_new(ret_blackouts, document_time(due_ms));
-    }
-    if (never)
-        wrap_field(json_array_size(list) ? "  but     " : "  next    ", "never: %s", never);
-    else if (json_array_size(list) && json_array_size(list) == json_array_size(ret_blackouts))
-        wrap_field("          ", "%s", preview_outside(preview, preview->zone.zone, due_ms).text);
-    return list;
-}
-
 static json_t *list_triggers(const struct job_schema_job *job, const struct preview *preview)
 {
     const struct definition *definition = &job->definition;
     json_t *list = json_array();
-    if (!definition->trigger_count)
-        wrap_field("  when    ", "no trigger; only `katydid run` starts it");
     for (size_t i = 0; i < definition->trigger_count; i++) {
         char words[EXPLAIN_TEXT_SIZE] = "";
         trigger_view_explain(definition, i, preview->zone.zone, words);
@@ -139,57 +112,88 @@ static json_t *list_triggers(const struct job_schema_job *job, const struct prev
             snprintf(matching, sizeof words - (size_t)(matching - words), "%s",
                      "; `apply` decides how their runs are paired, because not all are in these files");
         json_array_append_new(list, document_text(words));
-        wrap_field(i ? "  or      " : "  when    ", "%s",
-                   !i && text_after(words, "when ") ? text_after(words, "when ") : words);
     }
     return list;
 }
 
-static json_t *check_job(const struct job_schema_job *given)
+static json_t *describe_job(const struct job_schema_job *given, const struct preview *preview, int64_t now_ms)
 {
     const struct definition *definition = &given->definition;
-    struct preview preview;
-    struct preview_error error;
-    char job[NAME_JOB_SIZE], modifiers[EXPLAIN_TEXT_SIZE] = "", fanout[JOB_SPREAD_TEXT_SIZE];
-    int64_t now_ms = clock_wall_ms();
-    name_join_job(definition->namespace_name, definition->name, job);
-    if (preview_open_definition(definition, result_is_json() ? NULL : job_time_zone_name(definition),
-                                &preview, &error))
-        return NULL; // the error was reported when the file was read
-    print_line("%s", name_short_job(job));
-    json_t *object = json_object(), *blackouts = json_array();
-    json_object_set_new(object, "job", json_string(name_short_job(job)));
-    json_object_set_new(object, "when", list_triggers(given, &preview));
-    trigger_view_modifiers(definition, modifiers);
-    json_object_set_new(object, "but", document_text_or_null(modifiers));
-    if (modifiers[0])
-        wrap_field("  but     ", "%s", modifiers);
-    job_spread_explain(&definition->fanout, fanout);
-    if (definition->spread == DEFINITION_SPREAD_ALL)
-        snprintf(fanout, sizeof fanout, "on every matching node");
-    json_object_set_new(object, "runs", document_text_or_null(fanout));
-    if (fanout[0])
-        wrap_field("  runs    ", "%s", fanout);
-    if (definition_chooses_nodes(definition)) {
-        CLEANUP(buffer_deinit) struct buffer words = {0};
-        job_text_where(definition, &words);
-        wrap_field("  where   ", "%s", (const char *)words.data);
-    }
-    json_object_set_new(object, "next", list_times(&preview, definition, blackouts));
-    json_object_set_new(object, "in_blackout", blackouts);
+    CLEANUP(buffer_deinit) struct buffer where = {0};
+    char job[NAME_JOB_SIZE], modifiers[EXPLAIN_TEXT_SIZE], fanout[JOB_SPREAD_TEXT_SIZE];
     char buffer[PREVIEW_WHY_SIZE], catch_up[EXPLAIN_TEXT_SIZE];
-    trigger_view_catch_up(definition, preview_period_ms(&preview, now_ms), catch_up);
-    json_object_set_new(object, "catch_up", document_text_or_null(catch_up));
-    if (catch_up[0])
-        wrap_field("  late    ", "%s", catch_up);
-    json_object_set_new(object, "never",
-                        document_text_or_null(preview_why_never(&preview, definition, now_ms, buffer)));
-    json_object_set_new(object, "clock_changes",
-                        preview.due_count
-                            ? list_changes(definition, preview.zone.zone, now_ms, !follows_clock(definition))
-                            : json_array());
-    preview_close(&preview);
-    return object;
+    json_t *times = json_array(), *blackouts = json_array();
+    int64_t due_ms = now_ms;
+    name_join_job(definition->namespace_name, definition->name, job);
+    trigger_view_modifiers(definition, modifiers);
+    trigger_view_catch_up(definition, preview_period_ms(preview, now_ms), catch_up);
+    job_spread_explain(&definition->fanout, fanout);
+    if (definition_chooses_nodes(definition))
+        job_text_where(definition, &where);
+    for (int i = 0; i < CHECK_NEXT_COUNT && preview_next(preview, due_ms, &due_ms); i++) {
+        json_array_append_new(times, document_time(due_ms));
+        if (preview_blackout_end_ms(preview, due_ms))
+            json_array_append_new(blackouts, document_time(due_ms));
+    }
+    return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "job", name_short_job(job), "when",
+                     list_triggers(given, preview), "but", document_text_or_null(modifiers), "runs",
+                     document_text_or_null(
+                         definition->spread == DEFINITION_SPREAD_ALL ? "on every matching node" : fanout),
+                     "next", times, "in_blackout", blackouts, "catch_up", document_text_or_null(catch_up),
+                     "never", document_text_or_null(preview_why_never(preview, definition, now_ms, buffer)),
+                     "clock_changes",
+                     preview->due_count && job_time_has_zone(definition)
+                         ? list_changes(definition, preview->zone.zone, now_ms)
+                         : json_array(),
+                     "where", document_text_or_null((const char *)where.data));
+}
+
+static void print_field(const char *title, const json_t *job, const char *key)
+{
+    if (result_text(job, key))
+        wrap_field(title, "%s", result_text(job, key));
+}
+
+static void print_job(const json_t *job, const struct definition *definition, const struct preview *preview,
+                      int64_t now_ms)
+{
+    const json_t *when = json_object_get(job, "when"), *changes = json_object_get(job, "clock_changes");
+    const size_t count = json_array_size(json_object_get(job, "next"));
+    int64_t due_ms = now_ms;
+    print_line("%s", result_text(job, "job"));
+    if (!json_array_size(when))
+        wrap_field("  when    ", "no trigger; only `katydid run` starts it");
+    for (size_t i = 0; i < json_array_size(when); i++) {
+        const char *words = json_string_value(json_array_get(when, i));
+        wrap_field(i ? "  or      " : "  when    ", "%s",
+                   !i && text_after(words, "when ") ? text_after(words, "when ") : words);
+    }
+    print_field("  but     ", job, "but");
+    print_field("  runs    ", job, "runs");
+    print_field("  where   ", job, "where");
+    for (size_t i = 0; i < count && preview_next(preview, due_ms, &due_ms); i++)
+        preview_print(preview, i ? "        " : "  next  ", due_ms, now_ms);
+    if (result_text(job, "never"))
+        wrap_field(count ? "  but     " : "  next    ", "never: %s", result_text(job, "never"));
+    else if (count && count == json_array_size(json_object_get(job, "in_blackout")))
+        wrap_field("          ", "%s", preview_outside(preview, preview->zone.zone, due_ms).text);
+    print_field("  late    ", job, "catch_up");
+    for (size_t i = 0; follows_clock(definition) && i < json_array_size(changes); i++)
+        wrap_field("  clock   ", "%s: %s", result_text(json_array_get(changes, i), "change"),
+                   result_text(json_array_get(changes, i), "effect"));
+    putchar('\n');
+}
+
+static void check_job(const struct job_schema_job *given, json_t *jobs)
+{
+    const struct definition *definition = &given->definition;
+    const int64_t now_ms = clock_wall_ms();
+    CLEANUP(preview_close) struct preview preview = {0};
+    struct preview_error error;
+    if (preview_open_definition(definition, job_time_zone_name(definition), &preview, &error))
+        return; // the error was reported when the file was read
+    json_auto_t *job = describe_job(given, &preview, now_ms);
+    RESULT_ADD(jobs, json_incref(job), print_job(job, definition, &preview, now_ms));
 }
 
 // ---- clashes: many jobs due at the same time ----
@@ -291,22 +295,23 @@ static void print_clash(const struct clash *clash, const json_t *names)
                clash->count > CHECK_NAMES_MAX ? " ..." : "");
 }
 
-static json_t *check_clashes(const struct job_set *set, size_t max)
+// Returns the number of clashes.
+static size_t check_clashes(const struct job_set *set, size_t max, json_t *list)
 {
-    json_t *list = json_array();
     struct clash clashes[CHECK_CLASH_MAX];
-    struct instant_of_job *instants = base_alloc(CHECK_TIME_COUNT_MAX, sizeof *instants);
+    AUTO_FREE struct instant_of_job *instants = base_alloc(CHECK_TIME_COUNT_MAX, sizeof *instants);
     size_t found = find_clashes(instants, collect_times(set, instants), max, clashes);
     for (size_t i = 0; i < found; i++) {
-        json_t *jobs = list_clash(set, instants, &clashes[i]);
-        print_clash(&clashes[i], jobs);
-        json_array_append_new(list, json_pack("{s:o, s:o, s:I}", "at", document_time(clashes[i].due_ms),
-                                              "jobs", jobs, "times", (json_int_t)clashes[i].times));
+        json_auto_t *jobs = list_clash(set, instants, &clashes[i]);
+        RESULT_ADD(list,
+                   json_pack("{s:o, s:O, s:I}", "at", document_time(clashes[i].due_ms), "jobs", jobs, "times",
+                             (json_int_t)clashes[i].times),
+                   print_clash(&clashes[i], jobs));
     }
     if (found)
-        print_line("       to spread them out, use H as the minute (`H 3 * * *`) or `jitter: 5m`");
-    free(instants);
-    return list;
+        RESULT_HINT(
+            print_line("       to spread them out, use H as the minute (`H 3 * * *`) or `jitter: 5m`"));
+    return found;
 }
 
 // ---- the command ----
@@ -351,18 +356,15 @@ static bool warn_of_secrets(const struct command_line *line, const struct job_se
 
 static void check_all(const struct job_set *set, size_t max, bool lacks_secrets)
 {
-    json_auto_t *jobs = json_array();
-    for (size_t i = 0; i < set->job_count; i++) {
-        json_array_append_new(jobs, check_job(&set->jobs[i]));
-        printf("\n");
-    }
-    json_auto_t *clashes = check_clashes(set, max);
-    RESULT_PRINT(json_pack("{s:O, s:O}", "items", jobs, "clashes", clashes));
-    print_line("%s, all fine%s", print_count(set->job_count, "job").text,
-               json_array_size(clashes)
-                   ? (lacks_secrets ? " except for the clashes and secrets" : " except for the clashes")
-               : lacks_secrets ? " except for the secrets"
-                               : "");
+    static const char *const EXCEPT[2][2] = {
+        {"", " except for the secrets"}, {" except for the clashes", " except for the clashes and secrets"}};
+    json_auto_t *jobs = json_array(), *clashes = json_array();
+    for (size_t i = 0; i < set->job_count; i++)
+        check_job(&set->jobs[i], jobs);
+    const bool has_clash = check_clashes(set, max, clashes) > 0;
+    RESULT_SHOW(json_pack("{s:O, s:O}", "items", jobs, "clashes", clashes),
+                print_line("%s, all fine%s", print_count(set->job_count, "job").text,
+                           EXCEPT[has_clash][lacks_secrets]));
 }
 
 int commands_check(const struct command_line *line)

@@ -105,20 +105,22 @@ static int check_base(struct editing *editing)
     return status;
 }
 
+static void print_change(const char *name, const struct definition *base, const struct definition *definition)
+{
+    CLEANUP(buffer_deinit) struct buffer before = {0}, after = {0};
+    print_line("changed %s (version %llu)", name, (unsigned long long)definition->version);
+    job_yaml_print_beside(base, definition, name, &before);
+    job_yaml_print_beside(definition, base, name, &after);
+    diff_print(buffer_view(&before), buffer_view(&after), stdout);
+}
+
 static void print_result(const struct editing *editing, const struct definition *definition, bool is_changed)
 {
     const char *name = name_short_job(editing->view->job);
-    CLEANUP(buffer_deinit) struct buffer before = {0}, after = {0};
-    RESULT_PRINT(json_pack("{s:s, s:o, s:b}", "name", name, "version", document_number(definition->version),
-                           "changed", is_changed));
-    if (is_changed) {
-        print_line("changed %s (version %llu)", name, (unsigned long long)definition->version);
-        job_yaml_print_beside(editing->base.definition, definition, name, &before);
-        job_yaml_print_beside(definition, editing->base.definition, name, &after);
-        diff_print(buffer_view(&before), buffer_view(&after), stdout);
-    } else {
-        print_line("unchanged %s", name);
-    }
+    RESULT_SHOW(json_pack("{s:s, s:o, s:b}", "name", name, "version", document_number(definition->version),
+                          "changed", is_changed),
+                is_changed ? print_change(name, editing->base.definition, definition)
+                           : print_line("unchanged %s", name));
 }
 
 // Returns true, and prints "unchanged", if there is nothing to sign. An identical job must still be signed

@@ -72,10 +72,10 @@ static int emit_signed(const struct command_line *line, struct event_record *eve
     RETURN_IF_ERROR(session_put(&session));
     char name[NAME_JOB_SIZE];
     name_join_job(event->namespace_name, event->name, name);
-    print_line("emitted %s", name);
+    RESULT_HINT(print_line("emitted %s", name));
     json_auto_t *runs = command_line_has(line, "wait") ? json_array() : NULL;
     const int status = runs ? event_runs_wait(&session, event, &id, runs) : COMMAND_DONE;
-    RESULT_PRINT(event_document(name, &id, runs));
+    RESULT_FINISH(event_document(name, &id, runs));
     if (!runs)
         event_runs_notice_unheard(&session, event);
     return status;
@@ -99,8 +99,8 @@ static int emit_as_node(const struct command_line *line, const struct event_reco
     RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_PUT, &reply));
     if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
         return print_failure("refused: %s", reply.is.put.text);
-    RESULT_PRINT(event_document(name, &(struct record_id){reply.is.put.record}, NULL));
-    print_line("emitted %s", name);
+    RESULT_SHOW(event_document(name, &(struct record_id){reply.is.put.record}, NULL),
+                print_line("emitted %s", name));
     return COMMAND_DONE;
 }
 

@@ -189,10 +189,7 @@ static void print_tree(struct drawing *drawing)
             if (vertex->is_shown && !vertex->is_printed && (pass || !vertex->has_upstream))
                 add_tree(drawing, i, path, &grid);
         }
-    if (grid_row_count(&grid))
-        grid_print(&grid, stdout);
-    else
-        print_line("no job depends on another; `katydid help dependencies` shows how");
+    grid_print_or(&grid, "no job depends on another; `katydid help dependencies` shows how");
 }
 
 // ---- Graphviz ----
@@ -287,10 +284,7 @@ int commands_graph(const struct command_line *line)
     for (size_t i = 0; i < drawing.vertex_count; i++)
         drawing.vertices[i].may_exist = session.client.is_own_only;
     choose(&drawing, graph_find(&drawing.graph, session.view.job));
-    RESULT_PRINT(drawing_document(&drawing));
-    if (command_line_has(line, "dot"))
-        print_dot(&drawing);
-    else
-        print_tree(&drawing);
+    RESULT_SHOW(drawing_document(&drawing),
+                command_line_has(line, "dot") ? print_dot(&drawing) : print_tree(&drawing));
     return COMMAND_DONE;
 }

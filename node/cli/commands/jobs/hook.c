@@ -121,18 +121,10 @@ static int collect_webhook(void *list, const struct job_view *view)
     return COMMAND_DONE;
 }
 
-static const char *text_of(const json_t *item, const char *key)
-{
-    return json_string_value(json_object_get(item, key));
-}
-
 static void add_list_cell(struct grid *grid, const json_t *list, const char *if_empty)
 {
-    CLEANUP(buffer_deinit) struct buffer text = {0};
-    for (size_t i = 0; i < json_array_size(list); i++)
-        buffer_add_format(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(list, i)));
-    buffer_add_u8(&text, 0);
-    grid_add(grid, json_array_size(list) ? (const char *)text.data : if_empty);
+    AUTO_FREE char *text = result_join(list, SIZE_MAX);
+    grid_add(grid, json_array_size(list) ? text : if_empty);
 }
 
 static void add_row(struct grid *grid, const json_t *item, json_t *refused)
@@ -142,12 +134,12 @@ static void add_row(struct grid *grid, const json_t *item, json_t *refused)
         json_array_append_new(counts,
                               json_sprintf("%lld x HTTP %s", json_integer_value(json_object_iter_value(at)),
                                            json_object_iter_key(at)));
-    grid_add(grid, text_of(item, "job"));
+    grid_add(grid, result_text(item, "job"));
     add_list_cell(grid, json_object_get(item, "gateways"), "");
-    grid_add_format(grid, "%s:%lld", text_of(item, "listen"),
+    grid_add_format(grid, "%s:%lld", result_text(item, "listen"),
                     json_integer_value(json_object_get(item, "port")));
-    add_list_cell(grid, json_object_get(item, "fields"), text_of(item, "data"));
-    grid_add(grid, text_of(item, "secret") ? text_of(item, "secret") : "none");
+    add_list_cell(grid, json_object_get(item, "fields"), result_text(item, "data"));
+    grid_add(grid, result_text(item, "secret") ? result_text(item, "secret") : "none");
     add_list_cell(grid, json_object_get(item, "filters"), "none");
     const json_int_t filtered_count = json_integer_value(json_object_get(item, "filtered"));
     if (filtered_count)
@@ -164,7 +156,7 @@ static int check_complete(struct client *client, const json_t *item)
             if (strcmp(client->end.unreachable[i], json_string_value(json_array_get(gateways, k))) == 0)
                 return print_status(COMMAND_PARTIAL,
                                     "gateway %s could not be reached; the counts of %s may be incomplete",
-                                    client->end.unreachable[i], text_of(item, "job"));
+                                    client->end.unreachable[i], result_text(item, "job"));
     return client->end.unreachable_count ? COMMAND_DONE : client_end(client);
 }
 
@@ -182,7 +174,7 @@ static int list(const struct command_line *line)
     for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_array_get(items, i);
         char job[NAME_JOB_SIZE];
-        RETURN_IF_ERROR(job_view_name(text_of(item, "job"), job));
+        RETURN_IF_ERROR(job_view_name(result_text(item, "job"), job));
         CLEANUP(activity_deinit)
         struct activity activity =
             fetch_activity(&session.client, job, stamp_of_wall_ms(clock_wall_ms() - DAY_MS));
@@ -192,11 +184,8 @@ static int list(const struct command_line *line)
         if (check_complete(&session.client, item) != COMMAND_DONE)
             status = COMMAND_PARTIAL;
     }
-    RESULT_PRINT(json_pack("{s:O, s:b}", "items", items, "complete", status == COMMAND_DONE));
-    if (json_array_size(items))
-        grid_print(&grid, stdout);
-    else
-        print_line("no webhooks; create one with `katydid hook add JOB`");
+    RESULT_SHOW(json_pack("{s:O, s:b}", "items", items, "complete", status == COMMAND_DONE),
+                grid_print_or(&grid, "no webhooks; create one with `katydid hook add JOB`"));
     return status;
 }
 
@@ -347,6 +336,14 @@ static json_t *url_of(struct session *session, const struct definition_webhook *
                         token);
 }
 
+static void print_urls(const char *name, const json_t *urls)
+{
+    for (size_t i = 0; i < json_array_size(urls); i++)
+        print_line("%s", json_string_value(json_array_get(urls, i)));
+    print_notice("a POST to this URL starts %s; keep it secret, and save it now: it is not shown again",
+                 name);
+}
+
 // Waits for the gateways, and prints the URLs if there is a new `token`. Before it has answered, the address
 // of a node that has just joined may be unknown.
 static int report(struct session *session, const struct definition *definition, const char *token)
@@ -360,18 +357,14 @@ static int report(struct session *session, const struct definition *definition, 
         if (confirm_gateway(session, definition, json_string_value(json_array_get(gateways, i)),
                             deadline_ms) != COMMAND_DONE)
             status = COMMAND_PARTIAL;
-    for (size_t i = 0; token[0] && i < json_array_size(gateways); i++) {
+    for (size_t i = 0; token[0] && i < json_array_size(gateways); i++)
         json_array_append_new(urls, url_of(session, &definition->webhook,
                                            json_string_value(json_array_get(gateways, i)), token));
-        print_line("%s", json_string_value(json_array_get(urls, i)));
-    }
-    RESULT_PRINT(json_pack("{s:s, s:o, s:O}", "job", name, "version", document_number(definition->version),
-                           "urls", urls));
-    if (token[0])
-        result_notice("a POST to this URL starts %s; keep it secret, and save it now: it is not shown again",
-                      name);
-    else
-        print_line("%s the webhook of %s", definition->webhook.gateways ? "changed" : "removed", name);
+    RESULT_SHOW(json_pack("{s:s, s:o, s:O}", "job", name, "version", document_number(definition->version),
+                          "urls", urls),
+                token[0] ? print_urls(name, urls)
+                         : print_line("%s the webhook of %s",
+                                      definition->webhook.gateways ? "changed" : "removed", name));
     return status;
 }
 

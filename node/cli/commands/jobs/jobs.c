@@ -37,7 +37,7 @@ struct list {
     const struct command_line *line;
     struct zone_file zone;
     struct arena texts;
-    struct row *rows; // owned
+    struct row *rows; // owned; only for the text
     size_t count, capacity;
     json_t *indexes;      // maps each full job name to its index
     json_t *documents;    // the JSON output
@@ -84,22 +84,25 @@ static int add_job(void *context, const struct job_view *view)
         return COMMAND_DONE;
     list->has_unknown |= view->row->is_unknown;
     json_object_set_new(list->indexes, view->job, document_number(json_object_size(list->indexes)));
-    RESULT_APPEND(list->documents, reply_json(&view->reply, NULL));
-    add_row(list, view);
+    RESULT_ADD(list->documents, reply_json(&view->reply, NULL), add_row(list, view));
     return COMMAND_DONE;
+}
+
+static void mark_row(struct row *row, const struct control_queue_entry *entry)
+{
+    if (entry->state == CONTROL_RUNNING)
+        row->has_running = true;
+    else if (!row->waiting)
+        row->waiting = entry;
 }
 
 static void add_entry(struct list *list, const struct control_queue_entry *entry)
 {
     const json_t *number = json_object_get(list->indexes, entry->job);
-    size_t index = (size_t)json_integer_value(number);
-    if (!number)
-        return;
-    RESULT_APPEND(json_object_get(json_array_get(list->documents, index), "queue"), reply_json_entry(entry));
-    if (entry->state == CONTROL_RUNNING)
-        list->rows[index].has_running = true;
-    else if (!list->rows[index].waiting)
-        list->rows[index].waiting = entry;
+    const size_t index = (size_t)json_integer_value(number);
+    if (number)
+        RESULT_ADD(json_object_get(json_array_get(list->documents, index), "queue"), reply_json_entry(entry),
+                   mark_row(&list->rows[index], entry));
 }
 
 // Attaches each queued run to its job in the list. The agent's data about a job does not say on which node
@@ -117,7 +120,7 @@ static void add_queue_state(const struct client *client, struct list *list)
 static void add_reasons(struct client *client, struct list *list)
 {
     uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
-    for (size_t i = 0; !result_is_json() && i < list->count; i++) {
+    for (size_t i = 0; i < list->count; i++) {
         struct row *row = &list->rows[i];
         if (row->rank != RANK_FAILED || row->job.problem[0] || row->reason[0])
             continue;
@@ -229,14 +232,12 @@ int commands_jobs(const struct command_line *line)
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
         status = fetch_jobs(&session, &list);
-    if (status == COMMAND_DONE && line->argument_count && !list.count)
+    if (status == COMMAND_DONE && line->argument_count && !json_object_size(list.indexes))
         status = job_selection_refuse(line->arguments[0]);
-    if (status == COMMAND_DONE || status == COMMAND_PARTIAL)
-        RESULT_PRINT(json_incref(list.documents));
-    if (list.count)
-        print_rows(&list);
-    else if (status == COMMAND_DONE)
-        result_notice("no jobs yet; `katydid help add` shows how to create one");
+    if (status == COMMAND_DONE || status == COMMAND_PARTIAL || list.count)
+        RESULT_SHOW(json_incref(list.documents), list.count ? print_rows(&list) : (void)0);
+    if (status == COMMAND_DONE && !list.count)
+        RESULT_HINT(print_notice("no jobs yet; `katydid help add` shows how to create one"));
     json_decref(list.indexes);
     json_decref(list.documents);
     queues_deinit(&list.queues);

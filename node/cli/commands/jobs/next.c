@@ -108,18 +108,13 @@ static void print_times(const struct preview *preview, const struct zone_file *d
     bool will_run = false;
     int64_t before_ms = range->after_ms, due_ms;
     for (uint32_t i = 0; i < range->count && preview_next(preview, before_ms, &due_ms); i++) {
-        json_array_append_new(times, document_time(due_ms));
-        add_row(&grid, preview, display, before_ms, due_ms);
+        RESULT_ADD(times, document_time(due_ms), add_row(&grid, preview, display, before_ms, due_ms));
         will_run |= !preview_blackout_end_ms(preview, due_ms);
         before_ms = due_ms;
     }
-    RESULT_PRINT(json_incref(times));
-    if (grid_row_count(&grid) == 0)
-        printf("%s", has_events ? "" : "never again\n");
-    else
-        grid_print(&grid, stdout);
+    RESULT_SHOW(json_incref(times), grid_print_or(&grid, has_events ? NULL : "never again"));
     if (!has_events && grid_row_count(&grid) && grid_row_count(&grid) < range->count)
-        printf("there are no further due times\n");
+        print_line("there are no further due times");
     if (grid_row_count(&grid) && !will_run)
         print_line("%s", preview_outside(preview, display->zone, before_ms).text);
 }
@@ -208,7 +203,7 @@ static int next_of_definition(const struct command_line *line, const struct defi
         status = print_preview(line, &preview, &display,
                                due_count_calendars(definition) < definition->trigger_count);
     if (status == COMMAND_DONE)
-        print_event_triggers(definition, preview.zone.zone);
+        RESULT_HINT(print_event_triggers(definition, preview.zone.zone));
     preview_close(&preview);
     return status;
 }

@@ -159,17 +159,16 @@ static void print_listing(struct client *client, const struct listing *listing)
         find_sending(client,
                      &(struct control_request){.kind = CONTROL_RUNS, .job = item->job, .limit = ROW_COUNT},
                      &last);
-        add_row(&grid, item, &last);
-        json_array_append_new(
-            items, json_pack("{s:s, s:o, s:s, s:b, s:o}", "name", definition_channel_name(item->job), "to",
+        RESULT_ADD(items,
+                   json_pack("{s:s, s:o, s:s, s:b, s:o}", "name", definition_channel_name(item->job), "to",
                              document_text((const char *)item->to.data), "hears", item->subjects.text,
-                             "paused", item->is_paused, "last", sending_document(&last)));
+                             "paused", item->is_paused, "last", sending_document(&last)),
+                   add_row(&grid, item, &last));
     }
-    RESULT_PRINT(json_pack("{s:O}", "items", items));
-    if (listing->count)
-        grid_print(&grid, stdout);
-    else
-        print_line("no alert channels; add one with `katydid notify add phone https://ntfy.sh/TOPIC`");
+    RESULT_SHOW(
+        json_pack("{s:O}", "items", items),
+        grid_print_or(&grid,
+                      "no alert channels; add one with `katydid notify add phone https://ntfy.sh/TOPIC`"));
 }
 
 static int list(const struct command_line *line)
@@ -226,10 +225,10 @@ static int send_test(struct session *session)
         &test);
     if (!test.status)
         return client_end(&session->client);
-    RESULT_PRINT(json_pack("{s:s, s:o}", "name", name, "test", sending_document(&test)));
-    if (test.status == LEDGER_OK)
-        print_line("sent a test to %s, from %s: %s", name, test.node,
-                   test.answer.text[0] ? test.answer.text : "ok");
+    RESULT_SHOW(json_pack("{s:s, s:o}", "name", name, "test", sending_document(&test)),
+                test.status == LEDGER_OK ? print_line("sent a test to %s, from %s: %s", name, test.node,
+                                                      test.answer.text[0] ? test.answer.text : "ok")
+                                         : (void)0);
     if (test.status == LEDGER_OK)
         return COMMAND_DONE;
     return print_failure(
@@ -320,7 +319,7 @@ static int add(const struct command_line *line)
     if (session.view.row && !command_line_has(line, "no-test"))
         RETURN_IF_ERROR(send_test(&session));
     else
-        RESULT_PRINT(json_pack("{s:s, s:n}", "name", job.definition.name, "test"));
+        RESULT_FINISH(json_pack("{s:s, s:n}", "name", job.definition.name, "test"));
     return COMMAND_DONE;
 }
 

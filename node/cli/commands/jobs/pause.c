@@ -66,15 +66,17 @@ static void add_result(struct change *change, struct record_id id)
                                     "done", change->done, "record", document_hex(&id, sizeof id)));
 }
 
+static void print_results(const struct change *change)
+{
+    for (size_t i = 0; i < json_array_size(change->results); i++)
+        print_line("%s %s", change->done, result_text(json_array_get(change->results, i), "name"));
+}
+
 static int put_and_print(struct change *change)
 {
     RETURN_IF_ERROR(session_put(&change->session));
-    if (change->session.is_printing)
-        return COMMAND_DONE;
-    RESULT_PRINT(json_incref(change->results));
-    for (size_t i = 0; i < json_array_size(change->results); i++)
-        print_line("%s %s", change->done,
-                   json_string_value(json_object_get(json_array_get(change->results, i), "name")));
+    if (!change->session.is_printing)
+        RESULT_SHOW(json_incref(change->results), print_results(change));
     return COMMAND_DONE;
 }
 

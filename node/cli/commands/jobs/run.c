@@ -287,16 +287,16 @@ static int request_backfill(const struct command_line *line, struct session *ses
     json_auto_t *ids = json_array();
     size_t count = 0;
     RETURN_IF_ERROR(request_ranges(session, backfill, request, ids, &count));
-    RESULT_PRINT(json_pack("{s:s, s:I, s:O}", "name", job, "count", (json_int_t)count, "orders", ids));
-    if (!count) {
+    RESULT_SHOW(json_pack("{s:s, s:I, s:O}", "name", job, "count", (json_int_t)count, "orders", ids),
+                count ? print_line("requested %s of %s, one after another; `katydid runs %s` shows them",
+                                   print_count(count, "run").text, job, job)
+                      : (void)0);
+    if (!count)
         print_notice("nothing is missing: every run in the range succeeded%s",
                      backfill->is_at_most_once ? " or is in progress" : "");
-        return COMMAND_DONE;
-    }
-    print_line("requested %zu run%s of %s, one after another; `katydid runs %s` shows them", count,
-               count == 1 ? "" : "s", job, job);
-    return command_line_has(line, "wait") ? wait_for_backfill(session, backfill, count, request->not_after_ms)
-                                          : COMMAND_DONE;
+    return count && command_line_has(line, "wait")
+               ? wait_for_backfill(session, backfill, count, request->not_after_ms)
+               : COMMAND_DONE;
 }
 
 static void backfill_free(struct backfill **backfill)
@@ -362,8 +362,7 @@ static int wait_for_result(struct client *client, const struct record_id *reques
     if (!results.count)
         return client_end(client);
     *ret_row = results.rows[0]; // only its numbers and ids outlive this function
-    json_object_update_new(document, task_rows_result_document(results.rows, &tasks));
-    print_result(results.rows, &tasks);
+    RESULT_ADD(document, task_rows_result_document(results.rows, &tasks), print_result(results.rows, &tasks));
     return ret_row->status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
 }
 
@@ -373,7 +372,7 @@ static int wait_for_chain(const struct command_line *line, struct session *sessi
     struct control_run row = {0};
     const bool is_chain = command_line_has(line, "chain");
     if (is_chain)
-        printf("%s: ", name_short_job(session->view.job));
+        RESULT_HINT(printf("%s: ", name_short_job(session->view.job)));
     const int status = wait_for_result(&session->client, id, document, &row);
     if (!is_chain || row.status == LEDGER_OPEN)
         return status;
@@ -409,7 +408,7 @@ static int submit_divided(const struct command_line *line, struct session *sessi
             status = COMMAND_FAILED;
         json_array_append_new(runs, document);
     }
-    RESULT_PRINT(json_pack("{s:s, s:O}", "name", job, "runs", runs));
+    RESULT_FINISH(json_pack("{s:s, s:O}", "name", job, "runs", runs));
     return status;
 }
 
@@ -433,8 +432,8 @@ int run_request_submit(const struct command_line *line, struct session *session,
         status = wait_for_chain(line, session, &id,
                                 (uint64_t)(request->not_after_ms - request->not_before_ms), document);
     else
-        print_line("requested a run of %s; `katydid runs %s` shows it", job, job);
-    RESULT_PRINT(json_incref(document));
+        RESULT_HINT(print_line("requested a run of %s; `katydid runs %s` shows it", job, job));
+    RESULT_FINISH(json_incref(document));
     return status;
 }
 
@@ -488,11 +487,11 @@ static int cancel(struct session *session, const struct run_id *target)
     request.not_after_ms = request.not_before_ms + LIMIT_EVENT_MS_MAX;
     request.not_before_ms = request.not_after_ms - LIMIT_RUN_REQUEST_MS_MAX;
     RETURN_IF_ERROR(put_request(session, &request, &record_id));
-    RESULT_PRINT(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
-                           document_text_or_null(id.text), "request",
-                           document_hex(&record_id, sizeof record_id)));
-    print_line("requested cancellation of %s%s%.8s", name_short_job(view->job), target ? ", run " : "",
-               id.text);
+    RESULT_SHOW(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
+                          document_text_or_null(id.text), "request",
+                          document_hex(&record_id, sizeof record_id)),
+                print_line("requested cancellation of %s%s%.8s", name_short_job(view->job),
+                           target ? ", run " : "", id.text));
     return COMMAND_DONE;
 }
 

@@ -4,6 +4,7 @@
 #include "node/cli/client/run_search.h"
 #include "node/cli/client/upstream_runs.h"
 #include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
 #include "node/io/json/reply_json.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/os/clock.h"
@@ -59,20 +60,16 @@ static void chain_deinit(struct chain *chain)
 
 static void report_note(struct chain *chain, const struct graph_job *job, const char *note)
 {
-    json_array_append_new(chain->document, json_pack("{s:s, s:n, s:o}", "job", name_short_job(job->name),
-                                                     "outcome", "reason", document_text(note)));
-    print_line("%s: %s", name_short_job(job->name), note);
+    RESULT_ADD(chain->document,
+               json_pack("{s:s, s:n, s:o}", "job", name_short_job(job->name), "outcome", "reason",
+                         document_text(note)),
+               print_line("%s: %s", name_short_job(job->name), note));
 }
 
-static void report_run(struct chain *chain, const struct control_run *row)
+static void print_run(const struct control_run *row)
 {
     const bool is_ok = row->status == LEDGER_OK;
     struct print_text took = {""}, log = {""};
-    if (!is_ok)
-        chain->status = COMMAND_FAILED;
-    json_array_append_new(chain->document,
-                          reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
-                                     "job,run,outcome,reason,reason_code,node,exit_code"));
     if (row->started_ms && row->ended_ms)
         took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
     if (!is_ok && row->has_run)
@@ -230,7 +227,12 @@ static bool poll_steps(struct chain *chain)
         } else if (is_found && row.status != LEDGER_OPEN) {
             step->has_ended = true;
             chain->progress_ms = clock_now_ms();
-            report_run(chain, &row);
+            if (row.status != LEDGER_OK)
+                chain->status = COMMAND_FAILED;
+            RESULT_ADD(chain->document,
+                       reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = row},
+                                  "job,run,outcome,reason,reason_code,node,exit_code"),
+                       print_run(&row));
             expect_downstream(chain, step->job, step->occurrence, &row);
         } else if ((status != COMMAND_DONE && status != COMMAND_PARTIAL) ||
                    (!is_found && clock_now_ms() > step->deadline_ms)) {

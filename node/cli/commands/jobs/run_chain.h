@@ -5,8 +5,8 @@
 #include "node/cli/client/session.h"
 
 // Waits for the runs that follow from `first`, the finished manual run of the session's job. Each has
-// `within_ms` to appear in the history. Prints one line per job, and appends it to the array `steps`.
-// Returns COMMAND_DONE if all that were triggered succeeded.
+// `within_ms` to appear in the history. Prints one line per job or, with --json, appends it to the array
+// `steps`. Returns COMMAND_DONE if all that were triggered succeeded.
 int run_chain_follow(struct session *session, const struct control_run *first, uint64_t within_ms,
                      json_t *steps) WARN_UNUSED;
 

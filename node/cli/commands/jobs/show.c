@@ -90,15 +90,13 @@ static json_t *pause_document(const struct trust_pause *signed_)
                      "until", document_time(pause->until_ms), "note", document_text_or_null(pause->note));
 }
 
-// Prints the job's pauses, and appends them to the JSON array `list`.
 static int show_pauses(const struct display *display, json_t *list)
 {
     const struct control_job *row = display->view->row;
     for (size_t i = 0; i < row->pause_count; i++) {
         struct trust_pause pause;
         RETURN_IF_ERROR(trust_open_pause(display->trust, display->view->job, row->pauses[i], &pause));
-        RESULT_APPEND(list, pause_document(&pause));
-        print_pause(display, pause.signer, &pause.pause);
+        RESULT_ADD(list, pause_document(&pause), print_pause(display, pause.signer, &pause.pause));
         trust_close_pause(&pause);
     }
     return COMMAND_DONE;
@@ -122,15 +120,14 @@ static json_t *definition_document(const struct trust_definition *signed_, const
         document_time(stamp_wall_ms(signed_->definition.stamp)), "yaml", document_bytes(buffer_view(&yaml)));
 }
 
-// Prints the job's conflicting versions, and appends them to the JSON array `list`.
 static int show_conflicts(const struct display *display, json_t *list)
 {
     const struct control_job *row = display->view->row;
     for (size_t i = 0; i < row->conflict_count; i++) {
         struct trust_definition other;
         RETURN_IF_ERROR(trust_open_definition(display->trust, display->view->job, row->conflicts[i], &other));
-        RESULT_APPEND(list, definition_document(&other, name_short_job(display->view->job)));
-        print_conflict(display, &other);
+        RESULT_ADD(list, definition_document(&other, name_short_job(display->view->job)),
+                   print_conflict(display, &other));
         trust_close_definition(&other);
     }
     return COMMAND_DONE;
@@ -184,16 +181,16 @@ static void print_job(const struct display *display)
 
 static int show_job(const struct display *display)
 {
-    json_auto_t *object = reply_json(&display->view->reply, NULL);
-    json_t *pauses = json_array(), *conflicts = json_array();
-    json_object_set_new(object, "definition",
-                        definition_document(&display->view->signed_, name_short_job(display->view->job)));
-    json_object_set_new(object, "pauses", pauses);
-    json_object_set_new(object, "conflicts", conflicts);
-    print_job(display);
+    const struct job_view *view = display->view;
+    json_auto_t *object = reply_json(&view->reply, NULL), *pauses = json_array(), *conflicts = json_array();
+    RESULT_ADD(object,
+               json_pack("{s:o, s:O, s:O}", "definition",
+                         definition_document(&view->signed_, name_short_job(view->job)), "pauses", pauses,
+                         "conflicts", conflicts),
+               print_job(display));
     RETURN_IF_ERROR(show_pauses(display, pauses));
     RETURN_IF_ERROR(show_conflicts(display, conflicts));
-    RESULT_PRINT(json_incref(object));
+    RESULT_FINISH(json_incref(object));
     return COMMAND_DONE;
 }
 
