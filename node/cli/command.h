@@ -46,7 +46,7 @@ struct command {
     } arguments;
     enum { COMMAND_SSH, COMMAND_SSH_OR_HTTP, COMMAND_LOCAL } reach; // what --url may be
     bool takes_rest;   // true if the words after `--` go to command_line.rest
-    bool ignores_json; // its output has only one form
+    bool refuses_json; // its output is only text
     const char *help;
     const char *example; // example command line without the leading "katydid "
     const struct command_option *options;

@@ -232,12 +232,12 @@ static const struct command COMMANDS[] = {
             .details =
                 "Reports the errors of all jobs and files at once. Needs no agent and changes nothing."),
     COMMAND("schema", commands_schema, "", 0, 0, "print the JSON Schema of job files, for editors",
-            .reach = COMMAND_SSH_OR_HTTP, .example = "schema > katydid.schema.json", .ignores_json = true),
+            .reach = COMMAND_SSH_OR_HTTP, .example = "schema > katydid.schema.json"),
     COMMAND("export", commands_export, "[JOB]...", 0, SIZE_MAX, "print all or some jobs as a YAML job file",
-            .details = COMMAND_PATTERNS, .example = "export > jobs.yaml", .ignores_json = true),
+            .details = COMMAND_PATTERNS, .example = "export > jobs.yaml", .refuses_json = true),
     COMMAND("import", commands_import, "crontab|systemd|anacron|kubernetes [FILE|DIRECTORY|TIMER]", 1, 2,
             "convert crontabs, timers or CronJobs to a job file",
-            .example = "import crontab --system > cron.yaml", .ignores_json = true, COMMAND_OPTIONS(IMPORT),
+            .example = "import crontab --system > cron.yaml", .refuses_json = true, COMMAND_OPTIONS(IMPORT),
             .details =
                 "Prints the job file for `katydid apply`. Exits with 5 if something could not be converted; "
                 "--diff shows what and why."),

@@ -71,8 +71,11 @@ static int run(struct command_line *line)
 {
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     RETURN_IF_ERROR(location_check(line));
-    if (command_line_has(line, "json") && !line->command->ignores_json)
-        RETURN_IF_ERROR(result_select_json());
+    if (command_line_has(line, "json")) {
+        if (line->command->refuses_json)
+            return print_usage("`katydid %s` has no JSON output; leave out --json", line->command->name);
+        result_select_json();
+    }
     short_name_expand(line, &arena);
     const int status = line->command->run(line);
     if (status != COMMAND_DONE)

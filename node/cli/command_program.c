@@ -10,11 +10,11 @@ static const struct command COMMANDS[] = {
     COMMAND("version", commands_version, "", 0, 0, "print the version", .reach = COMMAND_SSH_OR_HTTP,
             .example = "version"),
     COMMAND("help", commands_help, "[COMMAND|TOPIC]", 0, 1, "show help for a command or a topic",
-            .reach = COMMAND_SSH_OR_HTTP, .example = "help add", .ignores_json = true, COMMAND_OPTIONS(HELP)),
+            .reach = COMMAND_SSH_OR_HTTP, .example = "help add", .refuses_json = true, COMMAND_OPTIONS(HELP)),
     COMMAND("completion", commands_completion, "bash|zsh|fish [-- WORD...]", 1, 1,
             "print a tab-completion script for a shell", .reach = COMMAND_SSH_OR_HTTP,
             .example = "completion bash > ~/.local/share/bash-completion/completions/katydid",
-            .takes_rest = true, .ignores_json = true,
+            .takes_rest = true, .refuses_json = true,
             .details =
                 "The script calls this command each time you press Tab. Given the words of a command line "
                 "after `--`, it prints the completions of the last word."),

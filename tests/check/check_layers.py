@@ -22,9 +22,9 @@ LAYERS = [
 # Code under node/cli that only some files may have, besides result.c and result.h.
 RESULT_RULES = [
     (r'"json"', "command.c command_main.c"),
-    # Their text needs other requests, another time zone or other handling of a run's output than their JSON.
-    (r"\bresult_is_json\b", "check.c exec.c jobs.c logs.c members.c status.c why.c"),
-    (r"\b(result_write\w*|json_dumpfd?)\(", "json_schema.c logs.c sign.c"),
+    # Their text needs other requests or other handling of a run's output than their JSON.
+    (r"\bresult_is_json\b", "exec.c members.c status.c"),
+    (r"\b(result_write|result_add|json_dumpfd?)\(", "json_schema.c sign.c"),
 ]
 INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"')
 
@@ -57,7 +57,7 @@ def violations_of(path, lines, generated):
 def result_violations_of(path, lines):
     for pattern, allowed in RESULT_RULES if path.startswith("node/cli/") else []:
         if os.path.basename(path) not in ("result.c", "result.h", *allowed.split()):
-            yield from (f"{path}:{number}: print the text, and give the document to RESULT_PRINT()"
+            yield from (f"{path}:{number}: give both forms of the result to RESULT_SHOW()"
                         for number, line in enumerate(lines, 1) if re.search(pattern, line))
 
 

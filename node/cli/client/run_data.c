@@ -23,7 +23,8 @@ void run_data_print(const char *label, struct bytes data, size_t size_max)
     terminal_escape(bytes_of(data.data, MIN_OF(data.size, size_max)), TERMINAL_ONE_LINE, &line);
     if (data.size > size_max)
         buffer_add_format(&line, "... (%zu bytes; `katydid why --data` prints all)", data.size);
-    printf("%.*s\n", (int)line.size, (const char *)line.data);
+    buffer_add_u8(&line, '\n');
+    print_lines(buffer_view(&line));
 }
 
 json_t *run_data_document(struct bytes data, const char *problem)

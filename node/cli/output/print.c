@@ -9,6 +9,8 @@
 #include "node/cli/output/terminal_escaping.h"
 #include "proto/record/transient_job.h"
 
+static bool is_stdout_reserved;
+
 void print_shorten_names(char *text)
 {
     enum { HOUR_SIZE = TRANSIENT_SUFFIX_SIZE - 1 - TRANSIENT_RANDOM_SIZE };
@@ -67,9 +69,14 @@ void print_notice(const char *format, ...)
     WRITE_LINE(stderr, "katydid: ", format);
 }
 
+void print_lines_to_stderr(void)
+{
+    is_stdout_reserved = true;
+}
+
 void print_line(const char *format, ...)
 {
-    WRITE_LINE(stdout, "", format);
+    WRITE_LINE(is_stdout_reserved ? stderr : stdout, "", format);
 }
 
 void print_lines(struct bytes text)
@@ -77,7 +84,7 @@ void print_lines(struct bytes text)
     CLEANUP(buffer_deinit) struct buffer escaped = {0};
     terminal_escape(text, TERMINAL_MANY_LINES, &escaped);
     if (escaped.size)
-        fwrite(escaped.data, 1, escaped.size, stdout);
+        fwrite(escaped.data, 1, escaped.size, is_stdout_reserved ? stderr : stdout);
 }
 
 struct print_text print_format(const char *format, ...)

@@ -29,6 +29,8 @@ void print_notice(const char *format, ...) PRINTF_LIKE(1, 2);
 void print_line(const char *format, ...) PRINTF_LIKE(1, 2);
 // Prints escaped text to stdout, preserving newlines and tabs. Adds no final newline.
 void print_lines(struct bytes text);
+// From now on, both write to stderr instead, because stdout carries a document.
+void print_lines_to_stderr(void);
 
 // print_format() and print_new() format into memory like sprintf(). They do not escape the text.
 struct print_text print_format(const char *format, ...) PRINTF_LIKE(1, 2); // truncates to fit

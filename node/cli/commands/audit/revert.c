@@ -83,6 +83,8 @@ int commands_revert(const struct command_line *line)
     if (wanted && wanted[0] == 'v') // as `history` prints it
         wanted++;
     const struct change *change;
+    if (command_line_has(line, "print"))
+        RETURN_IF_ERROR(result_refuse_json("--print prints a job file, and cannot be combined with --json"));
     RETURN_IF_ERROR(job_view_name(line->arguments[0], job));
     RETURN_IF_ERROR(session_open(line, &session));
     RETURN_IF_ERROR(change_list_refresh(&list));
@@ -100,7 +102,6 @@ int commands_revert(const struct command_line *line)
     RETURN_IF_ERROR(
         print_version(&session, change, wanted && strlen(wanted) >= RECORD_DIGIT_COUNT_MIN, &text));
     if (command_line_has(line, "print")) {
-        result_show_text(true);
         print_lines(buffer_view(&text));
         return COMMAND_DONE;
     }

@@ -11,8 +11,7 @@
 // Checks that a service can be installed and creates its system user. Call before creating the node or using
 // up a token.
 int service_prepare(const struct command_line *line) WARN_UNUSED;
-// Installs and starts the service. Call after the node is created and its lock released. Prints nothing with
-// --json.
+// Installs and starts the service. Call after the node is created and its lock released.
 int service_finish(const struct command_line *line) WARN_UNUSED;
 
 // Stops the service, if any, of a node that has left its fleet.

@@ -65,8 +65,8 @@ bool upgrade_step_answer_rehearsal(void)
 {
     if (!getenv(REHEARSAL))
         return false;
-    print_line("ready %d %d %zu " KATYDID_VERSION, UPGRADE_STATE_FORMAT_MIN, UPGRADE_STATE_FORMAT_MAX,
-               schema_version());
+    printf("ready %d %d %zu " KATYDID_VERSION "\n", UPGRADE_STATE_FORMAT_MIN, UPGRADE_STATE_FORMAT_MAX,
+           schema_version());
     return true;
 }
 

@@ -68,9 +68,7 @@ static int run_editor(const struct editing *editing)
     if (!editor || !*editor)
         editor = "vi";
     snprintf(line, sizeof line, "%s %s", editor, editing->path);
-    result_show_text(true);
     int status = system(line);
-    result_show_text(false);
     if (status == -1 || !WIFEXITED(status) || WEXITSTATUS(status) != 0)
         return print_failure("the editor `%s` failed and nothing was changed; your text is in %s", editor,
                              editing->path);
