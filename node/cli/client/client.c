@@ -447,12 +447,8 @@ void client_keep(struct client *client)
 
 void client_notice_unreachable(const struct control_reply *end)
 {
-    char names[512] = "";
-    for (size_t i = 0; i < end->unreachable_count; i++) {
-        size_t used = strlen(names);
-        snprintf(names + used, sizeof names - used, "%s%s", i ? ", " : "", end->unreachable[i]);
-    }
-    print_notice("%s could not be reached; the result may be incomplete", names);
+    AUTO_FREE char *names = print_commas(end->unreachable, end->unreachable_count);
+    print_notice("%.511s could not be reached; the result may be incomplete", names);
 }
 
 bool client_has_answer(const struct client *client)

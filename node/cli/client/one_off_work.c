@@ -1,6 +1,5 @@
 #include "node/cli/client/one_off_work.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,13 +22,6 @@ enum {
 void one_off_deinit(struct one_off_work *work)
 {
     free(work->items);
-}
-
-static bool wait_until(void *context, int socket)
-{
-    const uint64_t *until_ms = context, now_ms = clock_now_ms();
-    return now_ms < *until_ms &&
-           poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, (int)(*until_ms - now_ms)) > 0;
 }
 
 static int by_age(const void *left, const void *right)
@@ -118,12 +110,11 @@ void one_off_fetch(const struct client *origin, struct one_off_work *work)
 {
     CLEANUP(client_close) struct client client = {0};
     size_t kept = 0;
-    if (!client_open_again(origin, &client))
+    uint64_t until_ms = clock_now_ms() + CLIENT_TIMEOUT_MS;
+    if (!client_open_until(origin, &until_ms, &client))
         return;
     list_candidates(&client, work);
-    uint64_t until_ms = clock_now_ms() + TIMEOUT_MS;
-    client.wait = wait_until;
-    client.wait_context = &until_ms;
+    until_ms = clock_now_ms() + TIMEOUT_MS;
     for (size_t i = 0; i < work->count; i++) {
         struct one_off_item item = work->items[i];
         if (clock_now_ms() >= until_ms || !(item.is_batch ? count_batch : count_exec)(&client, &item))

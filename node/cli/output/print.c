@@ -165,6 +165,15 @@ struct print_text print_count(uint64_t count, const char *noun)
     return print_format("%llu %s%s", (unsigned long long)count, noun, count == 1 ? "" : "s");
 }
 
+char *print_commas(const char *const *texts, size_t count)
+{
+    struct buffer text = {0};
+    for (size_t i = 0; i < count; i++)
+        buffer_add_format(&text, "%s%s", i ? ", " : "", texts[i]);
+    buffer_add_u8(&text, 0);
+    return (char *)text.data;
+}
+
 struct print_text print_hex(const void *id, size_t size)
 {
     struct print_text hex;

@@ -44,6 +44,7 @@ struct print_text print_relative(int64_t at_ms, int64_t now_ms);
 struct print_text print_size(uint64_t size_bytes); // Formats a size, like "512 B" or "1.4 MiB".
 // Formats a count with its noun, like "1 job" or "2 jobs".
 struct print_text print_count(uint64_t count, const char *noun);
+char *print_commas(const char *const *texts, size_t count); // Returns "a, b, c", which the caller frees.
 struct print_text print_hex(const void *id, size_t size);
 // Names a job in a table: without "main/", and without the suffix of a transient job.
 struct print_text print_job_name(const char *job);

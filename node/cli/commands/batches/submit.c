@@ -21,6 +21,7 @@
 #include "node/cli/output/print.h"
 #include "node/cli/validate/resource_demand.h"
 #include "node/os/clock.h"
+#include "node/os/file.h"
 #include "proto/reason/reason.h"
 
 #define WITHIN_MS_DEFAULT (3LL * 24 * 3600 * 1000)
@@ -354,12 +355,10 @@ int commands_submit(const struct command_line *line)
     RETURN_IF_ERROR(read_input(&submission, &common));
     RETURN_IF_ERROR(session_open_signing(line, &submission.session));
     RETURN_IF_ERROR(transient_run_fit(&submission.session, &common, &submission.arena));
-    const int lock = name ? lock_numbers(&submission.session) : -1;
+    int lock = name ? lock_numbers(&submission.session) : -1;
     const int status = append_tasks(&submission, &common, tasks);
-    if (lock >= 0)
-        close(lock);
-    if (status != COMMAND_DONE)
-        return status;
+    file_close_fd(&lock);
+    RETURN_IF_ERROR(status);
     task_input_notice_unused(line, &common, tasks);
     demand_notice_offline(&submission.session.client, &common, NULL, 0);
     submission.ref.submission = (uint32_t)common.batch.submission;

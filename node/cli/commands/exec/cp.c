@@ -112,11 +112,11 @@ int commands_cp(const struct command_line *line)
         exec_add_option(&exec, "--node", node, &arena);
     if (to.node) {
         words[3] = to.path;
-        return exec_run(&exec, NULL, NULL);
+        return exec_run(&exec, NULL, NULL, NULL);
     }
     struct copying copying = {.destination = {.path = to.path, .target = target},
                               .has_subfolders = !*node || strpbrk(node, "*?"),
                               .awaits_offline = command_line_has(line, "within")};
 
-    return exec_run(&exec, download_all, &copying);
+    return exec_run(&exec, NULL, download_all, &copying);
 }

@@ -264,8 +264,8 @@ static int report_nothing(struct exec_report *report)
     return exec_report_finish(report);
 }
 
-static int run(const struct command_line *line, const struct exec_upgrade *upgrade, exec_callback *on_ended,
-               void *context)
+int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade, exec_callback *on_ended,
+             void *context)
 {
     CLEANUP(attachments_deinit) struct attachments attachments = {0};
 
@@ -322,16 +322,6 @@ static int run(const struct command_line *line, const struct exec_upgrade *upgra
     return status == COMMAND_DONE ? outcome : status;
 }
 
-int exec_run(const struct command_line *line, exec_callback *on_ended, void *context)
-{
-    return run(line, NULL, on_ended, context);
-}
-
-int exec_run_upgrade(const struct command_line *line, const struct exec_upgrade *upgrade)
-{
-    return run(line, upgrade, NULL, NULL);
-}
-
 void exec_add_option(struct command_line *line, const char *option, const char *text, struct arena *arena)
 {
     const struct command_value value = {command_find_option(command_find(line->table, "exec"), option), text};
@@ -341,5 +331,5 @@ void exec_add_option(struct command_line *line, const char *option, const char *
 
 int commands_exec(const struct command_line *line)
 {
-    return exec_run(line, NULL, NULL);
+    return exec_run(line, NULL, NULL, NULL);
 }

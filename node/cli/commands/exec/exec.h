@@ -7,9 +7,6 @@
 // Called when the nodes have ended, before the totals are printed. Returns a command_status.
 typedef int exec_callback(void *context, struct exec_nodes *nodes);
 
-// Does what `katydid exec` does with this line. A command whose first word is SPAWN_OWN_PROGRAM runs each
-// node's katydid. `on_ended` may be NULL. Returns the exit status.
-int exec_run(const struct command_line *line, exec_callback *on_ended, void *context);
 // Adds an option of `exec`, like "--attach", to a copy of another command's line, which then points into
 // `arena`.
 void exec_add_option(struct command_line *line, const char *option, const char *text, struct arena *arena);
@@ -21,6 +18,9 @@ struct exec_upgrade { // what makes the command an upgrade
     const void *context;
 };
 
-int exec_run_upgrade(const struct command_line *line, const struct exec_upgrade *upgrade);
+// Does what `katydid exec` does with this line. A command whose first word is SPAWN_OWN_PROGRAM runs each
+// node's katydid. `upgrade` and `on_ended` may be NULL. Returns the exit status.
+int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade, exec_callback *on_ended,
+             void *context);
 
 #endif

@@ -174,8 +174,7 @@ static int erase(const char *directory)
         if (error)
             print_notice("%s/%s: %s", directory, ENTRIES[i], strerror(-error));
     }
-    if (descriptor >= 0)
-        close(descriptor);
+    file_close_fd(&descriptor);
     if (error)
         return print_failure("some files in %s could not be erased", directory);
     rmdir(directory); // fails harmlessly if other files remain

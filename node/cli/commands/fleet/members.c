@@ -126,11 +126,7 @@ int commands_members(const struct command_line *line)
 
 static void print_owner(const struct control_owner *owner)
 {
-    char replicas[512] = "";
-    for (size_t i = 0; i < owner->replica_count; i++) {
-        size_t used = strlen(replicas);
-        snprintf(replicas + used, sizeof replicas - used, "%s%s", i ? ", " : "", owner->replicas[i]);
-    }
+    AUTO_FREE char *replicas = print_commas(owner->replicas, owner->replica_count);
     print_line("%s is owned by %s; its records are stored on %s", name_short_job(owner->job),
                owner->owner[0] ? owner->owner : "no node", replicas[0] ? replicas : "no node");
 }

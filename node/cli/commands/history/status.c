@@ -88,12 +88,10 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
 
 static void print_drained(const struct control_status *status)
 {
-    CLEANUP(buffer_deinit) struct buffer names = {0};
-    for (size_t i = 0; i < status->drained_count; i++)
-        buffer_add_format(&names, "%s%s", i ? ", " : "", status->drained_nodes[i]);
-    if (names.size)
-        wrap_field("drained: ", "%.*s; to undo: katydid drain %s --undo", (int)names.size,
-                   (const char *)names.data, status->drained_count == 1 ? status->drained_nodes[0] : "NODE");
+    AUTO_FREE char *names = print_commas(status->drained_nodes, status->drained_count);
+    if (names[0])
+        wrap_field("drained: ", "%s; to undo: katydid drain %s --undo", names,
+                   status->drained_count == 1 ? status->drained_nodes[0] : "NODE");
 }
 
 // Mentions history that was deleted for lack of space in the last week. That is not a problem that needs

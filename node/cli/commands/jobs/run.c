@@ -93,8 +93,6 @@ static int read_time(const struct command_line *line, const char *option, const 
 {
     const struct typed_time_context context = {zone, clock_wall_ms(), TYPED_TIME_PAST};
     *ret_ms = context.now_ms;
-    if (!command_line_has(line, option))
-        return COMMAND_DONE;
     return option_time(line, option, &context, ret_ms);
 }
 

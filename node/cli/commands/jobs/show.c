@@ -135,11 +135,7 @@ static int show_conflicts(const struct display *display, json_t *list)
 
 static void print_owners(const struct control_job *row)
 {
-    char replicas[256] = "";
-    for (size_t i = 0; i < row->replica_count; i++) {
-        size_t used = strlen(replicas);
-        snprintf(replicas + used, sizeof replicas - used, "%s%s", i ? ", " : "", row->replicas[i]);
-    }
+    AUTO_FREE char *replicas = print_commas(row->replicas, row->replica_count);
     wrap_field("owner     ", "%s%s%s%s", row->owner[0] ? row->owner : "none",
                replicas[0] ? " (history on " : "", replicas, replicas[0] ? ")" : "");
 }
