@@ -67,7 +67,8 @@ enum control_request_kind {
     CONTROL_AUTHORITY,
     // Stores signed records and sends one reply.put for each. With `follow` set, the agent replies before
     // they are on disk. The reply to a later CONTROL_PUT without `follow` confirms that all earlier records
-    // are on disk too.
+    // are on disk too. With `replicas`, which CONTROL_EMIT also takes, it waits for the disk of a peer as
+    // well; the final text says if none has confirmed.
     CONTROL_PUT,
     // Lists jobs in name order, one reply.job each, filtered by `search`, `failed`, `paused`, `conflicts`,
     // `graph`, `node` and `after`. If at_ms is set, lists the jobs due by then, soonest first. If `limit` is

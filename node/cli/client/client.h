@@ -28,6 +28,7 @@ struct client {
     bool folds_last;        // looking up a per-node job gives its last run as a whole
     uint32_t unasked_count; // the most workers that an answer has left out
     bool is_own_only;       // an answer came from a worker and covered only its own runs
+    bool has_put_notice;    // the user has been told that no peer has a copy of the submitted records
     const char *awaited;    // what the "waiting for ..." notice names, or NULL to name the agent
     client_wait *wait;      // optional callback that waits for a reply instead of the built-in wait
     void *wait_context;

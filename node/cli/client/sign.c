@@ -21,8 +21,8 @@ enum {
     // Maximum record bytes per request, which leaves space for framing.
     BATCH_SIZE_MAX = LIMIT_CONTROL_FRAME_SIZE_MAX - 8 * CONTROL_RECORD_COUNT_MAX - 1024,
     // Every Nth request, and the last one, waits until the agent has written the records to disk. The other
-    // requests return as soon as the agent has them in memory.
-    BATCH_DURABLE_COUNT = 16,
+    // requests return as soon as the agent has them in memory. N requests must fit into a link to a peer.
+    BATCH_DURABLE_COUNT = 4,
 };
 
 static int load_key(const struct command_line *line, const struct trust *trust, struct keystore_key *ret_key)
@@ -278,14 +278,16 @@ static int put_batch(struct client *client, const struct bytes *records, size_t 
     int status = COMMAND_DONE;
     size_t reply_count = 0;
     struct control_request request = {
-        .kind = CONTROL_PUT, .records = records, .record_count = count, .follow = follow};
+        .kind = CONTROL_PUT, .records = records, .record_count = count, .follow = follow, .replicas = true};
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_PUT, &reply)) {
         reply_count++;
         if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
             status = print_failure("refused: %s", reply.is.put.text);
     }
-    int end = client_end(client);
+    const bool has_notice = client->end.exit_status == COMMAND_DONE && client->end.text[0];
+    const int end = has_notice && client->has_put_notice ? COMMAND_DONE : client_end(client);
+    client->has_put_notice |= has_notice;
     if (status == COMMAND_DONE && end == COMMAND_DONE && reply_count != count)
         return print_failure("the agent did not confirm every record; check the result with `katydid jobs`");
     return status != COMMAND_DONE ? status : end;

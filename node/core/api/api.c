@@ -49,7 +49,7 @@ static const struct {
     [CONTROL_STATUS] = {api_status, api_status_done},
     [CONTROL_MEMBERS] = {api_members, NULL},
     [CONTROL_AUTHORITY] = {api_authority, NULL},
-    [CONTROL_PUT] = {api_put, NULL},
+    [CONTROL_PUT] = {api_put, api_put_done},
     [CONTROL_JOBS] = {api_jobs, api_list_more},
     [CONTROL_JOB] = {api_job, api_job_done},
     [CONTROL_RUNS] = {api_runs, api_runs_done},
@@ -61,7 +61,7 @@ static const struct {
     [CONTROL_SIGNED] = {api_signed, NULL},
     [CONTROL_SECRETS] = {api_secrets, NULL},
     [CONTROL_INVITES] = {api_invites, NULL},
-    [CONTROL_EMIT] = {api_emit, NULL},
+    [CONTROL_EMIT] = {api_emit, api_put_done},
     [CONTROL_DRAIN] = {api_drain, NULL},
     [CONTROL_LEAVE] = {api_leave, NULL},
     [CONTROL_REJOIN] = {api_rejoin, NULL},
@@ -228,6 +228,10 @@ void api_peer_done(struct api *api, uint64_t query, const char *silent_node)
         return;
     if (silent_node)
         answer_unreachable(answer, silent_node);
+    if (!silent_node && answer->stage == ANSWER_STORING) { // one copy is enough
+        answer->is_unsynced = false;
+        answer->waiting = 1;
+    }
     if (answer->waiting == 1)
         targets_widen(api->ingest, answer);
     if (--answer->waiting == 0)

@@ -2,6 +2,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
+#include "gossip/gossip.h"
 #include "gossip/random.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/deliveries/inbox_arrivals.h"
@@ -11,9 +12,11 @@
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
+#include "node/core/query/query_window.h"
 #include "node/core/state/ingest_outcome.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
+#include "node/core/transport/table_sync.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/sources/webhooks.h"
 #include "node/ledger/definition_validator.h"
@@ -215,8 +218,54 @@ static void push_request(struct api *api, const struct hash *id)
             count += push_to(api, &node->id, buffer_view(&body));
 }
 
+// Returns how well the peer is suited to store a copy of a client's records, or 0 if it cannot.
+static unsigned rate_peer(const struct api *api, const struct node_id *id)
+{
+    const struct members_node *member = gossip_find(api->fleet->gossip, id);
+    if (!member || member->storage != MEMBER_STORAGE_OK || fleet_is_offline(api->fleet, id) ||
+        (fleet_is_attached(api->fleet, &api->self->id) && !fleet_is_home_link(api->fleet, id)))
+        return 0;
+    return 1u + links_is_open(api->net, id) + 2u * (fleet_state_of(api->fleet, id) == FLEET_ALIVE) +
+           8u * (fleet_profile(api->fleet, id) == PROFILE_LAN);
+}
+
+// Sends the records to two peers, and makes the answer wait for the first that has them on disk. Any peer
+// will do, because table sync passes them on. The confirmation is the reply to a query for no run: a node of
+// any version reads its disk only after the earlier writes are durable.
+static void copy_to_peers(struct api *api, struct answer *answer, const struct bytes *records, size_t count)
+{
+    CLEANUP(buffer_deinit) struct buffer query = {0};
+    struct candidate {
+        const struct node_id *id;
+        unsigned rating;
+    } best[2] = {{0}};
+    for (const struct directory_node *node = NULL;
+         (node = directory_next_peer(&api->self->directory, node));) {
+        if (node_id_equal(&node->id, &api->self->id) || node->is_revoked ||
+            fleet_state_of(api->fleet, &node->id) == FLEET_LEFT || fleet_is_obsolete(api->fleet, node))
+            continue;
+        const struct candidate peer = {&node->id, rate_peer(api, &node->id)};
+        struct candidate *worse = &best[best[1].rating < best[0].rating];
+        *worse = peer.rating > worse->rating ? peer : *worse;
+        answer->is_unsynced = !answer->follow;
+    }
+    answer_begin_query(api->answers, answer);
+    message_query_encode(&(struct message_query){.type = MESSAGE_QUERY_CAUSE, .number = answer->query},
+                         &query);
+    const unsigned rating_min = (MAX_OF(best[0].rating, best[1].rating) + 1) / 2; // spares a slow second
+    for (const struct candidate *peer = best; peer < best + COUNT_OF(best); peer++)
+        if (peer->id && peer->rating >= rating_min && sync_push(api->net, peer->id, records, count) &&
+            !answer->follow)
+            // On another link the query would not follow the records
+            query_window_add(api->ingest, answer, peer->id, MESSAGE_QUERY_CAUSE, buffer_view(&query))
+                ->resends_left = 0;
+    answer->query = answer->waiting ? answer->query : 0;
+}
+
 void api_put(struct api *api, uint64_t client, const struct control_request *request)
 {
+    AUTO_FREE struct bytes *accepted = base_alloc(request->record_count + 1, sizeof *accepted);
+    size_t accepted_count = 0;
     struct answer *answer = answer_new(api->answers, client, request);
     answer_await_disk(api->answers, answer);
     answer->puts = base_alloc(request->record_count, sizeof *answer->puts);
@@ -224,9 +273,14 @@ void api_put(struct api *api, uint64_t client, const struct control_request *req
     for (size_t i = 0; i < request->record_count; i++)
         ingest_one(api, answer, request->records[i], is_urgent);
     ingest_apply_changes(api->ingest);
-    for (size_t i = 0; i < answer->put_count; i++)
+    for (size_t i = 0; i < answer->put_count; i++) {
         if (answer->puts[i].outcome == CONTROL_PUT_ADDED)
             push_request(api, &answer->puts[i].record);
+        if (answer->puts[i].outcome != CONTROL_PUT_REFUSED)
+            accepted[accepted_count++] = request->records[i];
+    }
+    if (answer->replicas && accepted_count)
+        copy_to_peers(api, answer, accepted, accepted_count);
     if (answer->follow || answer->ticket <= api->self->settled_ticket)
         api_put_done(api, answer);
     else if (api->self->storage == EVENT_STORAGE_FAILED)
@@ -242,12 +296,18 @@ void api_put_done(struct api *api, struct answer *answer)
         api_clock_trusted(api, answer);
         return;
     }
+    if (answer->query || (!answer->follow && answer->ticket > api->self->settled_ticket))
+        return;
     for (size_t i = 0; i < answer->put_count; i++) {
         struct control_reply reply = {.kind = CONTROL_REPLY_PUT, .is.put = answer->puts[i]};
         refused += answer->puts[i].outcome == CONTROL_PUT_REFUSED;
         answer_reply(api->answers, answer->client, &reply);
     }
-    answer_close(api->answers, answer, refused ? 1 : 0, "%s", "");
+    answer_close(api->answers, answer, refused ? 1 : 0, "%s",
+                 answer->is_unsynced
+                     ? "no peer has confirmed a copy, so this may be stored only on this node; "
+                       "keep it running until `katydid members` shows a peer online"
+                     : "");
 }
 
 // --- events ---
@@ -291,8 +351,9 @@ static bool read_event(const struct control_request *request, struct event_recor
 }
 
 static void reply_when_stored(struct api *api, uint64_t client, const struct ingest_result *result,
-                              enum control_put_outcome outcome)
+                              enum control_put_outcome outcome, bool is_copied)
 {
+    const struct event_set_item *event = event_set_find(&api->self->events, &result->id.hash);
     struct answer *answer = answer_new(api->answers, client,
                                        &(struct control_request){.kind = CONTROL_EMIT, .job = "", .run = ""});
     answer_await_disk(api->answers, answer);
@@ -300,8 +361,11 @@ static void reply_when_stored(struct api *api, uint64_t client, const struct ing
     answer->puts[answer->put_count++] =
         (struct control_put){.record = result->id.hash, .outcome = outcome, .text = base_copy_text("")};
     answer->ticket = result->ticket;
-    if (answer->ticket <= api->self->settled_ticket)
-        api_put_done(api, answer);
+    if (is_copied && event) {
+        const struct bytes record = event_set_envelope(event);
+        copy_to_peers(api, answer, &record, 1);
+    }
+    api_put_done(api, answer);
 }
 
 void api_emit(struct api *api, uint64_t client, const struct control_request *request)
@@ -315,7 +379,7 @@ void api_emit(struct api *api, uint64_t client, const struct control_request *re
         answer_last(api->answers, client, 1, "%s", result.text);
         return;
     }
-    reply_when_stored(api, client, &result, CONTROL_PUT_ADDED);
+    reply_when_stored(api, client, &result, CONTROL_PUT_ADDED, request->replicas);
 }
 
 static void answer_sender(struct api *api, const char *job, uint64_t client, enum webhook_outcome outcome)
@@ -345,7 +409,7 @@ static void emit_for_old_nodes(struct api *api, const struct job *job, uint64_t 
     else if (event->data.size > LIMIT_EVENT_DATA_SIZE_MAX || emit(api, event, &result) != 0)
         answer_sender(api, job->name, client, WEBHOOK_OLD_NODES);
     else
-        reply_when_stored(api, client, &result, CONTROL_PUT_ADDED);
+        reply_when_stored(api, client, &result, CONTROL_PUT_ADDED, true);
 }
 
 void api_webhook(struct api *api, const struct webhook_report *report)
@@ -368,7 +432,7 @@ void api_webhook(struct api *api, const struct webhook_report *report)
                                              : webhooks_admit(sources, report, &submission.event);
     if (outcome == WEBHOOK_DUPLICATE) // the earlier event may not be on disk yet
         reply_when_stored(api, report->client, &(struct ingest_result){.ticket = api->self->outbox.ticket},
-                          CONTROL_PUT_KNOWN);
+                          CONTROL_PUT_KNOWN, false);
     else if (outcome != WEBHOOK_ACCEPTED)
         answer_sender(api, report->job, report->client, outcome);
     else if (inbox_sync_find_old_node(

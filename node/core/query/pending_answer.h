@@ -188,7 +188,7 @@ struct answer {
     bool is_overview;   // see control_request.overview
     // For a COUNTS request: the jobs are taken from the disk's list, and that list may go on
     bool lists_disk, has_more_jobs;
-    bool is_unsynced; // for a LEAVE request: the wait for the replicas has timed out
+    bool is_unsynced; // for a LEAVE, PUT or EMIT request: other nodes have not confirmed their copies
     bool has_run;     // for a LOGS request: true once the run has been chosen
     bool has_result;  // for a LOGS request: the run's result is known
     // For a LOGS request that follows a run in progress: how many more times to look for its result

@@ -82,6 +82,15 @@ static void batch_add(struct batch *batch, struct bytes record)
     batch->bytes += record.size + 4;
 }
 
+bool sync_push(struct net *net, const struct node_id *to, const struct bytes *records, size_t count)
+{
+    struct batch batch = {.net = net, .to = to};
+    for (size_t i = 0; i < count; i++)
+        batch_add(&batch, records[i]);
+    batch_flush(&batch);
+    return links_unread_size(net, to) < SYNC_UNREAD_SIZE_MAX;
+}
+
 static struct bytes find_record(struct net *net, const struct hash *id)
 {
     const struct record_id wanted = {*id};

@@ -56,6 +56,8 @@ void sync_on_bulk(struct net *net, const struct node_id *from, bool is_new);
 // node already has the record.
 void sync_announced(struct net *net, const struct node_id *from, const struct hash *id);
 
+// Sends records to a peer. Returns false if its link is too congested to take them all.
+bool sync_push(struct net *net, const struct node_id *to, const struct bytes *records, size_t count);
 // Sends a definition or event, unless `to` is an attached worker that it does not concern.
 void sync_send(struct net *net, const struct node_id *to, const struct hash *id);
 void sync_send_proof(struct net *net, const struct node_id *to,

@@ -324,6 +324,7 @@ bool route_read(const struct route *route, struct http_client *client, const str
                     .run = "",
                     .local = route_is_public(route),
                     .without_jobs = route_is_public(route),
+                    .replicas = route->kind == CONTROL_PUT,
                     .follow = route->mode == ROUTE_FOLLOW,
                     .folds_last = route->kind == CONTROL_JOBS || route->kind == CONTROL_JOB}};
     bool is_valid = parse_query(&parser, route_is_public(route) ? "" : request->query) &&

@@ -92,6 +92,7 @@ static int emit_as_node(const struct command_line *line, const struct event_reco
     name_join_job(event->namespace_name, event->name, name);
     const struct control_request request = {.kind = CONTROL_EMIT,
                                             .job = name,
+                                            .replicas = true,
                                             .records = &event->data,
                                             .record_count = event->data.size ? 1 : 0,
                                             .at_ms = clock_wall_ms() + (int64_t)expires_ms};
