@@ -28,6 +28,7 @@
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/triggers.h"
+#include "node/core/triggers/unclaimed_request.h"
 #include "node/ledger/attempt_table.h"
 
 enum {
@@ -209,6 +210,7 @@ static void wake_on_change(struct core *core)
 
 static void prune(struct core *core)
 {
+    unclaimed_request_set_aside(&core->schedule, clock_aging_ms(&core->self));
     table_prune(&core->self.table, clock_aging_ms(&core->self));
     ingest_apply_changes(&core->ingest);
 }

@@ -355,7 +355,7 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
     return 0;
 }
 
-static void drop_record(struct ingest *ingest, const struct hash *id, uint64_t stamp)
+void ingest_drop_record(struct ingest *ingest, const struct hash *id, uint64_t stamp)
 {
     const struct effect_write write = {
         .kind = EFFECT_WRITE_RECORD_DROP, .class = EFFECT_WRITE_MUST, .record = *id, .stamp = stamp};
@@ -374,12 +374,14 @@ void ingest_apply_changes(struct ingest *ingest)
             jobs_update(ingest, job);
         jobs_rewind_decoded(ingest->jobs, decoded_count);
     }
-    for (const struct table_run_request *row; (row = table_pop_changed_run_request(&ingest->self->table));)
+    for (const struct table_run_request *row; (row = table_pop_changed_run_request(&ingest->self->table));) {
         manual_runs_execute(ingest->schedule, row);
+        retired_on_request(ingest, &row->body);
+    }
     for (struct reconcile_item dropped; table_pop_dropped(&ingest->self->table, &dropped);)
-        drop_record(ingest, &dropped.id, dropped.stamp);
+        ingest_drop_record(ingest, &dropped.id, dropped.stamp);
     for (struct record_id dropped; directory_pop_dropped(&ingest->self->directory, &dropped);)
-        drop_record(ingest, &dropped.hash, 0);
+        ingest_drop_record(ingest, &dropped.hash, 0);
 }
 
 static int retry(struct ingest *ingest, const struct sync_waiting *waiting)

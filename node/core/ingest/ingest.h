@@ -40,6 +40,7 @@ int ingest_record(struct ingest *ingest, struct bytes envelope, enum ingest_orig
 // Updates the in-memory jobs and run requests to match the job table, and deletes from disk the records that
 // the table has dropped. Call after ingesting a batch of records.
 void ingest_apply_changes(struct ingest *ingest);
+void ingest_drop_record(struct ingest *ingest, const struct hash *id, uint64_t stamp); // from the disk
 // Retries records that were waiting for a missing dependency (transport/table_sync.h), then calls
 // ingest_apply_changes.
 void ingest_retry(struct ingest *ingest);

@@ -8,7 +8,7 @@
 //   departed_claims.c     a node claimed the run and left for good
 //   retired_schedules.c   the schedule was replaced or deleted before its due times had a record
 //   unrecorded_causes.c   a cause can no longer run, and has no record. Such causes are found by:
-//     retired_causes.c      an edit overtook it
+//     retired_causes.c      an edit or a deletion overtook it
 //     retired_joins.c       an edit ended the join that waited for it
 //     open_joins.c          its join has waited for longer than history is kept (in triggers/sources)
 //     missed_tasks.c        it expired while this node was offline

@@ -4,12 +4,14 @@
 // The next schedule takes only causes that arise after it. The job's owner counts those that it saw waiting
 // (triggers/dropped_causes.h). That leaves the ones that arose while the job had no owner, or that reached
 // the owner after the edit. Each gets a skip record under its own occurrence id, so a result from a node that
-// did run it outranks the record. The same holds for the open keys of a join that the next schedule lacks.
+// did run it outranks the record. The same holds for the open keys of a join that the next schedule lacks,
+// and for the run requests of a deleted job.
 #include "node/core/membership/fleet_membership.h"
 
 #include "crdt/directory_node.h"
 #include "crdt/event_set.h"
 #include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
 #include "crdt/node_directory.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/join_window.h"
@@ -19,6 +21,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/reconcile/retired_schedules.h"
+#include "node/core/scheduler/failover_recovery.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/dropped_causes.h"
 #include "node/core/triggers/event_trigger.h"
@@ -28,6 +31,7 @@
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/triggers.h"
+#include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 
 struct collection { // one trigger whose causes are being collected
@@ -292,9 +296,41 @@ static bool has_lost_tasks(const struct collection *of)
     return !local_cause_find_origin(jobs, of->former, of->trigger, &of->ingest->self->id);
 }
 
+// Each node of a per-node job records its own task, if the request was meant for it.
+static void collect_requests(struct ingest *ingest, const struct retired_view *view, uint64_t delay_ms)
+{
+    struct retired_item *item = view->item;
+    const int64_t since_ms = MAX_OF(MAX_OF(item->since_ms, stamp_wall_ms(view->definition.nodes_since)),
+                                    cause_earliest_ms(ingest->jobs, &view->job));
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_request_of(&ingest->self->table, item->job, RUN_REQUEST_RUN, row));) {
+        const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST,
+                                         .target = jobs_target(ingest->jobs, &view->job),
+                                         .cause = row->record->id.hash};
+        const uint64_t hash = attempts_key_hash(item->job, item->incarnation, &key);
+        const int64_t at_ms = stamp_wall_ms(row->body.stamp);
+        if (row->body.incarnation != item->incarnation || table_run_request_is_denied(row) ||
+            hash_index_get(&item->asked, hash) ||
+            (item->is_per_node && (at_ms < since_ms || !recovery_targets_self(ingest->schedule, &row->body))))
+            continue;
+        const struct ledger_occurrence run = jobs_occurrence(&view->job, &key);
+        const struct inquiry_cause cause = {.root = cause_root(ingest->sources, &view->job, &key),
+                                            .at_ms = at_ms,
+                                            .since_ms = at_ms,
+                                            .status = LEDGER_CANCELLED,
+                                            .condition =
+                                                item->is_per_node ? INQUIRY_IF_NOT_HERE : INQUIRY_IF_NOWHERE,
+                                            .origin = INQUIRY_REQUESTED};
+        hash_index_put(&item->asked, hash, 1);
+        inquiry_open_cause(ingest->self, &run, &cause, REASON_CONST(JOB_DELETED), delay_ms);
+    }
+}
+
 bool retired_causes_collect(struct ingest *ingest, const struct retired_view *view, uint64_t delay_ms)
 {
     struct retired_item *item = view->item;
+    if (item->is_deleted && delay_ms != UINT64_MAX)
+        collect_requests(ingest, view, delay_ms);
     for (uint16_t i = 0; delay_ms != UINT64_MAX && i < item->trigger_count; i++) {
         struct collection of = collection_of(ingest, view, i);
         of.delay_ms = delay_ms;

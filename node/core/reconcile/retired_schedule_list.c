@@ -283,6 +283,18 @@ void retired_update(struct ingest *ingest, struct table_job *row, const struct j
     }
 }
 
+void retired_on_request(struct ingest *ingest, const struct run_request *request)
+{
+    struct table_job *row = table_find_job(&ingest->self->table, request->namespace_name, request->name);
+    char name[NAME_JOB_SIZE];
+    if (!ingest->self->is_ready || request->action != RUN_REQUEST_RUN || !row ||
+        row->incarnation <= request->incarnation)
+        return;
+    name_join_job(request->namespace_name, request->name, name);
+    retired_update(ingest, row, jobs_find(ingest->jobs, name));
+    inquiries_note_cause(ingest->self, table_job_deleted_ms(row, request->incarnation));
+}
+
 // --- tracking how far each retired schedule has been handled ---
 
 bool retired_concerns(const struct ingest *ingest, const struct node_id *target)

@@ -40,6 +40,7 @@ struct event_row;
 struct ingest;
 struct job;
 struct attempts_key;
+struct run_request;
 struct table_job;
 
 enum {
@@ -90,6 +91,8 @@ void retired_deinit(struct retired_schedules *retired);
 // Remembers the schedules that a change to the job's table row has replaced or deleted. Call while `job` (may
 // be NULL) still has its old schedule.
 void retired_update(struct ingest *ingest, struct table_job *row, const struct job *job);
+// Takes up a deleted job again if this run request for it has only now arrived.
+void retired_on_request(struct ingest *ingest, const struct run_request *request);
 // Updates how far a replaced or deleted schedule has been handled, if `row` is a cursor record for it. Other
 // rows are ignored.
 void retired_apply_cursor(struct ingest *ingest, const struct event_row *row);

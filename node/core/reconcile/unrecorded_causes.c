@@ -26,8 +26,10 @@ static enum inquiry_next_step examine(struct api *api, const struct inquiry *inq
     if ((job && attempts_is_handled(&job->attempts, &key)) ||
         cause->since_ms < jobs_retention(api->jobs, run->job).since_ms)
         return INQUIRY_SETTLED;
-    if (cause->origin == INQUIRY_REQUESTED && (!job || !job->row))
-        return INQUIRY_SETTLED;
+    if (cause->origin == INQUIRY_REQUESTED && (!job || !job->row)) {
+        const struct table_job *row = jobs_row(api->jobs, run->job);
+        return row && row->incarnation > run->incarnation ? INQUIRY_ASK : INQUIRY_SETTLED; // it was deleted
+    }
     if (cause->origin == INQUIRY_REQUESTED)
         return inquiry_may_close(api->jobs, job, cause->at_ms, ret_doubt) ? INQUIRY_ASK : INQUIRY_WAIT;
     if (cause->origin != INQUIRY_RETIRED)
@@ -40,6 +42,16 @@ static enum inquiry_next_step examine(struct api *api, const struct inquiry *inq
                                                                                       : INQUIRY_WAIT;
 }
 
+// Returns `next`. If that ends the inquiry, deletes the run request that was kept for it.
+static enum inquiry_next_step conclude(struct api *api, const struct inquiry *inquiry,
+                                       enum inquiry_next_step next)
+{
+    const struct inquiry_cause *cause = inquiry->detail;
+    if (next == INQUIRY_SETTLED && cause->request_stamp)
+        ingest_drop_record(api->ingest, &inquiry->subject.cause, cause->request_stamp);
+    return next;
+}
+
 static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
     const struct inquiry_cause *cause = inquiry->detail;
@@ -48,7 +60,7 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
         query->filter.since_ms = query->filter.until_ms = cause->at_ms;
     }
     query->reach = inquiry->step < FLEET_RUN ? QUERY_LOCAL : QUERY_FLEET;
-    return inquiry->step ? INQUIRY_ASK : examine(api, inquiry, &(struct reason){0});
+    return inquiry->step ? INQUIRY_ASK : conclude(api, inquiry, examine(api, inquiry, &(struct reason){0}));
 }
 
 // Returns true if the row is the cause's run or one of its tasks, or a count that covers it.
@@ -93,7 +105,8 @@ static enum inquiry_next_step write_skip(struct api *api, const struct inquiry *
     return INQUIRY_SETTLED;
 }
 
-static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+static enum inquiry_next_step decide(struct api *api, const struct inquiry *inquiry,
+                                     const struct answer *answer)
 {
     const struct ledger_occurrence *run = &inquiry->subject;
     const struct inquiry_cause *cause = inquiry->detail;
@@ -117,6 +130,11 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
     return inquiry->step < (cause->condition == INQUIRY_IF_NOT_HERE ? LOCAL_COUNT : FLEET_COUNT)
                ? INQUIRY_ASK
                : write_skip(api, inquiry);
+}
+
+static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+{
+    return conclude(api, inquiry, decide(api, inquiry, answer));
 }
 
 const struct inquiry_rule CAUSE_RULE = {ask,

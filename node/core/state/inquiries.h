@@ -84,6 +84,7 @@ struct inquiry_cause {
         INQUIRY_GIVEN_UP,  // a join has stopped waiting
         INQUIRY_REQUESTED, // a run request has expired, and no owner has recorded that
     } origin;
+    uint64_t request_stamp; // nonzero if the run request is only on disk, and is to be deleted afterwards
 };
 
 void inquiries_init(struct inquiries *inquiries, timer_callback *on_due, void *context);

@@ -5,12 +5,15 @@
 #include "node/core/backlog/backlog.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/base/time_units.h"
 #include "proto/record/change_records.h"
+#include "proto/record/transient_job.h"
 
 static void inquire(struct schedule *schedule, const struct job *job, const struct attempts_key *key,
                     const struct run_request *request, const char *reason)
@@ -51,4 +54,50 @@ void unclaimed_request_inquire_overtaken(struct schedule *schedule, const struct
     const struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash};
     if (!attempts_is_known(&job->attempts, &key) && records_whole_runs(schedule, job))
         inquire(schedule, job, &key, &row->body, REASON_CONST(VERSION_UNUSABLE));
+}
+
+// Returns the inquiry about a request that is about to be pruned, or NULL if it needs none. A worker can
+// record only its own runs.
+static struct inquiry *inquire_pruned(struct schedule *schedule, const struct table_run_request *row)
+{
+    const struct self *self = schedule->self;
+    const struct run_request *request = &row->body;
+    struct attempts_key key = {.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash};
+    char name[NAME_JOB_SIZE];
+    recovery_request_job(request, name);
+    const struct job deleted = {.name = name, .incarnation = request->incarnation},
+                     *found = jobs_find_incarnation(schedule->jobs, name, request->incarnation),
+                     *job = found ? found : &deleted;
+    if (request->action != RUN_REQUEST_RUN || table_run_request_is_denied(row) || transient_is_job(name))
+        return NULL;
+    if (fleet_is_worker(schedule->fleet, &self->id)) {
+        if (!job->row || !jobs_may_own(schedule->jobs, job, &self->id) ||
+            !recovery_targets_self(schedule, request) ||
+            stamp_wall_ms(request->stamp) < cause_earliest_ms(schedule->jobs, job))
+            return NULL;
+        key.target = jobs_target(schedule->jobs, job);
+    }
+    if (row->record->expires_ms <= self->wall_ms - (int64_t)(self->now_ms - schedule->fleet->returned_ms))
+        inquire(schedule, job, &key, request, REASON_CONST(NO_NODE_FOR_REQUEST));
+    const struct ledger_occurrence run = jobs_occurrence(job, &key);
+    return inquiry_find(self, INQUIRY_CAUSE, &run);
+}
+
+void unclaimed_request_set_aside(struct schedule *schedule, int64_t until_ms)
+{
+    struct table *table = &schedule->self->table;
+    const int64_t expired_ms = until_ms - until_ms % HOUR_MS - DAY_MS; // as in table_prune()
+    for (const struct table_run_request *last = NULL, *row;
+         (row = table_next_expiring(table, 0, expired_ms, last));) {
+        const struct record_id id = row->record->id;
+        struct inquiry *inquiry = inquire_pruned(schedule, row);
+        struct reconcile_item dropped;
+        if (!inquiry) {
+            last = row;
+            continue;
+        }
+        table_forget(table, &id);
+        if (table_pop_dropped(table, &dropped))
+            ((struct inquiry_cause *)inquiry->detail)->request_stamp = dropped.stamp;
+    }
 }

@@ -2,6 +2,8 @@
 #ifndef NODE_CORE_TRIGGERS_UNCLAIMED_REQUEST_H
 #define NODE_CORE_TRIGGERS_UNCLAIMED_REQUEST_H
 
+#include <stdint.h>
+
 struct attempts_key;
 struct job;
 struct run_request;
@@ -16,5 +18,8 @@ void unclaimed_request_inquire(struct schedule *schedule, const struct job *job,
 // Only the owner acts, or for a per-node job the first replica.
 void unclaimed_request_inquire_overtaken(struct schedule *schedule, const struct job *job,
                                          const struct table_run_request *row);
+// Call before the table is pruned up to the Unix time `until_ms`. A request that expired while this node was
+// offline may be known nowhere else. It leaves the table, but stays on disk until its inquiry is settled.
+void unclaimed_request_set_aside(struct schedule *schedule, int64_t until_ms);
 
 #endif
