@@ -41,6 +41,7 @@ struct collection { // one trigger whose causes are being collected
     const struct definition_trigger *trigger;
     uint16_t index;
     const struct zone *zone;
+    bool is_quarantined;
     uint64_t delay_ms; // until this node's turn
 };
 
@@ -64,7 +65,8 @@ static void add_cause(const struct collection *of, const struct hash *id, struct
     const uint64_t hash = attempts_key_hash(item->job, item->incarnation, &key);
     struct blackout *blackout = NULL;
     if (is_in_memory(of->ingest, item, &key) || hash_index_get(&item->asked, hash) ||
-        blackout_open(of->former->former, of->zone, &blackout, &(struct trigger_error){0}) == DUE_REFUSED)
+        (!of->is_quarantined &&
+         blackout_open(of->former->former, of->zone, &blackout, &(struct trigger_error){0}) == DUE_REFUSED))
         return;
     const struct job *current = jobs_find(of->ingest->jobs, item->job);
     const struct ledger_skip end = dropped_end_outcome(item->is_deleted, current && current->spec.is_paused);
@@ -90,8 +92,8 @@ static void add_cause(const struct collection *of, const struct hash *id, struct
 static struct collection collection_of(struct ingest *ingest, const struct retired_view *view,
                                        uint16_t trigger)
 {
-    return (struct collection){ingest,  view->item, &view->job, &view->definition.triggers[trigger],
-                               trigger, view->zone, 0};
+    return (struct collection){ingest,  view->item, &view->job,           &view->definition.triggers[trigger],
+                               trigger, view->zone, view->is_quarantined, 0};
 }
 
 void retired_causes_add(struct ingest *ingest, const struct retired_view *view,
@@ -159,7 +161,7 @@ static void collect_upstream(const struct collection *of)
     struct trigger *window = NULL;
     struct trigger_error error;
     if (window_is_set(of->trigger) &&
-        window_compile(of->former->former, of->trigger, of->zone, &window, &error))
+        (of->is_quarantined || window_compile(of->former->former, of->trigger, of->zone, &window, &error)))
         return;
     const struct upstream_trigger upstream = {of->item->job, of->trigger, of->index, window,
                                               of->item->since_ms};
@@ -223,33 +225,6 @@ static void collect_open_keys(const struct collection *of)
                       (struct inquiry_cause){.root = join->keys[i].key.root, .at_ms = of->item->until_ms},
                       false);
     open_search(of, INQUIRY_ENDED_JOIN);
-}
-
-// The inquiries must do without the schedule, so these keys count as given up. Another node may have taken
-// the job over and run a key, whose record can be as old as the key.
-void retired_causes_collect_quarantined(struct ingest *ingest, const struct retired_view *view)
-{
-    const struct retired_item *item = view->item;
-    const struct job *current = jobs_find(ingest->jobs, item->job);
-    const struct ledger_skip end = dropped_end_outcome(item->is_deleted, current && current->spec.is_paused);
-    for (uint16_t i = 0; i < item->trigger_count; i++) {
-        const struct collection of = collection_of(ingest, view, i);
-        const struct join *join = item->is_closed[i] ? NULL : find_ended_join(&of);
-        for (size_t k = 0; join && k < join->count; k++) {
-            const struct join_key *open = &join->keys[k];
-            const struct attempts_key key = cause_key(ingest->sources, of.former, i, &open->cause);
-            const struct ledger_occurrence run = jobs_occurrence(of.former, &key);
-            const struct inquiry_cause cause = {.root = open->key.root,
-                                                .at_ms = item->until_ms,
-                                                .since_ms = open->opened_ms,
-                                                .status = end.status,
-                                                .condition = item->is_per_node ? INQUIRY_IF_NOT_HERE
-                                                                               : INQUIRY_IF_NOWHERE,
-                                                .origin = INQUIRY_GIVEN_UP};
-            if (open->is_own && joins_is_open(open, of.trigger))
-                inquiry_open_cause(ingest->self, &run, &cause, end.reason, RETIRED_NEXT_MS);
-        }
-    }
 }
 
 static bool follows_own_task(const struct collection *of, const struct job *upstream)

@@ -62,12 +62,11 @@ int retired_view_init(struct retired_view *view, struct ingest *ingest, const st
                                  .spec.zone_tag = jobs_zone_tag(&view->definition),
                                  .spec.is_per_node = view->definition.spread == DEFINITION_SPREAD_ALL};
     memcpy(&view->job, &stand_in, sizeof stand_in);
-    if (quarantine_level_of(quarantine_find(&ingest->self->quarantine, &record->id.hash)))
-        return RETIRED_QUARANTINED;
+    view->is_quarantined = quarantine_level_of(quarantine_find(&ingest->self->quarantine, &record->id.hash));
     const struct zone *zone = zones_find(ingest->self, view->definition.zone, &problem);
     if (!zone && !due_needs_zone(&view->definition))
         zone = zone_utc();
-    for (size_t i = 0; zone && i < item->trigger_count; i++) {
+    for (size_t i = 0; zone && !view->is_quarantined && i < item->trigger_count; i++) {
         struct trigger_error error;
         if (due_open(&view->definition, i, zone, &view->triggers[i], &error) == DUE_REFUSED)
             return RETIRED_OBSOLETE; // this build cannot compile the trigger, so it has no due times
@@ -507,7 +506,8 @@ static enum inquiry_next_step finish(struct api *api, const struct retired_view 
                        inquiry_next(api->self, INQUIRY_ENDED_JOIN, item->job, NULL)))
         return INQUIRY_WAIT;
     for (size_t i = 0; item->needs_end && i < item->trigger_count; i++)
-        write_end(api->ingest, view, i);
+        if (!view->is_quarantined || !due_has_calendar(&view->definition.triggers[i]))
+            write_end(api->ingest, view, i);
     item->needs_end = false;
     retired_causes_release(api->ingest, view);
     if (!has_causes)
@@ -538,8 +538,6 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
         return INQUIRY_ASK;
     if (outcome == RETIRED_NEEDS_ZONE)
         return INQUIRY_WAIT;
-    if (outcome == RETIRED_QUARANTINED)
-        retired_causes_collect_quarantined(api->ingest, &view);
     if (outcome) {
         retired_remove(&api->ingest->retired, view.item);
         return INQUIRY_SETTLED;

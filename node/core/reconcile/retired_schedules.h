@@ -109,12 +109,15 @@ struct retired_view { // a retired schedule, rebuilt from its old definition
     struct arena arena;
     const struct zone *zone;
     struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL for non-calendar triggers
+    // Calendars and blackouts are then not compiled, and the window of a join only once its saved keys have
+    // their records. Two crashes on that unload the definition (state/quarantine.h).
+    bool is_quarantined;
 };
 
-enum { RETIRED_OBSOLETE = 1, RETIRED_NEEDS_ZONE, RETIRED_QUARANTINED };
+enum { RETIRED_OBSOLETE = 1, RETIRED_NEEDS_ZONE };
 
 // Rebuilds the schedule of an inquiry's subject. Returns 0 or one of the outcomes above; call
-// retired_view_deinit() in either case. A quarantined definition is decoded, but nothing of it is compiled.
+// retired_view_deinit() in either case.
 int retired_view_init(struct retired_view *view, struct ingest *ingest, const struct ledger_occurrence *of);
 void retired_view_deinit(struct retired_view *view);
 // Returns false while a cause from wall time `at_ms` may wait in a backlog, or an offline node may have run
@@ -124,8 +127,6 @@ bool retired_may_close(struct ingest *ingest, const struct retired_view *view, i
 // Opens the inquiries about the schedule's causes, to begin after `delay_ms` unless that is UINT64_MAX.
 // Returns false if its triggers have no causes.
 bool retired_causes_collect(struct ingest *ingest, const struct retired_view *view, uint64_t delay_ms);
-// For a quarantined schedule: opens the inquiries about the saved open keys of its joins.
-void retired_causes_collect_quarantined(struct ingest *ingest, const struct retired_view *view);
 // Deletes the saved keys of the schedule's joins. Call once each has its record.
 void retired_causes_release(struct ingest *ingest, const struct retired_view *view);
 // Opens the inquiry about one cause, of which only the root and the times are given.

@@ -446,15 +446,20 @@ static void edit_that_ends_a_join_records_its_open_keys(void **state)
     }
 }
 
+// Of the five keys, the third is too young to be saved at the crash, and two open during the quarantine.
 static void edit_of_a_quarantined_join_records_its_open_keys(void **state)
 {
     (void)state;
-    for (size_t node_count = 1; node_count <= 3; node_count += 2) {
+    static const struct definition_trigger BY_MINUTE = {
+        .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true, .expression = "* * * * *"};
+    for (size_t variant = 0; variant < 4; variant++) {
+        const size_t node_count = variant % 2 ? 3 : 1;
+        const bool keeps_join = variant == 3;
         struct sim *sim = scenario_begin(12, node_count, "2026-09-22 10:00:30");
         define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2)});
         define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}});
-        define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT});
-        scenario_until(sim, "2026-09-22 10:07:20"); // a key is saved after a minute
+        define(sim, (struct sim_job){.name = "join", .waits = variant == 2 ? &BY_MINUTE : &BY_ROOT});
+        scenario_until(sim, "2026-09-22 10:06:20");
         const struct quarantine_mark mark = {
             .record = jobs_find(&sim->nodes[0]->core->jobs, "main/join")->spec.definition_id,
             .job = "main/join"};
@@ -466,11 +471,16 @@ static void edit_of_a_quarantined_join_records_its_open_keys(void **state)
             for (size_t k = 0; k < 2; k++)
                 quarantine_add_crash(&sim->nodes[i]->core->self.quarantine, &mark);
         }
-        sim_run(sim, SECONDS(20));
+        scenario_until(sim, "2026-09-22 10:10:20");
         assert_true(jobs_find(&sim->nodes[0]->core->jobs, "main/join")->spec.is_quarantined);
+        if (keeps_join) {
+            define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT, .work = {"for=10"}});
+            sim_run(sim, SECONDS(30));
+            assert_int_equal(sim->nodes[0]->core->sources.joins->count, 5);
+        }
         define(sim, (struct sim_job){.name = "join", .waits = &AFTER_B});
         sim_run(sim, MINUTES(5));
-        assert_int_equal(missed_count(sim->nodes[0]), 3);
+        assert_int_equal(missed_count(sim->nodes[0]), 5);
         scenario_end(sim);
     }
 }
