@@ -1,5 +1,6 @@
 #include "node/ledger/attempt_table.h"
 
+#include "node/ledger/collection_failure.h"
 #include "node/ledger/failure_receipts.h"
 #include "node/ledger/finished_causes.h"
 #include "node/ledger/occurrence_id.h"
@@ -224,9 +225,8 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
 
 static enum attempts_loss loss_of(const struct ledger_result *result)
 {
-    if (result->status != LEDGER_LOST || !result->started_ms)
-        return ATTEMPTS_LOSS_NONE;
-    enum reason_code code = reason_code(result->reason);
+    const bool was_running = result->status == LEDGER_LOST && result->started_ms;
+    const enum reason_code code = was_running ? reason_code(result->reason) : REASON_NONE;
     return code == REASON_MACHINE_RESTARTED || code == REASON_AGENT_DIED ? ATTEMPTS_LOSS_DIED
            : code == REASON_AGENT_STOPPED                                ? ATTEMPTS_LOSS_STOPPED
                                                                          : ATTEMPTS_LOSS_NONE;
@@ -248,8 +248,8 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
         attempt->status = MAX_OF(attempt->status, result->status);
         attempt->loss = MAX_OF(attempt->loss, (uint8_t)loss_of(result));
         attempt->definition = result->definition;
-        if (result->files.size_bytes)
-            attempt->files = result->files;
+        attempt->files = result->files.size_bytes ? result->files : attempt->files;
+        attempt->has_failed_collection |= collection_failure_find(result->reason) != NULL;
         attempt->awaits_nodes |= reason_code(result->reason) == REASON_ROLLOUT_AWAITS_NODES;
         attempt->has_started |= result->started_ms != 0;
         attempt->ended_ms = MAX_OF(attempt->ended_ms, ledger_result_ended_ms(result, i));

@@ -51,10 +51,11 @@ struct attempt {
     // The epoch in which this node assigned the attempt to another node, until it sends START; otherwise zero
     struct ledger_epoch unsent;
     uint32_t takeover; // number of takeovers of the job that this node had started when the attempt was added
-    uint32_t dispatch_number; // on the executor: the highest number of a START for the attempt
-    uint8_t loss;             // enum attempts_loss
-    bool awaits_nodes;        // the result is that of a rollout that goes on when offline nodes return
-    bool has_started;         // the result shows that the command was started
+    uint32_t dispatch_number;   // on the executor: the highest number of a START for the attempt
+    uint8_t loss;               // enum attempts_loss
+    bool awaits_nodes;          // the result is that of a rollout that goes on when offline nodes return
+    bool has_started;           // the result shows that the command was started
+    bool has_failed_collection; // so `files` lacks some or all of what the command has left
     bool is_assigned;  // this is the occurrence's latest attempt that was sent to this node for execution
     bool is_deferred;  // on the owner: the executor waits for the next START (core/scheduler/vote_deferral.h)
     bool is_cancelled; // this node, as the job's owner, has cancelled the attempt

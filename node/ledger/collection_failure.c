@@ -5,7 +5,7 @@
 const char *collection_failure_find(const char *reason)
 {
     static const enum reason_code CODES[] = {REASON_COLLECT_FAILED, REASON_COLLECT_NO_SPACE,
-                                             REASON_COLLECT_INTERRUPTED};
+                                             REASON_COLLECT_INTERRUPTED, REASON_COLLECT_IN_TASK};
     const char *clause = NULL;
     for (size_t i = 0; !clause && i < COUNT_OF(CODES); i++)
         clause = reason_find(reason, CODES[i]);

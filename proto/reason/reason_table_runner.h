@@ -294,6 +294,7 @@
     ROW(COLLECT_NO_MATCH, OTHER, "no file to collect matches {pattern}") \
     ROW(COLLECT_FAILED, OTHER, "cannot collect the files: {error}") \
     ROW(COLLECT_NO_SPACE, OTHER, "no space for the collected files on this node") \
+    ROW(COLLECT_IN_TASK, OTHER, "a task could not collect all its files") \
     ROW(COLLECT_INTERRUPTED, OTHER, "interrupted while its files were being collected") \
     ROW(VALUES_TOO_LARGE, OTHER, \
         "wrote {size:number} bytes to $KATYDID_OUTPUT, but the limit is {limit:number}; pass a path instead") \

@@ -17,6 +17,7 @@
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/collection_failure.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/record_signer.h"
 #include "node/ledger/row_accessors.h"
@@ -97,6 +98,8 @@ static void write_summary(struct api *api, const struct job *job, const struct i
         int64_t ended_ms = MAX_OF(attempt ? attempt->ended_ms : 0, task->at_ms);
         result.ended_ms =
             MAX_OF(result.ended_ms, task->is_derived || !ended_ms ? api->self->wall_ms : ended_ms);
+        if (attempt && collection_failure_find(attempt->reason) && !collection_failure_find(reason.packed))
+            reason_append(&reason, REASON_CONST(COLLECT_IN_TASK));
     }
     if (is_selected(api, job, &api->self->id)) // no other node may name files
         result.files = store_index(api, job, run);

@@ -8,6 +8,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
+#include "node/ledger/collection_failure.h"
 #include "node/ledger/service_digest.h"
 #include "proto/base/arena.h"
 #include "proto/local/runner_frame.h"
@@ -113,20 +114,9 @@ void exit_policy_enforce(struct schedule *schedule, struct run *run)
     run->is_overdue = true;
 }
 
-// Returns the runner's clause about a failed collection, or NULL.
-static const char *find_collect_failure(const struct run *run)
-{
-    static const enum reason_code CODES[] = {REASON_COLLECT_FAILED, REASON_COLLECT_NO_SPACE,
-                                             REASON_COLLECT_INTERRUPTED};
-    const char *clause = NULL;
-    for (size_t i = 0; !clause && i < COUNT_OF(CODES); i++)
-        clause = reason_find(run->ended.reason, CODES[i]);
-    return clause;
-}
-
 static void set_result(struct run *run, enum ledger_status status, const char *why)
 {
-    const char *failure = find_collect_failure(run),
+    const char *failure = collection_failure_find(run->ended.reason),
                *note = failure ? failure : reason_find(run->ended.reason, REASON_COLLECT_NO_MATCH);
     struct reason reason = {0};
     reason_append(&reason, why);
@@ -139,7 +129,8 @@ static void check_output(struct run *run)
 {
     bool is_ok = run->ended.status == LEDGER_OK;
     const enum reason_code code = reason_code(run->ended.reason);
-    if (code == REASON_VALUES_TOO_LARGE || code == REASON_VALUES_MALFORMED || find_collect_failure(run))
+    if (code == REASON_VALUES_TOO_LARGE || code == REASON_VALUES_MALFORMED ||
+        collection_failure_find(run->ended.reason))
         return;
     if (log_has_match(&run->log, LOG_FAILURE))
         set_result(run, LEDGER_FAILED, REASON_CONST(FAILURE_PATTERN_FOUND));

@@ -247,7 +247,8 @@ static struct reason explain_counts(const struct fanout *fanout)
                                                                                                 : "tasks");
 }
 
-static struct content_ref store_index(const struct fanout *fanout)
+// Notes in `reason` if the files of a task are incomplete.
+static struct content_ref store_index(const struct fanout *fanout, struct reason *reason)
 {
     struct task_index index = {.contents = &fanout->schedule->ledger->contents, .job = fanout->job};
     for (const struct attempts_row *task = NULL;
@@ -257,15 +258,19 @@ static struct content_ref store_index(const struct fanout *fanout)
         const struct attempt *attempt = success ? success : attempts_last_ended(task);
         if (attempt)
             task_index_add(&index, &task->key.target, &attempt->executor, &attempt->files);
+        if (attempt && attempt->has_failed_collection && !reason_find(reason->packed, REASON_COLLECT_IN_TASK))
+            reason_append(reason, REASON_CONST(COLLECT_IN_TASK));
     }
     return task_index_store(&index, &fanout->key, &row_of(fanout)->root);
 }
 
 static void write_result(struct fanout *fanout, enum ledger_status status, const char *reason)
 {
+    struct reason noted = {0};
+    reason_append(&noted, reason);
     const struct ledger_result result = {.status = status,
-                                         .reason = reason,
-                                         .files = store_index(fanout),
+                                         .reason = noted.packed,
+                                         .files = store_index(fanout, &noted),
                                          .started_ms = fanout->rollout.started_ms,
                                          .ended_ms = fanout->rollout.claimed_ms};
     schedule_close_attempt(fanout->schedule, fanout->job, attempts_find(&fanout->job->attempts, &fanout->key),
@@ -639,14 +644,16 @@ void fanout_advance(struct schedule *schedule, struct job *job)
 
 void fanout_abandon(struct schedule *schedule, struct job *job, const char *reason)
 {
-    struct ledger_result result = {.status = job->row ? LEDGER_MISSED : LEDGER_SKIPPED,
-                                   .reason = job->row ? REASON_CONST(VERSION_UNUSABLE) : reason};
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (!attempts_find_fanout(due))
             continue;
+        struct reason edited = reason_make(REASON_VERSION_UNUSABLE);
+        struct ledger_result result = {.status = job->row ? LEDGER_MISSED : LEDGER_SKIPPED,
+                                       .reason = job->row ? edited.packed : reason};
         if (job->row)
-            result.files = store_index(&(struct fanout){.schedule = schedule, .job = job, .key = due->key});
+            result.files =
+                store_index(&(struct fanout){.schedule = schedule, .job = job, .key = due->key}, &edited);
         schedule_close_attempt(schedule, job, due, attempts_find_fanout(due), &result);
     }
 }

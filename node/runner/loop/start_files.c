@@ -23,13 +23,15 @@ static void add_upstream(struct files_task *task, struct check *check, const str
 {
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
     const struct directory_node *node = verified_node(check->context->verified, &result->signer);
-    if (!result->files.size_bytes) {
-        char text[NAME_JOB_SIZE + 64];
-        snprintf(text, sizeof text, "the run of %s could not collect them", name_short_job(result->job));
-        if (result->has_failed_collection)
-            check->files_failure = reason_make(REASON_FILES_NOT_UNPACKED, text);
-        return;
+    if (result->has_failed_collection) {
+        char text[NAME_JOB_SIZE + 128];
+        snprintf(text, sizeof text, "the run of %s could not collect %s", name_short_job(result->job),
+                 result->files.size_bytes ? "them all; `katydid retry` runs this job with the others"
+                                          : "them");
+        check->files_failure = reason_make(REASON_FILES_NOT_UNPACKED, text);
     }
+    if (result->has_failed_collection || !result->files.size_bytes)
+        return;
     if (!name_split_job(result->job, namespace_name, name) ||
         !upstream_gives_files(&check->definition, result->job)) {
         check->files_failure = reason_make(REASON_FILES_FOREIGN, result->job);

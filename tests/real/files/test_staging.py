@@ -248,6 +248,18 @@ class Collecting(FilesCase):
         one.run("run", "up")
         self.assertEqual(self.await_end(one, "down")["reason_code"], "files_not_unpacked")
 
+    def test_a_downstream_run_does_not_take_a_partial_collection_for_a_complete_one(self):
+        one = self.fleet.first_node()
+        self.fleet.join("two", one)
+        for job, *options in ("single",), ("shards", "--shards", "2"), ("all", "--spread", "all"):
+            one.add(job, "--event", "x", "--attach", self.write("data", b"1"), "--collect", "out", *options,
+                    "--shell", "mkdir out; mv data out; mkfifo out/pipe")
+            one.add(f"after-{job}", "--after", job, "--outcome", "any", "--upstream-files", "--", "true")
+        one.run("emit", "x")
+        jobs = "after-single", "after-shards", "after-all"
+        self.assertEqual([self.await_end(one, job)["reason_code"] for job in jobs], ["files_not_unpacked"] * 3)
+        one.run("retry", "after-single", "--wait")
+
     def test_files_are_read_as_the_user_of_the_job(self):
         self.need_root()
         one = self.fleet.first_node()
