@@ -83,7 +83,7 @@ struct attempts_row *attempts_find(const struct attempt_table *table, const stru
 
 bool attempts_is_provisional(const char *reason)
 {
-    return reason && reason_code(reason) == REASON_UPSTREAM_TASK_NOT_OK;
+    return reason_find(reason, REASON_UPSTREAM_TASK_NOT_OK) || reason_find(reason, REASON_UNTIL_UNDRAINED);
 }
 
 bool attempts_is_handled(const struct attempt_table *table, const struct attempts_key *key)

@@ -126,8 +126,8 @@ void attempts_deinit(struct attempt_table *table);
 // changes.
 struct attempts_row *attempts_find(const struct attempt_table *table, const struct attempts_key *key);
 // Returns true if a skip record with this packed reason is provisional: it says that a node's task was not
-// triggered by its upstream task. A later upstream result may still trigger it, so any other record of the
-// task replaces this one, in whichever order they arrive.
+// triggered by its upstream task, or waits for the end of a drain. The task may still start, so any other
+// record of it replaces this one, in whichever order they arrive.
 bool attempts_is_provisional(const char *reason);
 // Returns true if the occurrence has a record that is not provisional, in the table or in `table->finished`.
 bool attempts_is_handled(const struct attempt_table *table, const struct attempts_key *key);

@@ -1,5 +1,6 @@
 #include "node/ledger/history_node_runs.h"
 
+#include "proto/reason/reason.h"
 #include "proto/record/spread_settings.h"
 
 #include <stdlib.h>
@@ -117,7 +118,7 @@ static void add_runs(struct history *history, const struct history_nodes *nodes)
         for (; end < count && history_is_same_run(&rows[first], &rows[end]); end++) {
             const struct history_item *row = &rows[end];
             has_row |= run_target_of(&row->key.target) != RUN_ONE_NODE;
-            has_begun |= !history_never_ran(row) && !attempts_is_provisional(row->reason);
+            has_begun |= !history_never_ran(row) && reason_code(row->reason) != REASON_UPSTREAM_TASK_NOT_OK;
             if (history_time_ms(row) < history_time_ms(earliest))
                 earliest = row;
         }

@@ -11,6 +11,7 @@
         "paused itself after the run of {run:time} failed ({count:number} in a row)|; run `katydid resume " \
         "{job:job}`") \
     ROW(DRAINED, DRAINED, "the node is drained") \
+    ROW(UNTIL_UNDRAINED, OTHER, "starts if the drain ends by {until:time}") \
     ROW(BLACKOUT_UNTIL, BLACKOUT, "blackout until {until:time}") \
     ROW(BLACKOUT_UNTIL_AT_LEAST, BLACKOUT, "blackout until at least {until:time}") \
     ROW(BLACKOUT, BLACKOUT, "blackout") \
@@ -178,7 +179,7 @@
     ROW(WAITS_FOR_RECORDS, OTHER, "records from other nodes") \
     ROW(WAITS_FOR_FILES, OTHER, "its files[ ({percent:number}% received)]") \
     ROW(WAITS_FOR_PAYLOAD, OTHER, "the event's data from another node") \
-    ROW(WAITS_FOR_RESUME, OTHER, "the end of the pause") \
+    ROW(WAITS_FOR_RESUME, OTHER, "the end of the pause or drain") \
     ROW(WAITS_FOR_RETURN, OTHER, "the node's return") \
     ROW(MAY_WAIT_FOR_RETURN, OTHER, "the node's return, unless it ran there earlier") \
     ROW(WAITS_FOR_COMMAND, OTHER, "an earlier command") \

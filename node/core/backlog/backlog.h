@@ -69,7 +69,7 @@ void backlogs_deinit(struct backlogs *backlogs); // call before the jobs are fre
 bool backlog_is_responsible(const struct job *job);
 // Says that a run is due. Copies the row, and fills in its incarnation, and `last_ms` if that is 0.
 void backlog_add(struct backlogs *backlogs, struct job *job, struct backlog_row row);
-// Stores a new BACKLOG_DELIVERY, and returns the ticket of that write.
+// Stores the row at once, and returns the ticket of that write.
 uint64_t backlog_add_durable(struct backlogs *backlogs, struct job *job, const struct backlog_row *row);
 
 // Says that the disk has rows in the lane of `row` that the backlog may not know of.

@@ -106,6 +106,20 @@ static struct decision expire(const struct pass *pass, const struct backlog_row 
     return close_row(pass, row, LEDGER_MISSED, row->expired);
 }
 
+// The run and its downstream jobs must not wait for a drained node, so the task gets a provisional record at
+// once. The row returns when the drain ends.
+static struct decision defer_row(const struct pass *pass, const struct backlog_row *row)
+{
+    struct reason reason = reason_make(REASON_DRAINED);
+    reason_append(&reason, reason_make(REASON_UNTIL_UNDRAINED, row->expires_ms).packed);
+    if (attempts_is_known(&pass->job->attempts, &row->key))
+        return leaves(BACKLOG_SET_ASIDE);
+    if (row->proof.size) // the store would refuse the row after the record
+        (void)backlog_add_durable(&pass->schedule->backlogs, pass->job, row);
+    (void)close_row(pass, row, LEDGER_SKIPPED, reason.packed);
+    return leaves(BACKLOG_SET_ASIDE);
+}
+
 static struct decision claim(struct pass *pass, const struct backlog_row *row)
 {
     const struct backlog_source *source = source_of(pass->schedule, row);
@@ -277,7 +291,9 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
                    : close_row(pass, row, LEDGER_MISSED, admission_explain_turn(definition).packed);
     if (wait)
         return waits(wait);
-    if (job->suspension) // paused, by an operator or by the circuit breaker, or drained
+    if (jobs_drain_holds(job))
+        return defer_row(pass, row);
+    if (job->suspension) // paused, by an operator or by the circuit breaker
         return close_row(pass, row, job->suspension->status, job->suspension->reason);
     return claim(pass, row);
 }

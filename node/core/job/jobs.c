@@ -332,6 +332,12 @@ bool jobs_pause_holds(const struct job *job, int64_t caused_ms)
            !job->spec.is_service && !job->spec.has_alert_trigger;
 }
 
+bool jobs_drain_holds(const struct job *job)
+{
+    return job->suspension && reason_code(job->suspension->reason) == REASON_DRAINED &&
+           !job->spec.is_service && !job->spec.has_alert_trigger && !transient_is_job(job->name);
+}
+
 struct jobs_task_state jobs_task_state(const struct job *job, size_t place)
 {
     return job->task_states && place && place <= SPREAD_COUNT_MAX ? job->task_states[place - 1]
@@ -361,7 +367,8 @@ bool jobs_is_held(const struct job *job, const struct jobs_pending *pending)
         return true;
     if (job->suspension && pending->start_ms >= job->suspension->until_ms)
         return true; // the end of a timed pause is noticed up to a second late
-    return jobs_pause_holds(job, pending->progress.caused_ms);
+    return jobs_pause_holds(job, pending->progress.caused_ms) ||
+           (jobs_drain_holds(job) && pending->progress.caused_ms);
 }
 
 int64_t jobs_resumed_ms(const struct job *job)

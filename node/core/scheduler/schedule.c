@@ -447,7 +447,7 @@ void schedule_run_request(struct schedule *schedule, struct job *job, const stru
 {
     const struct attempts_key key = {
         .trigger = OCCURRENCE_RUN_REQUEST, .target = jobs_target(schedule->jobs, job), .cause = *id};
-    if (recovery_if_claimed(schedule, job, &key))
+    if (attempts_is_handled(&job->attempts, &key) && recovery_if_claimed(schedule, job, &key))
         return;
     const struct jobs_pending pending = {
         .key = key, .attempt = 1, .cause = FRAME_MANUAL, .start_ms = MAX_OF(at_ms, schedule->self->wall_ms)};

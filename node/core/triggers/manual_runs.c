@@ -102,7 +102,10 @@ struct reason manual_runs_describe(const struct self *self, const struct table_r
 // Returns true if any run or task for the request is known. For a backfill, that is one of its due times.
 static bool has_begun(const struct job *job, const struct hash *request)
 {
-    return FIND_BY(job->attempts.items, job->attempts.count, key.cause, request) != NULL;
+    for (size_t i = 0; i < job->attempts.count; i++)
+        if (hash_equal(&job->attempts.items[i].key.cause, request) && !job->attempts.items[i].is_provisional)
+            return true;
+    return false;
 }
 
 static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)

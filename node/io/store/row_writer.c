@@ -13,6 +13,7 @@
 #include "node/io/store/schema.h"
 #include "node/io/store/series.h"
 #include "node/io/store/tombstone_table.h"
+#include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "node/ledger/run_kind.h"
@@ -21,7 +22,7 @@
 struct item {
     struct series series;
     struct run_id run;
-    bool has_run;
+    bool has_run, is_provisional;
     uint32_t count;
     uint64_t step_ms;
     enum ledger_status status;
@@ -70,6 +71,7 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
         ret_item->count = (uint32_t)MIN_OF(row.is.skip.count, UINT32_MAX);
         ret_item->root = row.is.skip.root;
         ret_item->cause_record = row.is.skip.cause_record;
+        ret_item->is_provisional = attempts_is_provisional(row.is.skip.reason);
     }
 }
 
@@ -120,7 +122,8 @@ static int add_item(struct database *database, const struct decoded_record *reco
         outcome =
             content_table_add_result(database, item.series.first.job, &item.files, &item.node, item.at_ms);
     const bool settles_cause =
-        item.has_run ? item.status != LEDGER_OPEN && run_kind_of(&item.series.first) != RUN_CALENDAR : true;
+        item.has_run ? item.status != LEDGER_OPEN && run_kind_of(&item.series.first) != RUN_CALENDAR
+                     : !item.is_provisional;
     return outcome || !settles_cause ? outcome : backlog_table_settle(database, &item.series);
 }
 

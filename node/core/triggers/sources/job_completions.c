@@ -372,7 +372,7 @@ static bool has_downstream(const struct trigger_sources *sources, const struct j
     return false;
 }
 
-// Returns true if the record only says that the task's upstream task did not trigger it.
+// Returns true if the record only says that the task has not been triggered, or waits for the end of a drain.
 static bool is_untriggered(const struct event_row *row)
 {
     return row->kind == EVENT_ROW_SKIP && attempts_is_provisional(row->is.skip.reason);
