@@ -208,6 +208,8 @@
     ROW(DELETED_BEFORE_START, OTHER, "the job was deleted before the run started") \
     ROW(JOB_DELETED, OTHER, "the job was deleted") \
     ROW(CANCELLED_BEFORE_START, OTHER, "cancelled before it started") \
+    ROW(CANCELLED_BUT_CUT_OFF, OTHER, \
+        "cancelled, but attempt {attempt:number} may be running on {node}, which has gone offline") \
     ROW(OWNER_CHANGED, OTHER, "the job moved to another node before the run started") \
     ROW(EXECUTOR_UNABLE, OTHER, "the target node cannot run the job") \
     ROW(EXECUTOR_NOT_DUE, OTHER, "the run is not yet due by the target node's clock") \
@@ -244,6 +246,7 @@
     ROW(TOO_MANY_WAITING, OTHER, "too many runs of the job are already waiting") \
     /* Runs */ \
     ROW(CLAIMED, OTHER, "claimed, not started yet") \
+    ROW(WAITS_FOR_RETRY, OTHER, "waiting to be retried") \
     ROW(CLAIMED_ON_WORKER, OTHER, "no result yet; --node asks the worker whether it has started") \
     ROW(RUNNING, OTHER, "running") \
     ROW(FINISHING, OTHER, "finished, saving the result") \
@@ -274,6 +277,8 @@
     ROW(ROLLOUT_NODE_DIED, OTHER, "{node} went offline after its task") \
     ROW(ROLLOUT_AWAITS_NODES, OTHER, \
         "{count:number} of {total:number} nodes ok; waiting for {node}[ and {more:number} more] to come online until {until:time}") \
+    ROW(ROLLOUT_AWAITS_REBOOT, OTHER, \
+        "{node} went offline during its task, and has up to 10 minutes to return before the task is lost") \
     ROW(FANOUT_SUPERSEDED, OTHER, "superseded by a later due time") \
     ROW(FANOUT_TOO_MANY_NODES, OTHER, "a rollout covers at most 2048 nodes; select fewer with --where") \
     ROW(FANOUT_TOTAL_LIMIT, TOTAL_LIMIT, "its total time limit has passed") \

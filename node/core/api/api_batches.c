@@ -146,6 +146,7 @@ static void reply_task(struct api *api, const struct answer *answer, size_t plac
     const struct task_list_item *task = &definition->batch.items[place - 1];
     const bool is_cancelled =
         jobs_task_state(job, place).is_cancelled || recovery_cancels_cause(api->ingest->schedule, job, 0);
+    const bool is_retry_waiting = run_reply_is_retrying(row) && reason_code(row->reason) == REASON_CLAIMED;
     const struct chunk *chunk = &answer->batches->chunks[answer->batches->at];
     const char *arguments[TASK_LIST_ARGUMENT_COUNT_MAX];
     struct control_reply reply = {
@@ -162,7 +163,7 @@ static void reply_task(struct api *api, const struct answer *answer, size_t plac
                           .length_ms = task->length_ms,
                           .demand = definition->demand,
                           .status = run_status_of_reply(row),
-                          .reason = row->reason,
+                          .reason = is_retry_waiting ? REASON_CONST(WAITS_FOR_RETRY) : row->reason,
                           .failure = find_failure(item, row),
                           .attempt = row->attempt,
                           .run = row->run,

@@ -84,6 +84,36 @@ static void describe_trigger(const struct api *api, const struct history_item *d
         trigger_text_print(&definition->triggers[due->key.trigger], text);
 }
 
+// Says so in `row` if one of these tasks of a rollout with files waits for its node (failover_recovery.c).
+static void explain_reboot(const struct api *api, const struct history_item *tasks, size_t count,
+                           struct control_run *row, struct reason *reason)
+{
+    const struct job *job = jobs_find_present(api->jobs, row->job);
+    if (!job || job->spec.fanout_kind != SPREAD_ROLLING ||
+        !definition_has_files(jobs_definition(api->jobs, job)))
+        return;
+    for (const struct history_item *task = tasks; task < tasks + count; task++) {
+        if (!task->is_task || !task->run_count || history_status(task) != LEDGER_OPEN ||
+            !fleet_is_offline(api->fleet, &task->key.target))
+            continue;
+        *reason = reason_make(REASON_ROLLOUT_AWAITS_REBOOT, fleet_node_name(api->fleet, &task->key.target));
+        row->reason = reason->packed;
+    }
+}
+
+// Says so in the row of a cancelled run if the cancellation cannot have reached one of its attempts.
+static void explain_cut_off(const struct api *api, const struct history_item *due, struct control_run *row,
+                            struct reason *reason)
+{
+    for (const struct history_run *run = due->runs; run < due->runs + due->run_count; run++) {
+        if (!run->is_cut_off || !history_may_have_executed(due, run))
+            continue;
+        *reason = reason_make(REASON_CANCELLED_BUT_CUT_OFF, run->attempt,
+                              fleet_node_name(api->fleet, &run->executor));
+        row->reason = reason->packed;
+    }
+}
+
 static const char *open_reason(const struct api *api, const struct history_item *due,
                                const struct history_run *run)
 {
@@ -276,6 +306,10 @@ struct control_run api_run_row(struct api *api, const struct history_item *due, 
         show_voted_start(api, due, &row);
     if (due->task_count)
         fill_fanout_row(api, due, run, &row, &texts->reason);
+    else if (row.status == LEDGER_CANCELLED)
+        explain_cut_off(api, due, &row, &texts->reason);
+    if (row.status == LEDGER_OPEN)
+        explain_reboot(api, due, 1 + due->task_count, &row, &texts->reason);
     return row;
 }
 

@@ -300,7 +300,10 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
 {
     struct reason reason = {0};
     assert(plan->open || plan->attempt > 1);
-    if (status == LEDGER_CANCELLED)
+    if (status == LEDGER_CANCELLED && plan->may_have_run)
+        reason = reason_make(REASON_CANCELLED_BUT_CUT_OFF, plan->attempt,
+                             fleet_node_name(schedule->fleet, &plan->open->executor));
+    else if (status == LEDGER_CANCELLED)
         reason = reason_make(REASON_RETRY_CANCELLED, plan->attempt);
     else if (status == LEDGER_SKIPPED)
         reason_append(&reason, why_not_due(job, &plan->key));

@@ -230,6 +230,9 @@ static void note_row(struct exec_nodes *nodes, const struct control_run *row)
     struct exec_node *node = find_node(nodes, &row->target);
     if (run_target_of(&row->target) == RUN_ANY_NODE) {
         nodes->has_ended = run_status_of_reply(row) != LEDGER_OPEN;
+        if (reason_code(row->reason) == REASON_ROLLOUT_AWAITS_REBOOT &&
+            strcmp(row->reason, nodes->reason.packed) != 0)
+            print_notice("%s", reason_text(row->reason).text);
         reason_copy(nodes->reason.packed, sizeof nodes->reason.packed, row->reason);
     }
     if (!node || node->state != EXEC_OPEN)

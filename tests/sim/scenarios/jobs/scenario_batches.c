@@ -302,6 +302,27 @@ static void claimed_tasks_and_retries_outlast_a_pause_of_a_day(void **state)
     end_with_all_ok(sim, TASK_COUNT);
 }
 
+static void count_waiting_retries(const struct control_reply *reply, void *count)
+{
+    *(size_t *)count += reply->kind == CONTROL_REPLY_BATCH_TASK &&
+                        reason_code(reply->is.batch_task.reason) == REASON_WAITS_FOR_RETRY;
+}
+
+static void task_says_that_it_waits_for_a_retry(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(8, 1, BEGIN);
+    size_t count = 0;
+    submit(sim, (struct sim_job){.work = {"for=1000", "fails=1"}, .retry_times = 1, .retry_delay_ms = 60000},
+           1);
+    sim_run(sim, SECONDS(10));
+    scenario_request(sim->nodes[0],
+                     &(struct control_request){.kind = CONTROL_BATCHES, .job = "main/sim", .tasks = true},
+                     count_waiting_retries, &count);
+    assert_int_not_equal(count, 0);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -312,6 +333,7 @@ int main(void)
         cmocka_unit_test(every_task_ends_under_random_faults),
         cmocka_unit_test(batch_continues_after_a_day_without_power),
         cmocka_unit_test(cancel_holds_after_a_failover),
+        cmocka_unit_test(task_says_that_it_waits_for_a_retry),
         cmocka_unit_test(peer_feeds_workers_and_waits_for_their_return),
         cmocka_unit_test(missing_chunk_keeps_the_batch_open),
         cmocka_unit_test(serial_batch_runs_in_order),
