@@ -84,7 +84,9 @@ static void list_for_node(struct api *api, const struct answer *answer, const st
                           const struct node_id *id)
 {
     const struct self *self = api->self;
-    const uint64_t silent_ms = fleet_silent_ms(api->fleet, id);
+    // A message on a link may be later than the node's last ping
+    const uint64_t message_ms = (uint64_t)contact_history_get(api->fleet, id).message_ms;
+    const uint64_t silent_ms = MIN_OF(fleet_silent_ms(api->fleet, id), self->now_ms - message_ms);
     const int64_t contact_ms =
         silent_ms < self->now_ms - self->booted_ms ? self->wall_ms - (int64_t)silent_ms : 0;
     const char *node = fleet_node_name(api->fleet, id);
