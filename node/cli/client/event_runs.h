@@ -5,7 +5,7 @@
 #include "node/cli/client/session.h"
 #include "proto/record/change_records.h"
 
-// Waits until the event has an outcome in each job that listens for it. Prints the outcomes, and
+// Waits until the event has an outcome in each job that listens for it. Prints the outcomes or, with --json,
 // appends them to the array `items`. Returns COMMAND_DONE only if there is such a job and all succeeded.
 int event_runs_wait(struct session *session, const struct event_record *event, const struct record_id *id,
                     json_t *items) WARN_UNUSED;

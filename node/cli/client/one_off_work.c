@@ -46,6 +46,7 @@ static void list_candidates(struct client *client, struct one_off_work *work)
         else if (item.requested_ms > known->requested_ms)
             *known = item;
     }
+    work->is_listed = client_has_answer(client);
     if (work->count)
         qsort(work->items, work->count, sizeof *work->items, by_age);
 }
@@ -130,7 +131,7 @@ bool one_off_needs_look(const struct one_off_work *work)
     for (size_t i = 0; i < work->count; i++)
         if (needs_look(&work->items[i]))
             return true;
-    return work->unchecked_count > 0;
+    return work->unchecked_count > 0 || !work->is_listed;
 }
 
 static void print_item(const struct one_off_item *item)
@@ -150,7 +151,7 @@ static void print_item(const struct one_off_item *item)
 
 void one_off_print(const struct one_off_work *work)
 {
-    if (work->count || work->unchecked_count)
+    if (work->count || work->unchecked_count || !work->is_listed)
         putchar('\n');
     for (size_t i = 0; i < MIN_OF(work->count, (size_t)PRINTED_COUNT_MAX); i++)
         print_item(&work->items[i]);
@@ -159,6 +160,8 @@ void one_off_print(const struct one_off_work *work)
     if (work->unchecked_count)
         print_line("  one-off    %zu not checked in time; see `katydid batches` and `katydid runs --failed`",
                    work->unchecked_count);
+    if (!work->is_listed)
+        print_line("  one-off    not checked; see `katydid batches` and `katydid runs --failed`");
 }
 
 json_t *one_off_document(const struct one_off_work *work)

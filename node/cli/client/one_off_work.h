@@ -18,6 +18,7 @@ struct one_off_work {           // starts zeroed
     struct one_off_item *items; // owned; newest first
     size_t count, capacity;
     size_t unchecked_count; // further ones, whose state did not arrive in time
+    bool is_listed;         // the agent has said which there are
 };
 
 // Queries the agent of `origin` over a second connection, and gives the fleet 3 s to answer. Prints nothing.

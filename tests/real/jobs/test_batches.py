@@ -113,6 +113,7 @@ class Batches(fleet_case.FleetCase):
         node.run("set", "x:6", "--priority", "90", *night, status=fleet.FAILED)
         node.run("set", "x:6", "--priority", "90")
         self.assertEqual(node.ask("cancel", "x:1", "x:3-4"), [{"batch": "x", "task_count": 1}, {"batch": "x", "task_count": 2}])
+        self.assertEqual(node.ask("cancel", "x:1")["batch"], "x")
         fleet.wait_until(lambda: "3 cancelled, 4 paused" in node.run("batches", "x").stdout, 60, "the changes apply")
         fleet.wait_until(lambda: "4 paused" in node.run("status", status=None).stdout, 60, "status shows the pause")
         node.stop()

@@ -151,6 +151,8 @@ int batches_change(const struct command_line *line, enum task_change_kind kind, 
     const int status = change_arguments(
         (struct change){.line = line, .kind = kind, .until_ms = until_ms, .results = results});
     if (json_array_size(results))
-        RESULT_FINISH(json_incref(results));
+        // As in 1.0, `cancel` with one argument prints no array.
+        RESULT_FINISH(json_incref(
+            kind == TASK_CHANGE_CANCEL && line->argument_count == 1 ? json_array_get(results, 0) : results));
     return status;
 }

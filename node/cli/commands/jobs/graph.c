@@ -259,10 +259,12 @@ static json_t *drawing_document(const struct drawing *drawing)
         if (vertex->is_shown)
             json_array_append_new(
                 jobs,
-                json_pack("{s:s, s:b, s:b, s:o, s:b}", "name", name_short_job(vertex->name), "missing",
-                          is_missing(vertex), "paused", vertex->job && vertex->job->is_paused, "last_outcome",
-                          document_outcome(vertex->job ? vertex->job->last : LEDGER_OPEN), "last_incomplete",
-                          vertex->job && vertex->job->is_last_incomplete));
+                json_pack("{s:s, s:b, s:b, s:o, s:b, s:b, s:b}", "name", name_short_job(vertex->name),
+                          "missing", is_missing(vertex), "paused", vertex->job && vertex->job->is_paused,
+                          "last_outcome", document_outcome(vertex->job ? vertex->job->last : LEDGER_OPEN),
+                          "last_incomplete", vertex->job && vertex->job->is_last_incomplete, "overdue",
+                          vertex->job && vertex->job->health == HEALTH_OVERDUE, "retrying",
+                          vertex->job && vertex->job->health == HEALTH_RETRYING));
     }
     for (size_t i = 0; i < drawing->edge_count; i++)
         if (drawing->vertices[drawing->edges[i].to].is_shown)

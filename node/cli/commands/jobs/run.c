@@ -365,7 +365,7 @@ static int wait_for_result(struct client *client, const struct record_id *reques
 }
 
 static int wait_for_chain(const struct command_line *line, struct session *session,
-                          const struct record_id *id, uint64_t within_ms, json_t *document)
+                          const struct record_id *id, const struct run_request *request, json_t *document)
 {
     struct control_run row = {0};
     const bool is_chain = command_line_has(line, "chain");
@@ -376,7 +376,8 @@ static int wait_for_chain(const struct command_line *line, struct session *sessi
         return status;
     json_t *steps = json_array();
     json_object_set_new(document, "chain", steps);
-    const int rest = run_chain_follow(session, &row, within_ms, steps);
+    const int rest =
+        run_chain_follow(session, &row, (uint64_t)(request->not_after_ms - request->not_before_ms), steps);
     return status == COMMAND_DONE ? rest : status;
 }
 
@@ -402,7 +403,7 @@ static int submit_divided(const struct command_line *line, struct session *sessi
     for (size_t i = 0; i < count; i++) {
         json_t *document = json_pack("{s:o}", "request", document_hex(&ids[i], sizeof *ids));
         if ((command_line_has(line, "wait") || command_line_has(line, "chain")) &&
-            wait_for_result(&session->client, &ids[i], document, &(struct control_run){0}) != COMMAND_DONE)
+            wait_for_chain(line, session, &ids[i], request, document) != COMMAND_DONE)
             status = COMMAND_FAILED;
         json_array_append_new(runs, document);
     }
@@ -427,8 +428,7 @@ int run_request_submit(const struct command_line *line, struct session *session,
                           request->target_count);
     json_auto_t *document = json_pack("{s:s, s:o}", "name", job, "request", document_hex(&id, sizeof id));
     if (command_line_has(line, "wait") || command_line_has(line, "chain"))
-        status = wait_for_chain(line, session, &id,
-                                (uint64_t)(request->not_after_ms - request->not_before_ms), document);
+        status = wait_for_chain(line, session, &id, request, document);
     else
         RESULT_HINT(print_line("requested a run of %s; `katydid runs %s` shows it", job, job));
     RESULT_FINISH(json_incref(document));
