@@ -75,8 +75,8 @@ set_target_properties(katydid PROPERTIES KATYDID_STATIC ${KATYDID_SANITIZE}) # t
 
 include(install)
 
-add_subdirectory(tests/bench)
 if(KATYDID_TESTS)
     enable_testing()
+    add_subdirectory(tests/bench)
     add_subdirectory(tests)
 endif()
