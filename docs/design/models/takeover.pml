@@ -134,7 +134,7 @@ inline note_restart(n,m) { if :: (restarted&BIT(m)) && !(seen_restarted[n]&BIT(m
 #define REPLY(n,k) :: d_step{ role[n]>0 && CONNECTED(n,k) && !(answered[n]&BIT(k)) && \
     reply_epoch[(n)*3+(k)]==0 -> printf("REPLY %d %d now=%d\n",n,k,now); \
    if :: promised[k]>own_epoch[n] -> promised[n]=promised[k]; role[n]=0; answered[n]=0 \
-      :: else -> if :: promised[k]<own_epoch[n] -> RELX(k) skip :: else fi; promised[k]=own_epoch[n]; depose(k); \
+      :: else -> if :: promised[k]<own_epoch[n] -> RELX(k) skip :: else -> RELEASE_OLDER(n,k) skip fi; promised[k]=own_epoch[n]; depose(k); \
     SEENX(k,n) reply_epoch[(n)*3+(k)]=own_epoch[n]; \
     reply_cursor[(n)*3+(k)]=cursor[k]; reply_owner[(n)*3+(k)]=owner_epoch[k]; \
          reply_ledger[((n)*3+(k))*2]=LEDGER(k,0); reply_ledger[((n)*3+(k))*2+1]=LEDGER(k,1); SNAPG(n,k) fi }
@@ -142,8 +142,12 @@ inline note_restart(n,m) { if :: (restarted&BIT(m)) && !(seen_restarted[n]&BIT(m
     ASK(k,n) check_rank(k) :: else fi;
 #ifdef RELEASE_ATTEMPTS
 #define RELX(k) RELEASE_ALL(k)
+/* Node k may know n's epoch from a claim or an earlier request. It then keeps only the attempts that n has claimed. */
+#define RELEASE_UNCLAIMED(n,k,j) if :: !MYCL(n,k,j) -> RELEASE_ONE(k,0,j) RELEASE_ONE(k,1,j) skip :: else fi;
+#define RELEASE_OLDER(n,k) RELEASE_UNCLAIMED(n,k,0) RELEASE_UNCLAIMED(n,k,1)
 #else
 #define RELX(k)
+#define RELEASE_OLDER(n,k)
 #endif
 #ifdef CHECK_NO_KNOWN_DUPLICATE
 #define SNAPG(n,k) reply_starts[((n)*3+(k))*2]=known_starts[(k)*2]; \

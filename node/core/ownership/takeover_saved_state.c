@@ -171,9 +171,12 @@ void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const str
         epoch->number - job->ownership.promised.number > TAKEOVER_CLAIM_LEAP_MAX ||
         job->ownership.role == OWNER_STATE_OWNER)
         return;
-    if (is_same_owner || (takeovers->self->is_ready &&
-                          (!is_alive(takeovers, owner) || ranks_first(takeovers, job, &epoch->node))))
-        owner_state_observe(job, epoch);
+    if (!is_same_owner && !(takeovers->self->is_ready &&
+                            (!is_alive(takeovers, owner) || ranks_first(takeovers, job, &epoch->node))))
+        return;
+    if (job->ownership.is_executor) // rule 8; the takeover request of this epoch may arrive only later
+        takeover_drop(takeovers, job);
+    owner_state_observe(job, epoch);
 }
 
 // Withdraws this node's acknowledgement of takeovers by nodes that have been expelled. The epoch number is

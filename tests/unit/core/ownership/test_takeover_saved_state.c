@@ -163,6 +163,21 @@ static void claim_raises_the_known_epoch_by_a_bounded_amount(void **state)
     assert_int_equal(job->ownership.promised.number, 5 + TAKEOVER_CLAIM_LEAP_MAX);
 }
 
+// The new owner's takeover request then has no higher epoch any more, and would leave the attempts alone.
+static void executor_abandons_its_attempts_on_a_claim_of_a_higher_epoch(void **state)
+{
+    (void)state;
+    const struct node_id owner = support_core_add_peer(core, OTHER, NULL);
+    struct job *job = any_job();
+    FORCE(job->ownership.role) = OWNER_STATE_NONE;
+    FORCE(job->ownership.promised) = (struct ledger_epoch){5, owner};
+    owner_state_dispatched(job);
+    takeover_note_epoch(&core->takeovers, job, &(struct ledger_epoch){5, owner});
+    assert_true(owner_state_may_start(job));
+    takeover_note_epoch(&core->takeovers, job, &(struct ledger_epoch){6, owner});
+    assert_false(owner_state_may_start(job));
+}
+
 static void expelled_owner_is_cleared_and_its_epoch_not_reused(void **state)
 {
     (void)state;
@@ -188,6 +203,7 @@ int main(void)
         SUPPORT_CORE_TEST(out_of_turn_requests_are_limited),
         SUPPORT_CORE_TEST(any_live_node_may_take_over_from_a_departed_owner),
         SUPPORT_CORE_TEST(claim_raises_the_known_epoch_by_a_bounded_amount),
+        SUPPORT_CORE_TEST(executor_abandons_its_attempts_on_a_claim_of_a_higher_epoch),
         SUPPORT_CORE_TEST(expelled_owner_is_cleared_and_its_epoch_not_reused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
