@@ -288,11 +288,10 @@ void log_finish(struct runs *runs, struct log *log)
 }
 
 // Adds what peers need to verify that a worker's output belongs to its own run.
-static void prove_run(const struct runs *runs, struct log *log, struct ledger_segment *segment)
+static void prove_run(struct log *log, struct ledger_segment *segment)
 {
     const struct run *run = CONTAINER_OF(log, struct run, log);
-    struct ledger_occurrence occurrence = jobs_occurrence(jobs_find(runs->jobs, run->job), &run->key);
-    occurrence.incarnation = run->incarnation;
+    const struct ledger_occurrence occurrence = attempts_occurrence(run->job, run->incarnation, &run->key);
     segment->occurrence = occurrence_id_of(&occurrence).hash;
     segment->generation = run->start.generation;
     segment->attempt = run->attempt;
@@ -301,7 +300,7 @@ static void prove_run(const struct runs *runs, struct log *log, struct ledger_se
 static void write_record(struct runs *runs, struct log *log, struct ledger_segment *segments, size_t count)
 {
     for (size_t i = 0; i < count && fleet_is_worker(runs->jobs->fleet, &runs->self->id); i++)
-        prove_run(runs, log, &segments[i]);
+        prove_run(log, &segments[i]);
     CLEANUP(buffer_deinit) struct buffer body = {0};
     struct buffer envelope = {0};
     ledger_segments_encode(segments, count, &body);
