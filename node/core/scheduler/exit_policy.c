@@ -38,10 +38,11 @@ static bool is_up_to_date(const struct schedule *schedule, const struct job *job
 }
 
 // Sets the success and failure patterns to search for in the run's output. They come from the definition that
-// the run started with, even if the job was edited since, because the output is scanned only once.
+// the run started with, even if the job was edited or deleted (`job` is NULL), because the output is
+// scanned only once.
 static void load_policy(const struct schedule *schedule, const struct job *job, struct run *run)
 {
-    if (is_up_to_date(schedule, job, run)) {
+    if (job && is_up_to_date(schedule, job, run)) {
         set_policy(schedule, run, jobs_definition(schedule->jobs, job));
         return;
     }
@@ -52,15 +53,16 @@ static void load_policy(const struct schedule *schedule, const struct job *job, 
     if (record && record->kind == TABLE_RECORD_DEFINITION)
         table_record_definition(record, &arena, &definition);
     set_policy(schedule, run, &definition);
-    run->is_service |= job->spec.is_service; // it then counts as outdated
+    run->is_service |= job && job->spec.is_service; // it then counts as outdated
+    if (!job && run->started_ms &&
+        definition.total_limit_ms) // the earlier attempts of a deleted job are not loaded
+        run->limit_ms = run->started_ms + (int64_t)definition.total_limit_ms;
 }
 
 void exit_policy_prepare(struct schedule *schedule, struct run *run)
 {
     const struct job *job = jobs_find_incarnation(schedule->jobs, run->job, run->incarnation);
-    if (!job)
-        return;
-    int64_t limit_ms = start_time_limit_ms(schedule->jobs, job, &run->key);
+    const int64_t limit_ms = job ? start_time_limit_ms(schedule->jobs, job, &run->key) : INT64_MAX;
     run->limit_ms = limit_ms == INT64_MAX ? 0 : limit_ms;
     if (!run->log.offset)
         load_policy(schedule, job, run);

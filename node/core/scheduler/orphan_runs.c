@@ -6,7 +6,6 @@
 #include "node/core/event.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/replication/ledger_writer.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/run/output_log.h"
 #include "node/core/scheduler/exit_policy.h"
@@ -207,31 +206,46 @@ static struct run *add_run(struct schedule *schedule, struct job *job, const str
     return run;
 }
 
-// Stops a service that no job of this node accounts for. The copy of a removed service is adopted and
-// returned, because a new service of that name must wait for its end.
-static struct run *stop_if_service(struct schedule *schedule, const struct frame *frame)
+// Stops a run that is not adopted if it is a service, which would otherwise never end.
+static void stop_if_service(struct schedule *schedule, const struct frame *frame)
+{
+    char name[NAME_JOB_SIZE];
+    const struct table_record *record = find_definition(schedule, frame, name);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition definition = {0};
+    if (!record || frame->kind != FRAME_RUNNING)
+        return;
+    table_record_definition(record, &arena, &definition);
+    if (definition_is_service(&definition))
+        runs_signal(schedule->runs, &(struct run){.id = frame->run}, FRAME_TERM);
+}
+
+// Adopts a run whose job or schedule version is gone, by the definition that it started with. A restart does
+// not load a deleted job, but its run still gets a result and a log. A service is stopped, and a new service
+// of that name waits for its end.
+static struct run *adopt_retired(struct schedule *schedule, const struct frame *frame)
 {
     char name[NAME_JOB_SIZE];
     const struct table_record *record = find_definition(schedule, frame, name);
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition definition = {0};
     struct attempts_key key;
-    if (record && frame->kind == FRAME_RUNNING)
-        table_record_definition(record, &arena, &definition);
-    if (!record || !definition_is_service(&definition))
+    if (!record)
         return NULL;
+    table_record_definition(record, &arena, &definition);
     struct job stand_in = {.name = name,
                            .incarnation = record->incarnation,
+                           .former = &definition,
                            .spec.schedule_version = definition.schedule_version};
-    if (record->incarnation >= record->job->incarnation ||
-        jobs_find_incarnation(schedule->jobs, name, record->incarnation) ||
-        !find_key(schedule, &stand_in, frame, &key)) {
-        runs_signal(schedule->runs, &(struct run){.id = frame->run}, FRAME_TERM);
+    if (!find_key(schedule, &stand_in, frame, &key)) {
+        stop_if_service(schedule, frame);
         return NULL;
     }
-    struct run *run = add_run(schedule, &stand_in, &key, frame);
+    struct job *job = jobs_find_incarnation(schedule->jobs, name, record->incarnation);
+    struct run *run = add_run(schedule, job ? job : &stand_in, &key, frame);
+    if (job || !run->is_service || frame->kind != FRAME_RUNNING)
+        return run;
     struct job *successor = jobs_find(schedule->jobs, name);
-    run->is_service = true;
     runs_stop_service(schedule->runs, run, REASON_CONST(SERVICE_REMOVED));
     if (successor && successor->spec.is_service)
         live_reports_announce_predecessor(schedule, successor);
@@ -243,9 +257,12 @@ struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
     struct attempts_key key;
     struct job *job = find_job(schedule, frame);
     const struct attempt *attempt = job ? find_attempt(job, &frame->run, &key) : NULL;
-    if (attempt ? is_accounted_for(attempt, frame)
-                : !job || !job->row || !find_key(schedule, job, frame, &key))
-        return stop_if_service(schedule, frame);
+    if (attempt && is_accounted_for(attempt, frame)) {
+        stop_if_service(schedule, frame);
+        return NULL;
+    }
+    if (!attempt && !(job && job->row && find_key(schedule, job, frame, &key)))
+        return adopt_retired(schedule, frame);
     if (!attempt && !runs_is_future(schedule->runs, &key))
         restore_claim(schedule, job, &key, frame);
     struct run *run = add_run(schedule, job, &key, frame);
@@ -254,48 +271,14 @@ struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame)
     return run;
 }
 
-// Records a run of a deleted job as lost, so that its claim does not stay open. A restart does not load such
-// a job, and without it the exit code cannot be judged.
-static void close_deleted(struct schedule *schedule, const struct frame *frame, const char *reason)
-{
-    char name[NAME_JOB_SIZE];
-    const struct table_record *record = find_definition(schedule, frame, name);
-    CLEANUP(arena_deinit) struct arena arena = {0};
-    struct definition definition = {0};
-    struct attempts_key key;
-    if (!record)
-        return;
-    table_record_definition(record, &arena, &definition);
-    const struct job stand_in = {.name = name,
-                                 .incarnation = record->incarnation,
-                                 .spec.schedule_version = definition.schedule_version};
-    if (!find_key(schedule, &stand_in, frame, &key))
-        return;
-    const struct ledger_result result = {.occurrence = jobs_occurrence(&stand_in, &key),
-                                         .run = frame->run,
-                                         .attempt = frame->start.attempt,
-                                         .status = LEDGER_LOST,
-                                         .reason = reason,
-                                         .started_ms = frame->started_ms,
-                                         .ended_ms = MAX_OF(frame->ended_ms, frame->started_ms),
-                                         .exit_code = -1,
-                                         .count = 1,
-                                         .generation = frame->start.generation,
-                                         .definition = frame->start.definition};
-    ledger_writer_write_result(schedule->ledger, &result);
-}
-
 void orphans_discard(struct schedule *schedule, const struct frame *frame)
 {
     struct attempts_key key;
     char run[2 * RUN_ID_SIZE + 1];
     const struct job *job = find_job(schedule, frame);
     hex_encode(frame->run.b, RUN_ID_SIZE, run);
-    if (!job || !find_attempt(job, &frame->run, &key)) {
-        const struct reason reason = reason_make(REASON_LOG_RESULT_DISCARDED, run,
-                                                 ledger_status_text(frame->status), frame->exit_code);
-        event_log_write(schedule->self, NULL, NULL, reason.packed);
-        close_deleted(schedule, frame, reason.packed);
-    }
+    if (!job || !find_attempt(job, &frame->run, &key))
+        event_log_add(schedule->self, NULL, NULL, REASON_LOG_RESULT_DISCARDED, run,
+                      ledger_status_text(frame->status), frame->exit_code);
     runs_acknowledge(schedule->runs, &frame->run, 1);
 }

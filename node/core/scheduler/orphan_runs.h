@@ -38,13 +38,14 @@ struct orphans {
 
 void orphans_deinit(struct orphans *orphans);
 // Starts tracking a run that the previous network process started and that the runner now reports in a
-// RUNNING or ENDED frame. Returns the run, or NULL if its result is already written or its job is unknown.
+// RUNNING or ENDED frame. Returns the run, or NULL if its result is already written or its definition is
+// unknown.
 struct run *orphans_adopt(struct schedule *schedule, const struct frame *frame);
 // Keeps a RUNNING or ENDED frame of an unknown run until the job's definition arrives. Returns true if the
 // frame was kept, in which case it must not be acknowledged yet.
 bool orphans_hold(struct schedule *schedule, const struct frame *frame);
 // Acknowledges the ENDED frame of a run that could be neither adopted nor held. Unless the run is known to
-// have a result already, its outcome goes to this node's event log, and the run is recorded as lost.
+// have a result already, its outcome goes to this node's event log.
 void orphans_discard(struct schedule *schedule, const struct frame *frame);
 // Starts tracking the job's runs that the runner reported before this node had the job's definition (see
 // orphans_hold). Call when the definition has arrived.

@@ -92,6 +92,14 @@ class Restart(fleet_case.FleetCase):
         self.open_gate()
         self.assertEqual((self.ended("slow")[0]["outcome"], len(lines_of(mark))), ("ok", 1))
 
+    def test_a_run_of_a_removed_job_is_judged_and_logged(self):
+        self.begin("gone", f"{self.until_gate}; echo fine; exit 1", "--success-pattern", "fine")
+        self.one.run("rm", "gone")
+        self.one.run("restart")
+        self.open_gate()
+        row, = self.ended("gone")
+        self.assertEqual((row["outcome"], self.one.run("logs", row["run"]).stdout), ("ok", "fine\n"))
+
     def test_an_inherited_run_is_limited_and_cancelled_and_dies_with_its_runner(self):
         cancelled = self.begin("cancelled", "exec sleep 600")
         doomed = self.begin("doomed", "ls /proc/$$/fd; exec sleep 600")

@@ -297,6 +297,28 @@ static void restarted_node_closes_its_run_of_a_deleted_job(void **state)
     scenario_end(sim);
 }
 
+static void run_of_a_deleted_job_keeps_its_outcome_through_a_restart(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 2; i++) { // on a peer, and on a worker
+        const struct sim_job job = {.name = "tick",
+                                    .every_ms = HOURS(1),
+                                    .anchor_ms = scenario_time("2026-09-22 10:01:00"),
+                                    .node = i ? "n2" : "n1",
+                                    .workers = DEFINITION_WORKERS_YES,
+                                    .work = {"for=20000", "say=100"}};
+        struct sim *sim = scenario_begin_with_workers(90, 1, 1, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &job);
+        scenario_until(sim, "2026-09-22 10:01:02");
+        scenario_delete(sim->nodes[0], "tick");
+        sim_run(sim, SECONDS(5));
+        sim_node_kill_network(sim->nodes[i]);
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(scenario_count(sim->nodes[0], "tick", LEDGER_OK), 1);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -311,6 +333,7 @@ int main(void)
         cmocka_unit_test(claims_of_a_departed_node_are_closed),
         cmocka_unit_test(delete_with_live_owner_writes_no_extra_records),
         cmocka_unit_test(restarted_node_closes_its_run_of_a_deleted_job),
+        cmocka_unit_test(run_of_a_deleted_job_keeps_its_outcome_through_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
