@@ -265,6 +265,7 @@
     ROW(WATCH_ERROR, OTHER, "waiting for {path}: {error}") \
     ROW(STREAM_EXITS, OTHER, "the stream command keeps ending ({cause:reason})[: {stderr}]") \
     ROW(STREAM_NOT_STARTED, OTHER, "cannot start the stream command: {cause:reason}") \
+    ROW(STREAM_WAITS_FOR_FILES, OTHER, "the stream command is waiting for its files[ (last error: {cause:reason})]") \
     ROW(STREAM_TOO_MANY, OTHER, "this node already has {count:number} stream commands") \
     ROW(STREAM_FULL, OTHER, \
         "the stream command is blocked, because it prints lines faster than the job runs|; filter its output, " \

@@ -166,9 +166,9 @@ void durable_start_sync_soon(struct runner *runner); // schedules a sync of the 
 void durable_start_tick(struct runner *runner);
 uint64_t durable_start_deadline_ms(const struct runner *runner); // when the next sync begins, or UINT64_MAX
 
-// Has the attached files staged for a stream's command. Returns true if they are ready. Otherwise
-// `check->reason` says why not, unless they are on their way.
-bool start_files_for_stream(struct runner *runner, struct check *check);
+// Has the attached files staged for a stream's command, and keeps `wait` up to date. Returns true if they are
+// ready.
+bool start_files_for_stream(struct runner *runner, struct check *check, struct streams_files_wait *wait);
 bool start_files_is_in_use(const void *context, const struct run_id *copy); // the context is the runner
 // Sets the variables that name the run's staged files (start_files.c).
 void start_files_describe(const struct runner *runner, const struct check *check,

@@ -81,10 +81,8 @@ static int enable(struct runner *runner, struct streams_item *item, struct check
         return 0;
     if (check_share(runner, &item->owner.id, check))
         return CHECK_DENIED;
-    if (!start_files_for_stream(runner, check)) {
-        reason_copy(item->refusal, sizeof item->refusal, check->reason.packed);
+    if (!start_files_for_stream(runner, check, &item->files_wait))
         return 0;
-    }
     const int outcome = check_secrets(check);
     if (outcome == 0)
         spawn_command(runner, item, check, trigger->command);

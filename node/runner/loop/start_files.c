@@ -135,15 +135,20 @@ int start_files_check(void *context, struct check *check)
     return CHECK_DENIED;
 }
 
-bool start_files_for_stream(struct runner *runner, struct check *check)
+bool start_files_for_stream(struct runner *runner, struct check *check, struct streams_files_wait *wait)
 {
-    const bool waits =
-        check->definition.files.attached.size_bytes && request_copy(runner, check, FILES_ATTACHED);
-    if (!waits)
-        check->reason = check->files_failure;
-    else if (reason_code(check->reason.packed) == REASON_WAITS_FOR_FILES)
-        check->reason = (struct reason){0};
-    return !waits && !check->reason.packed[0];
+    const struct content_ref *files = &check->definition.files.attached;
+    const bool is_pending = files->size_bytes && request_copy(runner, check, FILES_ATTACHED);
+    if (!is_pending && !check->files_failure.packed[0]) {
+        *wait = (struct streams_files_wait){0};
+        return true;
+    }
+    if (!hash_equal(&wait->files, &files->hash))
+        *wait = (struct streams_files_wait){.files = files->hash, .since_ms = check->context->now_ms};
+    const char *cause = is_pending ? check->reason.packed : check->files_failure.packed;
+    if (cause[0] && reason_code(cause) != REASON_WAITS_FOR_FILES)
+        reason_copy(wait->error, sizeof wait->error, cause);
+    return false;
 }
 
 bool start_files_is_in_use(const void *context, const struct run_id *copy)

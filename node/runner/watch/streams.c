@@ -11,6 +11,7 @@
 enum {
     WARNING_MS = 15 * 60 * 1000, // how long an overlong line stays in the status; alerts wait 10 minutes
     DROP_PERIOD_MS = 10 * 1000,  // between two records of dropped lines
+    FILES_WAIT_MS = 10 * 1000,   // a shorter download is not reported
 };
 
 // --- lines ---
@@ -180,6 +181,7 @@ void streams_enable(struct streams_item *item)
 void streams_disable(struct streams_item *item, enum streams_state state, const char *refusal)
 {
     item->state = state;
+    item->files_wait = (struct streams_files_wait){0};
     reason_copy(item->refusal, sizeof item->refusal, refusal);
     stream_command_stop(&item->command);
 }
@@ -238,7 +240,9 @@ static struct reason find_problem(const struct streams_item *item, uint64_t now_
         return reason_make(REASON_STREAM_NOT_STARTED, item->refusal);
     if (item->state != STREAMS_ENABLED)
         return reason;
-    if (item->command.problem[0])
+    if (item->files_wait.since_ms && now_ms >= item->files_wait.since_ms + FILES_WAIT_MS)
+        reason = reason_make(REASON_STREAM_WAITS_FOR_FILES, item->files_wait.error);
+    else if (item->command.problem[0])
         reason_append(&reason, item->command.problem);
     else if (item->obstacle[0])
         reason_append(&reason, item->obstacle);

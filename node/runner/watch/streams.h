@@ -18,6 +18,12 @@ enum streams_state {
     STREAMS_DELETED, // the job is deleted
 };
 
+struct streams_files_wait { // zero unless the command waits for its attached files
+    struct hash files;
+    uint64_t since_ms;             // monotonic
+    char error[FRAME_REASON_SIZE]; // why the latest download failed, or ""; kept during the next one
+};
+
 struct streams_item { // the stream of one job, which `window` names
     struct streams *streams;
     struct hash definition;   // the job's current definition
@@ -31,6 +37,7 @@ struct streams_item { // the stream of one job, which `window` names
     struct run_id copy;      // of these (exec/staged_files.h)
     struct masker *masker;   // owned; for the lines of the latest command, or NULL if it has no secrets
     struct buffer inherited; // owned; lines from a runner of version 1.0, each with its newline
+    struct streams_files_wait files_wait;
 
     struct hash drop_token; // identifies the record of dropped lines that is being written, or zero
     char drop_reason[FRAME_REASON_SIZE];

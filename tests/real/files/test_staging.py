@@ -157,6 +157,18 @@ class Staging(FilesCase):
         one.run("set", "s", "--attach", feed, "--attach", self.write("data", b"2"))
         fleet.wait_until(lambda: log.read_bytes() == b"112", 60, "the command restarts with the new files")
 
+    def test_a_stream_says_that_it_waits_for_its_files(self):
+        one = self.fleet.first_node()
+        options = "--attach", self.write("data", b"1")
+        one.run("add", "s", *fleet.USER, "--node", "one", "--stream", "cat data; echo; sleep 999", *options, "--", "true")
+        self.await_end(one, "s")
+        self.assertNotIn("job main/s:", one.log_text(), "a short wait is not reported")
+        lose_content(one)
+        fleet.wait_until(lambda: one.ask("show", "s")["problem_code"] == "stream_waits_for_files", 60, "the wait is reported")
+        one.run("set", "s", "--attach", self.write("data", b"2"))
+        self.await_end(one, "s", 2)
+        fleet.wait_until(lambda: not one.ask("show", "s")["problem_code"], 60, "the problem is gone")
+
     def test_files_that_do_not_fit_displace_idle_ones_or_fail_the_run(self):
         one = self.fleet.first_node()
         folder = os.path.join(one.directory, "files")
