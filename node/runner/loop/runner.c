@@ -227,7 +227,8 @@ static void init(struct runner *runner, const struct runner_options *options)
                                            .build = options->build,
                                            .store_version = options->store_version,
                                            .listener = -1,
-                                           .requester = -1};
+                                           .requester = -1,
+                                           .answered = -1};
     zone_files_init(&runner->zones);
     watchers_init(&runner->watchers, &runner->verified, &runner->child);
     runner->streams = (struct streams){.child = &runner->child, .ready = runner->watchers.ready};
@@ -444,6 +445,10 @@ static void on_network_exit(void *context, const struct children_entry *entry)
     struct runner *runner = context;
     runner_listen(runner); // its last frames may acknowledge results
     child_ended(&runner->child, entry->report.status, clock_now_ms());
+    const bool could_not_start =
+        runner->child.unanswered_starts || runner->child.exit_status == CHILD_STATUS_REFUSED;
+    if (hot_upgrade_fall_back(&runner->upgrade, could_not_start && !runner->is_stopping))
+        child_stop(&runner->child, clock_now_ms());
     streams_rewind(&runner->streams);
     processes_thaw_all(&runner->processes, clock_now_ms());
 }

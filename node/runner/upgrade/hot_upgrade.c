@@ -1,6 +1,8 @@
 #include "node/runner/upgrade/hot_upgrade.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -43,6 +45,8 @@ bool hot_upgrade_receive(int socket, struct hot_upgrade_message *ret_message)
 {
     char *text = base_alloc(HOT_UPGRADE_SIZE_MAX + 1, 1);
     ssize_t size = recv(socket, text, HOT_UPGRADE_SIZE_MAX, MSG_DONTWAIT);
+    if (size < 0 && errno == ECONNRESET) // the peer has left a message unread; its own messages follow
+        size = recv(socket, text, HOT_UPGRADE_SIZE_MAX, MSG_DONTWAIT);
     *ret_message = split(text, size > 0 ? (size_t)size : 0);
     return size > 0;
 }
@@ -139,7 +143,7 @@ static void accept_request(struct hot_upgrade *upgrade, const char *format, cons
 static bool go_back(struct hot_upgrade *upgrade, const char *why)
 {
     process_log(EFFECT_ERROR, "going back to the previous program: %s", why);
-    hot_upgrade_send(upgrade->requester, (const char *[]){"failed", why}, HOT_UPGRADE_ANSWER_COUNT);
+    hot_upgrade_send(upgrade->requester, (const char *[]){HOT_UPGRADE_FAILED, why}, HOT_UPGRADE_ANSWER_COUNT);
     upgrade->program = trial_old_program();
     upgrade->until_ms = UINT64_MAX;
     return true;
@@ -167,6 +171,29 @@ bool hot_upgrade_judge(struct hot_upgrade *upgrade, bool has_failed, uint64_t no
     if (has_failed)
         return go_back(upgrade, "its network process ended; see the agent's log");
     return now_ms >= upgrade->until_ms && go_back(upgrade, "it did not become healthy in time");
+}
+
+bool hot_upgrade_fall_back(struct hot_upgrade *upgrade, bool could_not_start)
+{
+    static const char WHY[] = "the network process cannot start with the new options";
+    CLEANUP(file_close_fd) int client = upgrade->answered;
+    upgrade->answered = -1;
+    if (client < 0 || !could_not_start || upgrade->program)
+        return false;
+    disconnect(upgrade);
+    poll(&(struct pollfd){.fd = client, .events = POLLIN}, 1, HOT_UPGRADE_FALL_BACK_MS);
+    if (!hot_upgrade_receive(client, &upgrade->request) ||
+        upgrade->request.count < HOT_UPGRADE_REQUEST_COUNT) {
+        disconnect(upgrade);
+        return false;
+    }
+    process_log(EFFECT_ERROR, "going back to the previous options: %s", WHY);
+    hot_upgrade_send(client, (const char *[]){HOT_UPGRADE_FAILED, WHY}, HOT_UPGRADE_ANSWER_COUNT);
+    upgrade->requester = client;
+    upgrade->program = upgrade->request.words[HOT_UPGRADE_PROGRAM];
+    upgrade->until_ms = UINT64_MAX;
+    client = -1;
+    return true;
 }
 
 int hot_upgrade_descriptor(const struct hot_upgrade *upgrade)
@@ -258,7 +285,7 @@ bool hot_upgrade_tick(struct hot_upgrade *upgrade, bool is_exiting, bool is_netw
     if (upgrade->requester < 0)
         return false;
     if (trial_is_open() && is_exiting) // the next start goes back
-        send_answer(upgrade, "failed", "the agent is stopping");
+        send_answer(upgrade, HOT_UPGRADE_FAILED, "the agent is stopping");
     else if (upgrade->program && is_exiting)
         refuse(upgrade, "the agent is stopping");
     else if (!upgrade->program && now_ms >= upgrade->until_ms)
@@ -321,16 +348,19 @@ void hot_upgrade_open(struct hot_upgrade *upgrade)
     process_log(EFFECT_INFO, "restarted with %s; %zu run%s running", upgrade->build, count,
                 count == 1 ? " keeps" : "s keep");
     upgrade->until_ms = clock_now_ms() + HOT_UPGRADE_TRIAL_MS;
-    if (trial_is_open())
+    if (trial_is_open()) {
         hot_upgrade_send(upgrade->requester, (const char *[]){HOT_UPGRADE_TRIAL, ""},
                          HOT_UPGRADE_ANSWER_COUNT);
-    else
-        send_answer(upgrade, HOT_UPGRADE_DONE, number_of(count).text);
+        return;
+    }
+    upgrade->answered = fcntl(upgrade->requester, F_DUPFD_CLOEXEC, 0);
+    send_answer(upgrade, HOT_UPGRADE_DONE, number_of(count).text);
 }
 
 void hot_upgrade_close(struct hot_upgrade *upgrade)
 {
     disconnect(upgrade);
+    file_close_fd(&upgrade->answered);
     hot_upgrade_deinit_message(&upgrade->line);
     if (upgrade->listener < 0)
         return;

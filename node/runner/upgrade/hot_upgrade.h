@@ -16,6 +16,11 @@
 // ever added: at the end, or before the empty string that precedes a command line.
 // Nothing is lost before the exec: after a refusal the runner continues with a new network process.
 //
+// A REQUEST with new options is followed at once by a second one with the current options. The new runner
+// inherits it unread, and follows it only if its first network process cannot start:
+//
+//     ANSWER   "failed" and why, and then "done"    ->
+//
 // For `katydid upgrade`, the request names a kind of trial (trial.h), which lasts as long as the connection:
 //
 //     ANSWER   "trial", from the new runner         ->
@@ -30,6 +35,7 @@
 
 #define HOT_UPGRADE_SOCKET    "runner/restart"
 #define HOT_UPGRADE_DONE      "done"
+#define HOT_UPGRADE_FAILED    "failed"
 #define HOT_UPGRADE_TRIAL     "trial"
 #define HOT_UPGRADE_MIGRATION "migration" // a trial of a program with a newer database version
 #define HOT_UPGRADE_HEALTHY   "healthy"
@@ -54,6 +60,7 @@ enum {
     HOT_UPGRADE_REQUEST_MS = 30000, // how long to wait for the client's request
     // How long to wait for commands that are still starting, once the network process has exited
     HOT_UPGRADE_START_MS = 1000,
+    HOT_UPGRADE_FALL_BACK_MS = 1000,   // how long to wait for a second request
     HOT_UPGRADE_TRIAL_MS = 10 * 60000, // includes the migration of a large database
 };
 
@@ -74,13 +81,14 @@ void hot_upgrade_send(int socket, const char *const *words, size_t count);
 size_t hot_upgrade_find_line(const struct hot_upgrade_message *message, size_t head_count);
 
 // State of a hot upgrade. To initialize it, set the first four fields, point `state.requester` at
-// `requester`, and set `listener` and `requester` to -1.
+// `requester`, and set the three sockets to -1.
 struct hot_upgrade {
     struct upgrade_state state;         // state passed to the next program
     struct journal *journal;            // borrowed; synced before the exec
     const char *build;                  // borrowed; version of this program
     size_t store_version;               // schema version of this program's database
     int listener, requester;            // sockets, or -1
+    int answered;                       // the requester of this runner's restart, for hot_upgrade_fall_back
     struct hot_upgrade_message request; // owned; the client's request
     struct hot_upgrade_message line;    // owned; the command line, after a hot upgrade
     const char *program;                // path of the new program once the request is accepted, else NULL
@@ -108,6 +116,9 @@ bool hot_upgrade_read(struct hot_upgrade *upgrade, bool is_exiting) WARN_UNUSED;
 bool hot_upgrade_tick(struct hot_upgrade *upgrade, bool is_exiting, bool is_network_down,
                       uint64_t now_ms) WARN_UNUSED;
 
+// Call when a network process has ended. If the first one after a restart with new options `could_not_start`,
+// accepts the request to restore the previous options. Returns true like hot_upgrade_read.
+bool hot_upgrade_fall_back(struct hot_upgrade *upgrade, bool could_not_start) WARN_UNUSED;
 // During a trial, starts to go back if the network process `has_failed` or time is up. Returns true like
 // hot_upgrade_read.
 bool hot_upgrade_judge(struct hot_upgrade *upgrade, bool has_failed, uint64_t now_ms) WARN_UNUSED;

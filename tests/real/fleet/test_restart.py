@@ -92,6 +92,19 @@ class Restart(fleet_case.FleetCase):
         self.open_gate()
         self.assertEqual((self.ended("slow")[0]["outcome"], len(lines_of(mark))), ("ok", 1))
 
+    def test_options_that_cannot_work_are_taken_back(self):
+        mark = self.begin("slow", self.until_gate)
+        self.one.run("restart", "--", "--listen", f"{self.one.listen}:0", "--slots", "3")
+        own = pathlib.Path(self.one.directory, "net/ports").read_text(encoding="ascii").strip()
+        busy = self.enterContext(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
+        busy.bind((self.one.listen, 0))
+        answer = self.one.run("restart", "--", "--listen", "{}:{}".format(*busy.getsockname()), status=fleet.USAGE)
+        self.assertIn("keeps its current options", answer.stderr)
+        self.assertIn("slots 1/3", self.one.run("queue").stdout)
+        self.one.run("restart", "--", "--listen", own)
+        self.open_gate()
+        self.assertEqual((self.ended("slow")[0]["outcome"], len(lines_of(mark))), ("ok", 1))
+
     def test_a_run_of_a_removed_job_is_judged_and_logged(self):
         self.begin("gone", f"{self.until_gate}; echo fine; exit 1", "--success-pattern", "fine")
         self.one.run("rm", "gone")

@@ -23,6 +23,7 @@
 #include "node/runner/upgrade/upgrade_state.h"
 
 #define UNCHANGED "nothing was changed"
+#define KEPT      "the agent keeps its current options"
 #define BY_HAND   UNCHANGED ": stop the agent while no job is running, then start it again"
 
 struct restart {
@@ -32,6 +33,7 @@ struct restart {
     struct hot_upgrade_message offer, answer;
     const char *const *agent_line; // the agent's command line; points into `offer` or the request
     size_t agent_line_count;
+    bool can_fall_back;   // the request has new options, and this version accepts the current ones too
     const char **request; // owned: words of the upgrade request
     size_t request_count;
     char directory[PATH_MAX];
@@ -105,38 +107,30 @@ static int build_request(const struct command_line *line, struct restart *restar
     return COMMAND_DONE;
 }
 
-// Returns the number of addresses that an agent with this command line binds.
-static size_t list_addresses(const struct command_line *line, struct address out[LIMIT_ADDRESS_COUNT_MAX + 1])
+static struct address find_http(const struct command_line *line)
 {
-    size_t count = 0;
-    const char *text;
-    while (count < LIMIT_ADDRESS_COUNT_MAX && (text = command_line_find_nth(line, "listen", count)) &&
-           address_parse(text, SOCKET_PORT_DEFAULT, &out[count]))
-        count++;
-    if (!count)
-        out[count++] = (struct address){.ip_size = 4, .port = SOCKET_PORT_DEFAULT};
-    text = command_line_find(line, "http");
-    return count + (text && auth_parse_address(text, &out[count]));
+    struct address address;
+    const char *text = command_line_find(line, "http");
+    return text && auth_parse_address(text, &address) ? address : (struct address){0};
 }
 
-// Refuses a new port that another program holds, because the restarted agent would exit.
-static int check_ports(const struct restart *restart, const struct command_line *wanted)
+// Compares new options with the current ones. The agent falls back to those if it cannot start. It does start
+// without its HTTP port, so that port is probed here.
+static int check_change(struct restart *restart, const struct command_line *wanted)
 {
     CLEANUP(command_line_deinit) struct command_line current = {0};
-    struct address old[LIMIT_ADDRESS_COUNT_MAX + 1], new[COUNT_OF(old)];
     const size_t at = hot_upgrade_find_line(&restart->offer, HOT_UPGRADE_OFFER_COUNT);
     if (command_line_parse(wanted->table, (int)(restart->offer.count - at),
                            (char **)(uintptr_t)(restart->offer.words + at), &current) != COMMAND_DONE)
         return COMMAND_DONE; // the new options replace those that this version does not know
-    const size_t old_count = list_addresses(&current, old), new_count = list_addresses(wanted, new);
-    for (size_t i = 0; i < new_count; i++)
-        if (!FIND_BY(old, old_count, port, &new[i].port) && socket_is_in_use(&new[i], SOCK_STREAM))
-            return print_usage("port %u is in use; stop the other program, or choose another port",
-                               new[i].port);
+    restart->can_fall_back = agent_check_options(&current) == COMMAND_DONE;
+    const struct address http = find_http(wanted);
+    if (http.port && http.port != find_http(&current).port && socket_is_in_use(&http, SOCK_STREAM))
+        return print_usage("port %u is in use; stop the other program, or choose another port", http.port);
     return COMMAND_DONE;
 }
 
-static int check_options(const struct command_table *table, const struct restart *restart)
+static int check_options(const struct command_table *table, struct restart *restart)
 {
     const bool has_new_options = restart->request_count > HOT_UPGRADE_REQUEST_COUNT;
     struct command_line line;
@@ -146,14 +140,26 @@ static int check_options(const struct command_table *table, const struct restart
         status = line.wants_help ? print_usage("`katydid help agent` lists its options")
                                  : agent_check_options(&line);
     if (status == COMMAND_DONE && has_new_options)
-        status = check_ports(restart, &line);
+        status = check_change(restart, &line);
     command_line_deinit(&line);
     if (status != COMMAND_DONE && has_new_options)
-        return print_usage("the agent keeps its current options");
+        return print_usage(KEPT);
     if (status != COMMAND_DONE)
         return print_failure(
             "the running agent was started with an option that this version does not accept; " BY_HAND);
     return COMMAND_DONE;
+}
+
+// Sends a second request, which differs from the first in having the agent's current command line.
+static void send_fall_back(const struct restart *restart)
+{
+    // The line is copied together with the empty string before it.
+    const size_t at = hot_upgrade_find_line(&restart->offer, HOT_UPGRADE_OFFER_COUNT) - 1;
+    const size_t count = restart->offer.count - at;
+    AUTO_FREE const char **words = base_alloc(HOT_UPGRADE_REQUEST_COUNT + count, sizeof *words);
+    memcpy(words, restart->request, HOT_UPGRADE_REQUEST_COUNT * sizeof *words);
+    memcpy(words + HOT_UPGRADE_REQUEST_COUNT, restart->offer.words + at, count * sizeof *words);
+    hot_upgrade_send(restart->socket, words, HOT_UPGRADE_REQUEST_COUNT + count);
 }
 
 static int request_upgrade(struct restart *restart)
@@ -164,6 +170,8 @@ static int request_upgrade(struct restart *restart)
     restart->request[HOT_UPGRADE_FORMAT] = format.text;
     restart->request[HOT_UPGRADE_PROGRAM] = restart->program;
     hot_upgrade_send(restart->socket, restart->request, restart->request_count);
+    if (restart->can_fall_back)
+        send_fall_back(restart);
     if (!receive(restart->socket, HOT_UPGRADE_ANSWER_COUNT, &restart->answer))
         return print_failure("the agent did not come back; see its log");
     if (strcmp(restart->answer.words[HOT_UPGRADE_STATUS], HOT_UPGRADE_DONE) != 0)
@@ -202,7 +210,12 @@ static int await_agent(const struct command_line *line, struct restart *restart)
     client_close(&restart->client);
     RETURN_IF_ERROR(client_open(line, &restart->client));
     restart->client.awaited = "the restarted agent; running jobs continue";
-    return client_query_self(&restart->client, &reply);
+    RETURN_IF_ERROR(client_query_self(&restart->client, &reply));
+    CLEANUP(hot_upgrade_deinit_message) struct hot_upgrade_message later = {0};
+    if (hot_upgrade_receive(restart->socket, &later) && strcmp(later.text, HOT_UPGRADE_FAILED) == 0)
+        return print_usage("the new options do not work, so " KEPT
+                           "; its log names the cause, such as a port in use");
+    return COMMAND_DONE;
 }
 
 static void restart_close(struct restart *restart)
