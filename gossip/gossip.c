@@ -441,13 +441,20 @@ void gossip_set_admitted(struct gossip *gossip, size_t count, size_t attached_co
     gossip->roster.enrolled_count = attached_count;
 }
 
-void gossip_add_seed(struct gossip *gossip, const struct address *address)
+bool gossip_add_seed(struct gossip *gossip, const struct address *address, struct address *ret_dropped)
 {
-    if (address_is_among(address, gossip->seeds, gossip->seed_count))
-        return;
-    if (gossip->seed_count == COUNT_OF(gossip->seeds))
-        SORTED_REMOVE(gossip->seeds, gossip->seed_count, 0);
+    size_t at = 0;
+    while (at < gossip->seed_count && !address_equal(&gossip->seeds[at], address))
+        at++;
+    const bool drops_oldest = at == COUNT_OF(gossip->seeds);
+    if (drops_oldest) {
+        *ret_dropped = gossip->seeds[0];
+        at = 0;
+    }
+    if (at < gossip->seed_count)
+        SORTED_REMOVE(gossip->seeds, gossip->seed_count, at);
     gossip->seeds[gossip->seed_count++] = *address;
+    return drops_oldest;
 }
 
 void gossip_expel(struct gossip *gossip, const struct node_id *id)

@@ -123,8 +123,9 @@ void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const s
 // the number of members that gossip has discovered.
 // Attached workers other than this node are counted separately.
 void gossip_set_admitted(struct gossip *gossip, size_t count, size_t attached_count);
-// Adds a seed address. Beyond GOSSIP_SEED_COUNT_MAX, the oldest is dropped.
-void gossip_add_seed(struct gossip *gossip, const struct address *address);
+// Adds a seed address, or makes it the newest. Beyond GOSSIP_SEED_COUNT_MAX, drops the oldest and returns
+// true.
+bool gossip_add_seed(struct gossip *gossip, const struct address *address, struct address *ret_dropped);
 // Marks an expelled node as having left the fleet.
 void gossip_expel(struct gossip *gossip, const struct node_id *id);
 // Schedules the signing of a new alive record for this node, because the information in it has changed.

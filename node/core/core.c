@@ -492,7 +492,7 @@ static void handle_event(struct core *core, const struct event *event)
         discovery_moved(core, event->is.addresses.items, event->is.addresses.count);
         return;
     case EVENT_SEEDS:
-        fleet_add_seeds(core, event->is.addresses.items, event->is.addresses.count);
+        fleet_add_seeds(&core->fleet, event->is.addresses.items, event->is.addresses.count);
         return;
     case EVENT_LISTENERS:
         reason_copy(core->self.listeners.packed, sizeof core->self.listeners.packed, event->is.listeners);

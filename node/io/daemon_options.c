@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/os/process_log.h"
 #include "node/os/socket_address.h"
 
 struct list {
@@ -97,8 +98,11 @@ void daemon_options_replace_addresses(struct daemon_options *options, struct byt
             begin = end + 1;
         }
     struct daemon_options parsed;
-    if (!daemon_options_parse(list, count, &parsed))
+    if (!daemon_options_parse(list, count, &parsed)) {
+        process_log(EFFECT_WARNING, "keeping the previous addresses of --advertise and --seed: %s",
+                    parsed.why);
         return;
+    }
     memcpy(options->listen.advertise, parsed.listen.advertise, sizeof parsed.listen.advertise);
     options->listen.advertise_count = parsed.listen.advertise_count;
     memcpy(options->seeds, parsed.seeds, sizeof parsed.seeds);

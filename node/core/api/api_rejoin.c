@@ -26,9 +26,8 @@ void api_rejoin(struct api *api, uint64_t client, const struct control_request *
         answer_last(api->answers, client, 1, "the address is not a valid unicast address with a port");
         return;
     }
-    for (size_t i = 0; i < discovery->wanted_count; i++)
-        // Add the address to the gossip seeds, so that it is retried if it does not respond now
-        gossip_add_seed(api->fleet->gossip, &discovery->wanted[i]);
+    // As seeds, the addresses are retried if they do not respond now.
+    fleet_add_seeds(api->fleet, discovery->wanted, discovery->wanted_count);
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_REJOINING;
     answer->deadline_ms = api->self->now_ms + ANSWER_REJOIN_MS;

@@ -148,12 +148,6 @@ static void apply_directory(struct core *core)
     expulsion_update(core);
 }
 
-void fleet_add_seeds(struct core *core, const struct address *seeds, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        gossip_add_seed(core->fleet.gossip, &seeds[i]);
-}
-
 void fleet_loaded(struct core *core)
 {
     struct fleet *fleet = &core->fleet;
@@ -167,7 +161,7 @@ void fleet_loaded(struct core *core)
                                      .pair_key_context = &core->net.peers};
     random_fill(&core->self.random, options.seed, sizeof options.seed);
     fleet->gossip = gossip_new(&options);
-    fleet_add_seeds(core, fleet->seeds, fleet->seed_count);
+    fleet_add_seeds(fleet, fleet->seeds, fleet->seed_count);
     for (size_t i = 0; i < fleet->stored_count; i++) {
         sync_member_record(&core->net, buffer_view(&fleet->stored[i]), NULL, GOSSIP_NOT_VOUCHED);
         buffer_deinit(&fleet->stored[i]);

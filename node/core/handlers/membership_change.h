@@ -17,7 +17,6 @@ struct event_boot;
 struct fleet;
 
 void fleet_boot(struct core *core, const struct event_boot *boot);
-void fleet_add_seeds(struct core *core, const struct address *seeds, size_t count); // once the node is loaded
 void fleet_loaded(struct core *core); // starts gossip once the database is loaded
 void fleet_deinit(struct fleet *fleet);
 void fleet_advance(struct core *core, uint64_t gap_ms); // advances the clocks; called before each event

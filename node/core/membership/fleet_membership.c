@@ -260,3 +260,18 @@ void fleet_load_member(struct fleet *fleet, struct bytes envelope)
     *kept = (struct buffer){0};
     buffer_add(kept, envelope.data, envelope.size);
 }
+
+void fleet_add_seeds(struct fleet *fleet, const struct address *seeds, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct address dropped;
+        char text[ADDRESS_TEXT_SIZE];
+        if (!gossip_add_seed(fleet->gossip, &seeds[i], &dropped))
+            continue;
+        address_print(&dropped, text);
+        outbox_notice(
+            &fleet->self->outbox, EFFECT_WARNING,
+            "no longer trying %s, the oldest of %d seed addresses; `katydid rejoin %s` adds it again", text,
+            GOSSIP_SEED_COUNT_MAX, text);
+    }
+}

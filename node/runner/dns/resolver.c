@@ -24,7 +24,8 @@ struct resolver {
     struct resolver_config config;
     // Last resolved addresses and current error of each name. Used only by the resolver thread.
     struct socket_lookup last[KIND_COUNT][LIMIT_ADDRESS_COUNT_MAX];
-    struct worker worker; // its mutex guards the members below
+    size_t surplus_counts[KIND_COUNT]; // addresses that did not fit; likewise
+    struct worker worker;              // its mutex guards the members below
     struct found found[KIND_COUNT], written[KIND_COUNT];
     bool has_result, is_closing;
     char texts[KIND_COUNT * LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_SIZE];
@@ -45,6 +46,7 @@ static bool resolve(struct resolver *resolver, size_t kind, struct found *ret)
     const char *const *texts = kind == SEED ? resolver->config.seeds : resolver->config.advertise;
     size_t count = kind == SEED ? resolver->config.seed_count : resolver->config.advertise_count;
     bool all_resolved = true;
+    size_t total = 0;
     *ret = (struct found){0};
     for (size_t i = 0; i < count; i++) {
         struct socket_lookup lookup;
@@ -57,9 +59,14 @@ static bool resolve(struct resolver *resolver, size_t kind, struct found *ret)
             *last = lookup;
         last->why = lookup.why;
         all_resolved &= is_resolved;
+        total += last->count;
         for (size_t k = 0; k < last->count && ret->count < COUNT_OF(ret->addresses); k++)
             ret->addresses[ret->count++] = last->addresses[k];
     }
+    if (total - ret->count > resolver->surplus_counts[kind])
+        process_log(EFFECT_WARNING, "%s: the names have %zu addresses, and only the first %zu are used",
+                    KINDS[kind].option, total, ret->count);
+    resolver->surplus_counts[kind] = total - ret->count;
     qsort(ret->addresses, ret->count, sizeof ret->addresses[0], compare);
     return all_resolved;
 }

@@ -615,7 +615,7 @@ static void new_node_waits_for_unknown_members_until_timeout(void **state)
     (void)state;
     struct gossip *gossip = gossip_new(&(struct gossip_options){.self = {{1}}, .now_ms = 1000});
     struct support_fleet *fleet = formed(2, 1);
-    gossip_add_seed(gossip, &fleet->nodes[0].address);
+    gossip_add_seed(gossip, &fleet->nodes[0].address, &(struct address){0});
     gossip_set_admitted(gossip, 2, 0);
     for (uint64_t ms = 0; ms < 20000; ms += 100) {
         gossip_advance(gossip, 1000 + ms, 0, 0);
@@ -623,6 +623,21 @@ static void new_node_waits_for_unknown_members_until_timeout(void **state)
     }
     gossip_free(gossip);
     support_fleet_free(fleet);
+}
+
+static void a_full_seed_list_drops_the_address_that_was_given_longest_ago(void **state)
+{
+    (void)state;
+    struct gossip *gossip = gossip_new(&(struct gossip_options){.self = {{1}}, .now_ms = 1000});
+    const struct address constant = {.ip_size = 4, .port = 1};
+    struct address changing = constant, dropped;
+    while (changing.port++ < GOSSIP_SEED_COUNT_MAX) {
+        assert_false(gossip_add_seed(gossip, &constant, &dropped));
+        assert_false(gossip_add_seed(gossip, &changing, &dropped));
+    }
+    assert_true(gossip_add_seed(gossip, &changing, &dropped));
+    assert_int_equal(dropped.port, 2);
+    gossip_free(gossip);
 }
 
 int main(void)
@@ -657,6 +672,7 @@ int main(void)
         cmocka_unit_test(renewal_after_leave_does_not_undo_it),
         cmocka_unit_test(one_seed_replays_bit_for_bit),
         cmocka_unit_test(new_node_waits_for_unknown_members_until_timeout),
+        cmocka_unit_test(a_full_seed_list_drops_the_address_that_was_given_longest_ago),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
