@@ -135,7 +135,7 @@ static const struct command_option CLOCK[] = {
 
 static const struct command_option LEAVE[] = {
     {"erase", NULL, .help = "also delete the node's data directory, including its keys and history"},
-    {"force", NULL, .help = "leave even if this node has the only copy of attached or collected files"},
+    {"force", NULL, .help = "leave and erase even if this node may have the only copy of files or records"},
 };
 
 static const struct command_option STATUS[] = {

@@ -205,7 +205,8 @@ void api_leave_replicate(struct api *api, struct answer *answer)
 void api_leave_more(struct api *api, struct answer *answer)
 {
     // Warn the user if this node leaves with data that its peers may not have received. There is no warning
-    // if this node is a clone or was expelled, because it no longer takes part in the fleet.
+    // if this node is a clone or was expelled, because it no longer takes part in the fleet. The command
+    // keeps the directory after any text. The status stays 0, or a command of 1.0 would cancel the departure.
     bool is_lost = !fleet_is_out(api->fleet) && has_others(api) &&
                    (!gossip_is_shared(api->fleet->gossip) || replication_is_pending(api->ledger));
     const char *unfinished = inbox_upkeep_find_lines(&api->ingest->sources->deliveries);

@@ -110,7 +110,8 @@ class StartupErrors(fleet_case.FleetCase):
         two = self.fleet.join("two", self.node)
         self.node.kill()
         two.run("add", "lost", "--every", "1h", *fleet.USER, "--", "true")
-        output = two.run("leave").stderr
+        output = two.run("leave", "--erase", status=fleet.PARTIAL).stderr
+        self.assertTrue(os.path.exists(f"{two.directory}/net/katydid.db"))
         self.assertIn("may not have reached any peer", output)
         self.assertIn("katydid expel two", output)
 

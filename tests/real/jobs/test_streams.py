@@ -98,7 +98,7 @@ class Streams(fleet_case.FleetCase):
     def test_leave_mentions_waiting_lines(self):
         self.add("orders", "seq 6; sleep 999", shell=f"{self.record}; sleep 999")
         self.expect([1])
-        self.assertIn("orders", self.node.run("leave").stderr)
+        self.assertIn("orders", self.node.run("leave", status=fleet.PARTIAL).stderr)
 
     def test_a_secret_in_a_line_reaches_only_the_command(self):
         self.node.run("secret", "set", "WORD", stdin="correct-horse")

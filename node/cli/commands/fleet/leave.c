@@ -25,7 +25,6 @@ enum {
     CONFIRM_MS = 30000, // how long an online node may take to follow `drain NODE`
     DRAIN_POLL_MS = 250,
     ERASE_WAIT_MS = 30000, // how long to wait for the agent to exit
-
 };
 
 // ---- drain ----
@@ -213,6 +212,8 @@ static bool has_left(const char *directory)
     return is_left;
 }
 
+// Returns COMMAND_PARTIAL if the node has left, but the agent warns that it may have the only copy of
+// something.
 static int notify_fleet(struct client *client, bool is_erased, bool is_forced)
 {
     int error = agent_dir_request_leave(client->directory);
@@ -225,7 +226,8 @@ static int notify_fleet(struct client *client, bool is_erased, bool is_forced)
                                                          .erase = is_erased,
                                                          .local = is_forced}) != COMMAND_DONE)
         agent_dir_cancel_leave(client->directory);
-    return client_end(client);
+    RETURN_IF_ERROR(client_end(client));
+    return client->end.text[0] ? COMMAND_PARTIAL : COMMAND_DONE;
 }
 
 static bool is_voter(struct client *client)
@@ -243,22 +245,26 @@ static bool is_voter(struct client *client)
 }
 
 // Notifies the fleet, stops the agent and records that the node has left. Also erases the directory if
-// `is_erased`. Prints errors to stderr and returns a command_status.
-static int leave(const struct command_line *line, const char *directory, bool is_erased)
+// `is_erased`. Prints errors to stderr and returns a command_status. After a warning of the agent that is
+// COMMAND_PARTIAL, and the directory is kept, unless the user `accepts_loss`.
+static int leave(const struct command_line *line, const char *directory, bool is_erased, bool accepts_loss)
 {
     CLEANUP(client_close) struct client client = {0};
-    bool had_left = has_left(directory);
-    if (had_left && !is_erased)
-        return print_failure("this node has already left its fleet; use --erase to delete its directory");
-    if (!had_left) {
-        RETURN_IF_ERROR(client_open(line, &client));
-        const bool was_voter = is_voter(&client);
-        RETURN_IF_ERROR(notify_fleet(&client, is_erased, command_line_has(line, "force")));
-        if (was_voter)
-            print_notice("this node was a voter for at-most-once jobs, and no node inherits its vote; "
-                         "`katydid voters` on another node shows how to replace it");
-    }
-    return wait_for_exit(directory, is_erased);
+    if (has_left(directory))
+        return is_erased ? wait_for_exit(directory, true)
+                         : print_failure(
+                               "this node has already left its fleet; use --erase to delete its directory");
+    RETURN_IF_ERROR(client_open(line, &client));
+    const bool was_voter = is_voter(&client);
+    const int status = notify_fleet(&client, is_erased, command_line_has(line, "force"));
+    if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
+        return status;
+    if (was_voter)
+        print_notice("this node was a voter for at-most-once jobs, and no node inherits its vote; "
+                     "`katydid voters` on another node shows how to replace it");
+    const bool is_done = status == COMMAND_DONE || accepts_loss;
+    RETURN_IF_ERROR(wait_for_exit(directory, is_erased && is_done));
+    return is_done ? COMMAND_DONE : COMMAND_PARTIAL;
 }
 
 // Renames `directory` to DIR.former and returns the new path, or NULL if it cannot be renamed (a mount point,
@@ -299,7 +305,7 @@ int leave_clear_dir(const struct command_line *line, const char *directory, char
     if (outcome == 0 && !*ret_former)
         status = erase(directory);
     agent_dir_close(&dir);
-    return outcome == AGENT_DIR_LOCKED ? leave(line, directory, true) : status;
+    return outcome == AGENT_DIR_LOCKED ? leave(line, directory, true, true) : status;
 }
 
 void leave_finish(const char *directory, const char *former, bool is_replaced)
@@ -318,12 +324,18 @@ void leave_finish(const char *directory, const char *former, bool is_replaced)
 
 int commands_leave(const struct command_line *line)
 {
-    bool is_erased = command_line_has(line, "erase");
+    const bool wants_erase = command_line_has(line, "erase");
     AUTO_FREE char *directory = location_dir(line);
-    RETURN_IF_ERROR(leave(line, directory, is_erased));
+    const int status = leave(line, directory, wants_erase, command_line_has(line, "force"));
+    if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
+        return status;
+    const bool is_erased = wants_erase && status == COMMAND_DONE;
     service_retire(directory);
     RESULT_SHOW(json_pack("{s:b, s:b}", "left", true, "erased", is_erased),
                 print_line("left the fleet; this node's agent has stopped%s",
                            is_erased ? "; its directory is erased" : ""));
-    return COMMAND_DONE;
+    if (status == COMMAND_PARTIAL)
+        print_notice("%s is kept, because it may have the only copy; `katydid leave --erase` now deletes it",
+                     directory);
+    return status;
 }
