@@ -16,7 +16,7 @@
 #include "node/runner/exec/supervisor.h"
 #include "proto/base/sorted_array.h"
 
-enum { CHECK_MS = 100, CLOSE_MS = 2000, EVENT_COUNT = 64 };
+enum { CHECK_MS = 100, KILL_MS = 10000, CLOSE_MS = 2000, EVENT_COUNT = 64 };
 
 // --- the table ---
 
@@ -323,6 +323,11 @@ void children_read(struct children *children)
     }
 }
 
+static bool has_survivor(const struct children_entry *entry)
+{
+    return entry->give_up_ms && clock_now_ms() >= entry->give_up_ms;
+}
+
 // The main process dies with its supervisor. The others are our children now, and are killed too.
 static void supervisor_exited(struct children_entry *entry)
 {
@@ -344,7 +349,9 @@ static void supervisor_exited(struct children_entry *entry)
     entry->is_lost = report->phase < SUPERVISOR_EXITED;
     if (entry->is_lost) {
         report->status = SIGKILL;
-        report->diagnosis.reason = reason_make(REASON_SUPERVISOR_DIED);
+        report->diagnosis.reason = has_survivor(entry)
+                                       ? reason_make(REASON_PROCESS_SURVIVED, "the starting command")
+                                       : reason_make(REASON_SUPERVISOR_DIED);
     }
     report->last_status = SIGKILL;
     report->is_output_incomplete |= report->phase == SUPERVISOR_EMPTY;
@@ -395,8 +402,11 @@ static void advance_unsupervised(struct children_entry *entry)
     struct supervisor_report *report = &entry->report;
     const struct process_set set = children_set_of(entry);
     const pid_t forwarder = entry->legacy.forwarders[entry->legacy.forwarders[0] ? 0 : 1];
+    const bool gives_up = has_survivor(entry);
+    if (gives_up)
+        supervisor_record_survivor(report);
     if (report->phase == SUPERVISOR_EXITED &&
-        (entry->command == SUPERVISOR_RELEASE || process_set_is_empty(&set, report->leftover))) {
+        (gives_up || entry->command == SUPERVISOR_RELEASE || process_set_is_empty(&set, report->leftover))) {
         report->phase = SUPERVISOR_EMPTY;
         notify(entry);
     }
@@ -425,6 +435,10 @@ void children_tick(struct children *children, uint64_t now_ms)
         struct children_entry *entry = children->items[i];
         if (needs_kill(entry)) {
             signal_set(entry, SIGKILL);
+            if (!entry->give_up_ms)
+                entry->give_up_ms = now_ms + KILL_MS;
+            if (entry->pid && has_survivor(entry)) // the supervisor would wait for the exec for ever
+                kill(entry->pid, SIGKILL);
             children->check_at_ms = MIN_OF(children->check_at_ms, now_ms + CHECK_MS);
         }
         if (entry->state == CHILDREN_UNSUPERVISED)

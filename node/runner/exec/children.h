@@ -69,6 +69,7 @@ struct children_entry { // owners only read it
     bool is_inherited;                // the supervisor is of an earlier program, and is not used again
     bool is_lost;                     // the supervisor died before the main process
     uint64_t start_ticks;             // when it got a supervisor (process_set_now_ticks), or 0
+    uint64_t give_up_ms; // monotonic; when the runner stops waiting for a set that it kills itself, or 0
     struct children_legacy legacy;
     struct run_authority authority; // after children_release()
     struct children_entry *next_waiting;

@@ -25,9 +25,9 @@ enum {
     REPORT_MS = 10,
     TICK_MS = 100,
     // These limits count ticks, which excuses the time for which the whole machine stood still.
-    KILL_TICK_COUNT = 100,  // for leftovers that SIGKILL does not end, such as those on a hung file system
+    KILL_TICK_COUNT = 100,  // for processes that SIGKILL does not end, such as those on a hung file system
     STUCK_TICK_COUNT = 100, // for a forwarder that has space in its sinks but does not finish
-    SLOW_TICK_MS = 10000,   // between further attempts to kill such leftovers
+    SLOW_TICK_MS = 10000,   // between further attempts to kill such processes
 };
 
 struct supervision { // of one command
@@ -152,6 +152,8 @@ static void advance(struct supervision *self, uint64_t now_ms)
     reap(self);
     if (self->fate == SET_KILLED && !report->is_idle)
         process_set_signal(&self->set, SIGKILL);
+    if (self->tick_count >= KILL_TICK_COUNT)
+        supervisor_record_survivor(report);
     if (report->phase == SUPERVISOR_EXITED && has_set_ended(self)) {
         report->phase = SUPERVISOR_EMPTY;
         self->tick_count = 0;

@@ -1,6 +1,7 @@
 #include "node/runner/exec/supervisor_protocol.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <sodium.h>
 #include <stddef.h>
 #include <stdlib.h>
@@ -59,6 +60,12 @@ void supervisor_record_exit(struct supervisor_report *report, pid_t pid, int sta
         report->status = status;
         report->phase = SUPERVISOR_EXITED;
     }
+}
+
+void supervisor_record_survivor(struct supervisor_report *report)
+{
+    if (report->phase == SUPERVISOR_RUNNING)
+        supervisor_record_exit(report, report->pid, SIGKILL, &(struct rusage){0});
 }
 
 // --- requests ---

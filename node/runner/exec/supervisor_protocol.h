@@ -54,6 +54,9 @@ void supervisor_wire_report(struct wire *wire, struct supervisor_report *report)
 // Adds a reaped process of the set to the report.
 void supervisor_record_exit(struct supervisor_report *report, pid_t pid, int status,
                             const struct rusage *usage);
+// Counts the main process as killed if it has outlasted SIGKILL. It executes no more code of its own, and
+// exits as soon as the kernel lets it.
+void supervisor_record_survivor(struct supervisor_report *report);
 
 // Returns a memfd with a copy of the request, or -1 with errno set.
 int supervisor_write_request(const struct spawn_request *request) WARN_UNUSED;

@@ -1,4 +1,5 @@
 # test_process_set.py - a run is all of its processes, however it ends, and sees its files as it would in a shell.
+import ctypes
 import os
 import pathlib
 import signal
@@ -9,6 +10,7 @@ import fleet_case
 import processes
 
 USER = ("--user", "nobody") if os.geteuid() == 0 else ()
+PTRACE_SEIZE = 0x4206
 NEVER = ("--every", "3000d")
 SERVICE = ("--restart", "always")
 # Writes its pid to the file $1. After SIGTERM it waits for the file $1.gate, and then says that it has finished.
@@ -147,6 +149,22 @@ class ProcessSet(fleet_case.FleetCase):
         script.write_text('#!/bin/bash -e\n[ "$1" ] || exec nice "$0" again\nexec 101<&-\nwc -c < $KEY_FILE > /dev/stderr\n')
         node, = self.node.ask("exec", *USER, "--secret-file", "KEY", "--script", str(script))["nodes"]
         self.assertEqual(node["stderr"], "19\n")
+
+    def test_a_run_ends_and_names_a_main_process_that_survives_sigkill(self):
+        self.node.run("add", "stuck", *NEVER, *USER, "--grace", "1s", "--shell", f"echo $$ > {self.folder}/stuck; exec sleep 1000")
+        self.node.run("run", "stuck")
+        pid = int(fleet.wait_until(lambda: self.lines("stuck"), 30, "the command runs")[0])
+        # Its parent cannot reap a traced process before the tracer has, just as if it hung in the kernel.
+        if ctypes.CDLL(None).ptrace(PTRACE_SEIZE, pid, None, None) != 0:
+            self.skipTest("needs ptrace")
+        try:
+            self.node.run("cancel", "stuck")
+            row, = fleet.wait_until(lambda: self.node.ended("stuck"), 60, "the run ends")
+        finally:
+            processes.send(pid, signal.SIGKILL)
+            while os.WIFSTOPPED(os.waitpid(pid, 0)[1]):
+                pass
+        self.assertEqual((row["outcome"], row["reason_code"]), ("cancelled", "process_survived"))
 
     def test_a_lasting_run_gets_a_cgroup_and_needs_no_supervisor_to_end(self):
         if "frozen by cgroup" not in self.node.log_text():
