@@ -118,25 +118,40 @@ static bool refuse_used(struct ingest *ingest, struct link *link, const struct i
                   uses->last->body.admission.name, when);
 }
 
-// Refuses the join request if the node name that it asks for is taken. Names of expelled nodes are free. A
-// token that may replace a node also takes the name of one that has left, or on explicit request that of a
-// dead one. The new node then keeps the name, and the jobs pinned to it, even if the old node comes back.
+enum name_use { // what a node's name means for a new node that asks for it
+    NAME_FREE,
+    NAME_REPLACEABLE, // the new node keeps the name and its pinned jobs, even if the dead one comes back
+    NAME_TAKEN,
+};
+
+// The name of an expelled node is free. So is that of one that has left, for a token that may replace it.
+static enum name_use name_use_of(const struct ingest *ingest, const struct directory_record *invite,
+                                 const struct directory_node *node)
+{
+    const struct invite *terms = &invite->body.invite;
+    const enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
+    if (node->is_revoked)
+        return NAME_FREE;
+    // A token for several uses may lie on every copy of an image, so it replaces no node.
+    if (terms->uses != 1 || !directory_record_is_unrestricted(invite, NULL, &ingest->self->authority) ||
+        (terms->is_worker && !node->is_worker))
+        return NAME_TAKEN;
+    return state == FLEET_LEFT ? NAME_FREE : state == FLEET_DEAD ? NAME_REPLACEABLE : NAME_TAKEN;
+}
+
+// Refuses the join request if the node name that it asks for is taken. A dead node's name is reused only if
+// it `is_chosen` explicitly.
 static bool is_name_refused(struct ingest *ingest, struct link *link, const struct directory_record *invite,
                             const struct admission *admission, bool is_chosen)
 {
     const struct node_id by = node_id_of(&admission->node_key);
-    const struct invite *terms = &invite->body.invite;
-    // A token for several uses may lie on every copy of an image, so it replaces no node.
-    const bool may_reuse =
-        terms->uses == 1 && directory_record_is_unrestricted(invite, NULL, &ingest->self->authority);
     for (const struct directory_node *node = NULL;
          (node = directory_next_named(&ingest->self->directory, admission->name, node));) {
-        const enum fleet_state state = fleet_state_of(ingest->fleet, &node->id);
-        const bool may_replace = may_reuse && (node->is_worker || !terms->is_worker);
-        if (node_id_equal(&node->id, &by) || node->is_revoked ||
-            (may_replace && (state == FLEET_LEFT || (state == FLEET_DEAD && is_chosen))))
+        const enum name_use use =
+            node_id_equal(&node->id, &by) ? NAME_FREE : name_use_of(ingest, invite, node);
+        if (use == NAME_FREE || (use == NAME_REPLACEABLE && is_chosen))
             continue;
-        if (may_replace && state == FLEET_DEAD)
+        if (use == NAME_REPLACEABLE)
             (void)refuse(
                 ingest, link,
                 "%s is the name of a dead node; use --name %s to replace that node, or choose another name",
@@ -146,8 +161,9 @@ static bool is_name_refused(struct ingest *ingest, struct link *link, const stru
                          "a node named %s %s; choose another name with --name, or get a token from "
                          "`katydid invite --replace %s`",
                          node->name,
-                         state == FLEET_LEFT ? "has left, and this token cannot take its name"
-                                             : "already exists",
+                         fleet_state_of(ingest->fleet, &node->id) == FLEET_LEFT
+                             ? "has left, and this token cannot take its name"
+                             : "already exists",
                          node->name);
         return true;
     }

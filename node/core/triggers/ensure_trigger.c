@@ -88,35 +88,56 @@ static struct attempts_key open_run(struct schedule *schedule, struct job *job,
     return cause_key(schedule->sources, job, 0, &version->cause);
 }
 
+enum version_state {   // of the job's current version on this node
+    VERSION_NEW,       // has no run yet
+    VERSION_UNDECIDED, // has a run, but no verdict on its command
+    VERSION_DECIDED,
+};
+
+static enum version_state state_of(const struct schedule *schedule, const struct definition *definition,
+                                   const struct ensured_version *version, uint64_t secrets_stamp)
+{
+    if (!ensure_cause_matches(&version->cause, definition, &schedule->self->id) ||
+        version->secrets_stamp != secrets_stamp)
+        return VERSION_NEW;
+    return version->status == LEDGER_OPEN ? VERSION_UNDECIDED : VERSION_DECIDED;
+}
+
+// Returns true if the version may get a run now, or the record that it `is_held`.
+static bool is_turn(struct schedule *schedule, struct job *job, struct ensured_version *version, bool is_held)
+{
+    if (job->pending.count || job->run_count || schedule->self->now_ms < version->repeat_ms)
+        return false;
+    const bool is_ready =
+        is_settled(schedule, job, version, is_held ? HOLD_RECORD_MS : 0) &&
+        (is_held ? schedule_clock_is_settled(schedule, job) : schedule_can_claim(schedule, job));
+    if (!is_ready)
+        jobs_wake(schedule->jobs, job);
+    return is_ready;
+}
+
 void triggers_scan_ensure(struct schedule *schedule, struct job *job)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     struct ensured_version *version = ensured_get(schedule->sources, job->name);
     const uint64_t secrets_stamp = services_secrets_stamp(schedule->jobs, definition, INT64_MAX);
-    const bool is_current = ensure_cause_matches(&version->cause, definition, &schedule->self->id) &&
-                            version->secrets_stamp == secrets_stamp;
-    if (is_current && version->status != LEDGER_OPEN) {
+    const enum version_state state = state_of(schedule, definition, version, secrets_stamp);
+    if (state == VERSION_DECIDED) {
         if (!outcomes_of(job)->last.due_ms) // a failure stays in `status` after its record is gone
             outcomes_add(job, version->status, version->ended_ms, "");
         return;
     }
-    if (!is_current)
+    if (state == VERSION_NEW)
         skip_outdated(schedule, job);
     enum ledger_status status;
     struct reason hold = {0};
     const bool is_held = find_hold(schedule, job, &status, &hold);
-    if (is_held || !is_current)
+    if (is_held || state == VERSION_NEW)
         version->repeat_ms = 0;
-    if (is_current && !needs_another_run(schedule, job, version))
+    // A hold gets a record only in place of a version's first run.
+    const bool is_owed = state == VERSION_NEW || (needs_another_run(schedule, job, version) && !is_held);
+    if (!is_owed || !is_turn(schedule, job, version, is_held))
         return;
-    if ((is_held && is_current) || job->pending.count || job->run_count ||
-        schedule->self->now_ms < version->repeat_ms)
-        return;
-    if (!is_settled(schedule, job, version, is_held ? HOLD_RECORD_MS : 0) ||
-        !(is_held ? schedule_clock_is_settled(schedule, job) : schedule_can_claim(schedule, job))) {
-        jobs_wake(schedule->jobs, job);
-        return;
-    }
     const struct attempts_key key = open_run(schedule, job, version, secrets_stamp);
     if (is_held) {
         schedule_close(schedule, job, &key, status, hold.packed);
