@@ -19,8 +19,8 @@ struct disk_budget {
     uint64_t transaction_bytes;   // changed pages at which a transaction is committed
     uint64_t wal_bytes;           // WAL length at which it is checkpointed
     uint64_t redo_log_bytes;
-    uint64_t
-        content_bytes;    // for payloads that no run waits for; on top of the share, as most nodes have none
+    // For payloads that no run waits for; on top of the share, as most nodes have none
+    uint64_t content_bytes;
     uint64_t files_bytes; // default limit of attached and collected files; also on top
     uint64_t pack_bytes;  // of one file of the content store
     uint64_t runner_reserve_bytes;

@@ -15,11 +15,11 @@ bool socket_is_wildcard(const struct address *address); // true for 0.0.0.0 and 
 bool socket_is_local(const struct address *address);    // true for loopback and link-local addresses
 // Returns true if this machine does not have the IP address at the moment.
 bool socket_is_missing(const struct address *address);
-// Returns true if another socket of this type (SOCK_STREAM or SOCK_DGRAM) holds the address and port.
-bool socket_is_in_use(const struct address *address, int type);
 // Lets the socket bind to such an address, on which it receives as soon as the machine gets it. Returns false
 // on failure.
 bool socket_allow_missing(int descriptor);
+// Returns true if another socket of this type (SOCK_STREAM or SOCK_DGRAM) holds the address and port.
+bool socket_is_in_use(const struct address *address, int type);
 
 struct socket_lookup {
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];

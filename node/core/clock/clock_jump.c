@@ -265,8 +265,8 @@ void clock_evaluate(struct ingest *ingest)
     log_step(ingest);
     if (clock->query_until_ms && has_enough_peers(ingest, &others))
         end_peer_wait(ingest);
-    if (clock->query_until_ms &&
-        clock->was_checked) // while the peers' clocks are being queried, keep the previous decision on trust
+    // While the peers' clocks are being queried, the previous decision on trust stands.
+    if (clock->query_until_ms && clock->was_checked)
         return;
     clock->offset_ms = others.offset_ms;
     clock->apart_ms = gossip_clock(ingest->fleet->gossip, true, 0).offset_ms;

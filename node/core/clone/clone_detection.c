@@ -21,7 +21,7 @@
 
 enum kind { // first byte of MESSAGE_CLONE, followed by an alive record; part of the wire format
     KIND_ANSWER,
-    KIND_QUESTION, // sent by an inactive clone to check that the original is still running
+    KIND_QUESTION, // sent by a passive clone to check that the original is still running
     KIND_CLAIM,    // sent by a process that considers itself the active node
 };
 
@@ -117,7 +117,7 @@ static void become_passive(struct core *core, const struct member_alive *other)
     // Contact the original node immediately, to report this clone and its runs
     clone->probe_ms = core->self.now_ms;
     address_print(&clone->address, address);
-    // Store on disk that this process is an inactive clone. Otherwise it would run jobs after a restart,
+    // Store on disk that this process is a passive clone. Otherwise it would run jobs after a restart,
     // before it hears from the original node.
     outbox_write_meta(&core->self.outbox, CLONE_META, bytes_of_text(address));
     outbox_notice(&core->self.outbox, EFFECT_ERROR,
@@ -195,8 +195,8 @@ void clone_on_record(struct core *core, struct bytes bytes)
         refute(core, leave.generation);
 }
 
-// Handles the periodic check that an inactive clone sends to the original node, or the reply to it. If both
-// processes turn out to be inactive, the one with the higher instance id becomes active. Returns false if the
+// Handles the periodic check that a passive clone sends to the original node, or the reply to it. If both
+// processes turn out to be passive, the one with the higher instance id becomes active. Returns false if the
 // connection should be closed.
 static bool handle_poll(struct core *core, const struct member_alive *other, bool is_question)
 {
@@ -210,7 +210,7 @@ static bool handle_poll(struct core *core, const struct member_alive *other, boo
     }
     if (core->fleet.clone.is_passive) {
         core->fleet.clone.seen_ms = core->self.now_ms;
-        // We are the inactive clone. This reply proves that the original node received the records that we
+        // We are the passive clone. This reply proves that the original node received the records that we
         // sent before our check, so stop trying to replicate them.
         replication_deinit(&core->ledger.replication);
     } else if (is_question) {
@@ -223,7 +223,7 @@ static bool handle_poll(struct core *core, const struct member_alive *other, boo
 
 // Handles a message from another process that has our key and says that it is the active node. If its
 // announcement is older than ours, we reply with ours, so that both processes can work out which one stays
-// active. If we are already the inactive clone, we only update the stored address of the active node.
+// active. If we are already the passive clone, we only update the stored address of the active node.
 static bool handle_claim(struct core *core, const struct member_alive *other, struct bytes envelope)
 {
     struct clone *clone = &core->fleet.clone;
@@ -281,6 +281,6 @@ static void check_other(void *context, struct timeout *timer)
         if (clone->is_passive)
             poll_original(core, silent_ms);
         else
-            send_to_clone(core, KIND_CLAIM); // tell the inactive clone our address, which may have changed
+            send_to_clone(core, KIND_CLAIM); // tell the passive clone our address, which may have changed
     }
 }

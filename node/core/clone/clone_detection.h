@@ -31,7 +31,7 @@
 struct address;
 struct core;
 
-// At startup, restores the fact that this process is an inactive copy of another node. `value` is the stored
+// At startup, restores the fact that this process is a passive copy of another node. `value` is the stored
 // CLONE_META entry.
 void clone_load(struct core *core, struct bytes value);
 

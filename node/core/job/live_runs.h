@@ -38,8 +38,8 @@ struct live_runs { // exists only while it is needed
     int64_t seen_ms;      // Unix time at which a run was last known to be in progress, or 0
     bool has_predecessor; // a copy of a removed service of this name is stopping on this node
     bool is_arbiter;      // this node decides which copies stop
-    struct node_id
-        turn;         // the node that it last told to restart, which is also the first to get the next edit
+    // The node that this one last told to restart, which is also the first to get the next edit
+    struct node_id turn;
     uint64_t turn_ms; // monotonic time at which that turn began
     struct hash view; // digest of the nodes that get the reports
     uint64_t view_ms; // monotonic time at which it changed

@@ -42,9 +42,8 @@ enum {
     LOG_SEGMENT_COST_BYTES = 128, // what a segment counts towards the rate besides its data
     LOG_WAITING_BYTES_MAX = 2 * 1024 * 1024,
     LOG_PIPE_BYTES = 4096, // every pipe holds this much
-    LOG_BLOCK_COUNT =
-        64, // the window slides in steps of at least this fraction of the limit
-            // Number of segments per disk query when a run's stored output is read back after a restart.
+    LOG_BLOCK_COUNT = 64,  // the window slides in steps of at least this fraction of the limit
+    // Number of segments per disk query when a run's stored output is read back after a restart.
     LOG_PAGE_COUNT = BOUND(64, 2),
     LOG_RECORD_SEGMENT_COUNT = 3, // segments per signed record; must fit LIMIT_RECORD_SIZE_MAX
 };

@@ -11,8 +11,8 @@
 
 enum {
     LAPSE_MS = 5 * 60 * 1000,
-    GOSSIP_MS =
-        20000, // an owner that still sends the attempt so long after the announcement has no other node
+    // An owner that still sends the attempt so long after the announcement has no other node
+    GOSSIP_MS = 20000,
 };
 
 static void retract_oldest(struct schedule *schedule)

@@ -98,8 +98,8 @@ void task_changes_apply(struct schedule *schedule, struct job *job)
     OWN(job, task_states) = base_copy(states, sizeof states);
     if (!schedule->self->is_ready)
         return;
-    jobs_leave_queue_all(schedule->jobs,
-                         job); // they enter again with their new priority, unless they are held
+    // The tasks enter the queue again with their new priority, unless they are held.
+    jobs_leave_queue_all(schedule->jobs, job);
     task_backlog_invalidate(schedule, job);
     schedule_job(schedule, job);
 }
