@@ -221,7 +221,8 @@ static int run_trial(struct step *step, bool needs_contact)
         print_failure("%s failed, so the node stays on %s: %s", step->version, step->old_version,
                       has_reason ? step->message.words[HOT_UPGRADE_DETAIL]
                                  : "it crashed, hung or did not start; see the agent's log");
-    (void)receive(step); // until the old program is back
+    if (has_reason)
+        (void)receive(step); // until the old program is back
     return status;
 }
 
