@@ -109,8 +109,7 @@ static bool handle_failure(struct core *core, uint64_t query)
     file_problems_set(&core->ledger.contents, FILE_PROBLEM_UNREADABLE, "",
                       self->now_ms + FILE_PROBLEM_LOSS_MS);
     // These read pages, of which no row may arrive twice. They start over by themselves.
-    const bool starts_over =
-        owner == QUERY_DELIVERIES || owner == QUERY_AUDIT || owner == QUERY_BACKLOG || owner == QUERY_JOIN;
+    const bool starts_over = owner == QUERY_DELIVERIES || owner == QUERY_AUDIT || owner == QUERY_BACKLOG;
     if (starts_over || outbox_fail_query(&self->outbox, query) > REPEAT_COUNT_MAX)
         return false;
     timer_start(&self->timers, &core->failed_query_timer, self->now_ms + REPEAT_MS, repeat_failed,
