@@ -176,11 +176,13 @@ bool hot_upgrade_judge(struct hot_upgrade *upgrade, bool has_failed, uint64_t no
 bool hot_upgrade_fall_back(struct hot_upgrade *upgrade, bool could_not_start)
 {
     static const char WHY[] = "the network process cannot start with the new options";
-    CLEANUP(file_close_fd) int client = upgrade->answered;
-    upgrade->answered = -1;
-    if (client < 0 || !could_not_start || upgrade->program)
+    if (upgrade->answered < 0 || !could_not_start || upgrade->program) {
+        file_close_fd(&upgrade->answered);
         return false;
+    }
     disconnect(upgrade);
+    const int client = upgrade->requester = upgrade->answered;
+    upgrade->answered = -1;
     poll(&(struct pollfd){.fd = client, .events = POLLIN}, 1, HOT_UPGRADE_FALL_BACK_MS);
     if (!hot_upgrade_receive(client, &upgrade->request) ||
         upgrade->request.count < HOT_UPGRADE_REQUEST_COUNT) {
@@ -189,10 +191,8 @@ bool hot_upgrade_fall_back(struct hot_upgrade *upgrade, bool could_not_start)
     }
     process_log(EFFECT_ERROR, "going back to the previous options: %s", WHY);
     hot_upgrade_send(client, (const char *[]){HOT_UPGRADE_FAILED, WHY}, HOT_UPGRADE_ANSWER_COUNT);
-    upgrade->requester = client;
     upgrade->program = upgrade->request.words[HOT_UPGRADE_PROGRAM];
     upgrade->until_ms = UINT64_MAX;
-    client = -1;
     return true;
 }
 
