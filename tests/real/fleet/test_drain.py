@@ -39,6 +39,13 @@ class Drain(fleet_case.FleetCase):
         device.start()
         self.expect(True)
 
+    def test_a_held_task_cannot_be_retried(self):
+        node = self.fleet.first_node()
+        node.add("work", "--spread", "all", "--", "true")
+        node.run("drain")
+        node.run("run", "work", "--wait", status=fleet.FAILED)
+        self.assertIn("drain", node.run("retry", "work", status=fleet.FAILED).stderr)
+
     def test_a_peer_of_1_0_accepts_the_record(self):
         nas = self.fleet.first_node("nas")
         old = self.fleet.join("old", nas, binary=released.binary("1.0.0"))

@@ -456,6 +456,11 @@ static int choose_nodes(struct repeat *repeat, const char *only)
         if (run_status_of_reply(row) == LEDGER_OK || run_target_of(&row->target) == RUN_ANY_NODE ||
             (only && strcmp(node, only) != 0))
             continue;
+        const char *held = reason_find(row->reason, REASON_UNTIL_UNDRAINED);
+        if (held && reason_number(held, "until") >= clock_wall_ms())
+            return print_failure("the task of %s on %s starts when that node's drain ends; run `katydid "
+                                 "drain %s --undo`, or retry another node's task with --on",
+                                 repeat->job, node, node);
         *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = row->target;
         repeat->node = repeat->target_count == 1 ? node : NULL;
     }
