@@ -144,6 +144,13 @@ static struct decision claim(struct pass *pass, const struct backlog_row *row)
 
 // --- the rules ---
 
+static bool is_backfill(const struct pass *pass, const struct backlog_row *row)
+{
+    const struct table_run_request *request =
+        row->kind == BACKLOG_REQUEST ? jobs_find_request(pass->schedule->jobs, &row->key.cause) : NULL;
+    return request && request->body.from_ms;
+}
+
 // Returns the Unix time after which the run may no longer be claimed. One that waits in line gets more time.
 static int64_t deadline_ms(const struct pass *pass, const struct backlog_row *row)
 {
@@ -291,8 +298,8 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
                    : close_row(pass, row, LEDGER_MISSED, admission_explain_turn(definition).packed);
     if (wait)
         return waits(wait);
-    if (jobs_drain_holds(job))
-        return defer_row(pass, row);
+    if (jobs_drain_holds(job)) // the due times of a backfill are held as claims
+        return is_backfill(pass, row) ? claim(pass, row) : defer_row(pass, row);
     if (job->suspension) // paused, by an operator or by the circuit breaker
         return close_row(pass, row, job->suspension->status, job->suspension->reason);
     return claim(pass, row);

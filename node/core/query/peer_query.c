@@ -440,7 +440,9 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
     *incoming = (struct peer_query_incoming){
         .from = *from, .number = message->number, .query = query_id_new(ingest->self, QUERY_PEER)};
     incoming->wants_executors = kind != EFFECT_QUERY_CAUSE;
-    if (kind == EFFECT_QUERY_CAUSE && links_may_send(ingest->net, from, MESSAGE_CAUSE_CHANGED))
+    incoming->is_barrier = kind == EFFECT_QUERY_CAUSE && hash_is_zero(&message->cause);
+    if (kind == EFFECT_QUERY_CAUSE && !incoming->is_barrier &&
+        links_may_send(ingest->net, from, MESSAGE_CAUSE_CHANGED))
         answer_add_waiter(ingest->answers, from, &message->cause);
     memcpy(incoming->job, message->job, sizeof incoming->job);
     struct effect_query query = {.query = incoming->query,
@@ -591,8 +593,8 @@ void peer_query_rows_done(struct ingest *ingest, uint64_t query, bool failed)
         live[reply.live_count] = incoming->live[reply.live_count].run;
         started_ms[reply.live_count] = incoming->live[reply.live_count].started_ms;
     }
-    // Send no reply if the disk query failed; the requester then times out and marks its result incomplete
-    if (!failed)
+    // Without a reply, the requester times out and marks its result incomplete, or its records unconfirmed
+    if (!failed && (!incoming->is_barrier || ingest->self->storage == EVENT_STORAGE_OK))
         send_reply(ingest, incoming, &reply);
     incoming_deinit(incoming);
     *incoming = ingest->queries[--ingest->query_count];

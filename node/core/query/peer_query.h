@@ -29,6 +29,7 @@ struct peer_query_incoming { // a peer's query that is being answered from the l
     struct node_id from;
     uint64_t number; // the requester's query id
     uint64_t query;
+    bool is_barrier; // see MESSAGE_QUERY_CAUSE
     char job[NAME_JOB_SIZE];
     struct bytes *held; // owned, including contents; records buffered for the next reply message
     size_t held_count, held_capacity;

@@ -220,7 +220,7 @@ void suspension_update(struct schedule *schedule, struct job *job)
         OWN(job, suspension)->until_ms = pause_end_ms(job);
         return;
     }
-    if (is_same_status) // only the reason has changed, so the suspension keeps its start time
+    if (is_same_status && cause.from_ms && job->suspension->from_ms) // one pause follows another
         cause.from_ms = job->suspension->from_ms;
     // Record the due times so far under the old reason.
     suspension_flush(schedule, job);

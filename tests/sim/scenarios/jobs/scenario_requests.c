@@ -96,6 +96,18 @@ static void user_is_told_if_no_peer_has_a_copy(void **state)
     }
 }
 
+static void peer_whose_disk_has_just_filled_up_confirms_nothing(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(2, (struct sim_job){0});
+    sim_disk_fill(&sim->nodes[1]->disk, true);
+    sim->nodes[1]->disk.reserve_bytes = 0;
+    assert_true(submit(sim->nodes[0], false));
+    sim_disk_fill(&sim->nodes[1]->disk, false);
+    sim_run(sim, SECONDS(30));
+    scenario_end(sim);
+}
+
 // Returns a node that is off, and has the only copy of a run request.
 static struct sim_node *strand_request(struct sim *sim)
 {
@@ -201,6 +213,24 @@ static void tasks_of_a_drained_node_start_after_the_drain(void **state)
     }
 }
 
+static void held_task_outlasts_a_pause_during_the_drain(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, (struct sim_job){.spread = DEFINITION_SPREAD_ALL});
+    struct sim_node *node = sim->nodes[0];
+    drain(node, false);
+    scenario_run_now(node, "work");
+    sim_run(sim, SECONDS(5));
+    scenario_pause(node, "work");
+    sim_run(sim, SECONDS(5));
+    scenario_resume(node, "work");
+    sim_run(sim, SECONDS(5));
+    drain(node, true);
+    sim_run(sim, SECONDS(20));
+    assert_int_equal(scenario_starts(sim, "work"), 1);
+    scenario_end(sim);
+}
+
 static void upstream_result_waits_for_a_drained_node(void **state)
 {
     (void)state;
@@ -245,6 +275,7 @@ static void backfill_of_a_drained_node_goes_on_after_the_drain(void **state)
         drain(node, true);
         sim_run(sim, MINUTES(1));
         assert_int_equal(scenario_starts(sim, "work"), 5);
+        assert_int_equal(rows_with(node, REASON_DRAINED), 0);
         scenario_end(sim);
     }
 }
@@ -295,6 +326,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(accepted_work_outlives_the_node_that_took_it),
         cmocka_unit_test(user_is_told_if_no_peer_has_a_copy),
+        cmocka_unit_test(peer_whose_disk_has_just_filled_up_confirms_nothing),
+        cmocka_unit_test(held_task_outlasts_a_pause_during_the_drain),
         cmocka_unit_test(request_that_stays_offline_for_days_is_missed),
         cmocka_unit_test(late_request_of_a_deleted_job_is_cancelled),
         cmocka_unit_test(request_that_waits_for_a_node_is_cancelled_by_a_deletion),
