@@ -150,8 +150,9 @@ struct takeover_answer {
     struct tree records; // owned; in descending order
     struct takeover_key page_start, page_end;
     bool has_next_page;
-    size_t records_size, history_size, sent_size; // over all pages so far
-    size_t sent_count;                            // of `records`, which a large reply sends in parts
+    size_t history_size;            // of the finished runs that were read for this page
+    size_t records_size, sent_size; // over all pages so far
+    size_t sent_count;              // of `records`, which a large reply sends in parts
     // Id of the disk write that stores the epochs acknowledged in this reply. The reply is sent only after
     // that write.
     uint64_t ticket;

@@ -215,7 +215,7 @@ void takeover_records_next_page(struct takeovers *takeovers, struct takeover_ans
 {
     assert(answer->has_next_page && answer->sent_size == answer->records_size);
     clear_page(answer);
-    answer->sent_count = 0;
+    answer->sent_count = answer->history_size = 0;
     answer->page_start = answer->page_end;
     answer->has_next_page = false;
     for (size_t i = 0; i < answer->query_count && answer->queries[i].item == answer->queries[0].item; i++)
