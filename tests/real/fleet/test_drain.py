@@ -46,6 +46,20 @@ class Drain(fleet_case.FleetCase):
         node.run("run", "work", "--wait", status=fleet.FAILED)
         self.assertIn("drain", node.run("retry", "work", status=fleet.FAILED).stderr)
 
+    def test_a_retry_leaves_out_a_drained_node_that_is_offline(self):
+        nas = self.fleet.first_node("nas")
+        device = self.fleet.join("device", nas)
+        marks = pathlib.Path(self.fleet.path("marks"))
+        nas.add("work", "--spread", "all", "--event", "go", "--shell", f"echo $KATYDID_NODE >> {marks}; test $KATYDID_NODE = device")
+        fleet.wait_until(lambda: device.ask("jobs"), 60, "the job has arrived")
+        device.run("drain")
+        device.stop()
+        nas.run("emit", "go")
+        fleet.wait_until(lambda: "left out device" in nas.run("retry", "work", status=None).stderr, 60, "the retry is accepted")
+        device.start()
+        device.run("drain", "--undo")
+        fleet.wait_until(lambda: sorted(marks.read_text().split()) == ["device", "nas", "nas"], 60, "the event has run on device")
+
     def test_a_peer_of_1_0_accepts_the_record(self):
         nas = self.fleet.first_node("nas")
         old = self.fleet.join("old", nas, binary=released.binary("1.0.0"))

@@ -446,24 +446,47 @@ static int copy_cause(struct repeat *repeat)
     return refuse(repeat, trigger);
 }
 
+// Returns true if the task has no outcome, as on an offline node, or waits for the end of a drain.
+static bool may_still_run(const struct control_run *row)
+{
+    const char *held = reason_find(row->reason, REASON_UNTIL_UNDRAINED);
+    return run_status_of_reply(row) == LEDGER_OPEN ||
+           (held && reason_number(held, "until") >= clock_wall_ms());
+}
+
+// Such a task would run twice if it were retried. Leaving it out must not start a downstream job early.
+static int leave_out(struct repeat *repeat, const char *node)
+{
+    struct print_text downstream;
+    RETURN_IF_ERROR(graph_find_downstream(&repeat->session, repeat->run->job, &downstream));
+    if (!repeat->target_count || downstream.text[0])
+        return print_failure("the task of %s on %s may still run when that node returns or its drain ends; "
+                             "wait for it, or use `katydid cancel %s`",
+                             repeat->job, node, repeat->job);
+    print_notice("left out %s, and any other node whose task may still run", node);
+    return COMMAND_DONE;
+}
+
 // The nodes of a per-node job decide for themselves, so those that did not succeed are named: all of them, or
 // the one called `only`.
 static int choose_nodes(struct repeat *repeat, const char *only)
 {
     const struct task_rows *rows = repeat->tasks.count ? &repeat->tasks : &repeat->runs;
+    const char *unfinished = NULL;
     for (const struct control_run *row = rows->rows; row < rows->rows + rows->count; row++) {
         const char *node = row->node[0] ? row->node : row->owner; // a task that never started has no executor
         if (run_status_of_reply(row) == LEDGER_OK || run_target_of(&row->target) == RUN_ANY_NODE ||
             (only && strcmp(node, only) != 0))
             continue;
-        const char *held = reason_find(row->reason, REASON_UNTIL_UNDRAINED);
-        if (held && reason_number(held, "until") >= clock_wall_ms())
-            return print_failure("the task of %s on %s starts when that node's drain ends; run `katydid "
-                                 "drain %s --undo`, or retry another node's task with --on",
-                                 repeat->job, node, node);
+        if (may_still_run(row)) {
+            unfinished = node;
+            continue;
+        }
         *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = row->target;
         repeat->node = repeat->target_count == 1 ? node : NULL;
     }
+    if (unfinished)
+        return leave_out(repeat, unfinished);
     if (only && !repeat->target_count)
         return print_failure(
             "that run of %s has no unsuccessful task on %s; `katydid runs %s` lists its tasks", repeat->job,
@@ -495,20 +518,12 @@ static void filter_done_nodes(struct repeat *repeat)
 // Refuses a retry that takes several runs if a job depends on them, because each would trigger that job.
 static int check_divisible(struct repeat *repeat)
 {
-    CLEANUP(graph_deinit) struct graph graph = {0};
-    RETURN_IF_ERROR(graph_load(&graph, &repeat->session));
-    for (size_t at = 0; at < graph.count; at++) {
-        const struct definition *definition = graph.jobs[at].definition;
-        for (size_t i = 0; definition && i < definition->trigger_count; i++) {
-            const struct definition_trigger *trigger = &definition->triggers[i];
-            for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
-                if (upstream_matches(trigger->jobs[k], repeat->run->job, false))
-                    return print_failure("a retry on more than %zu nodes takes several runs, and each would "
-                                         "start %s; use `katydid run %s`",
-                                         sign_target_count_max(), name_short_job(graph.jobs[at].name),
-                                         repeat->job);
-        }
-    }
+    struct print_text downstream;
+    RETURN_IF_ERROR(graph_find_downstream(&repeat->session, repeat->run->job, &downstream));
+    if (downstream.text[0])
+        return print_failure("a retry on more than %zu nodes takes several runs, and each would start %s; "
+                             "use `katydid run %s`",
+                             sign_target_count_max(), downstream.text, repeat->job);
     return COMMAND_DONE;
 }
 
