@@ -20,7 +20,7 @@ mount -t proc none /proc; mount -t devtmpfs none /dev; mount -t tmpfs none /tmp;
 ip link set lo up
 printf 'root:x:0:0::/tmp:/bin/sh\\nkatydid:x:999:999::/:/bin/false\\n' >/etc/passwd
 export HOME=/tmp
-test_confine
+test_confine_process
 katydid init --name one
 katydid agent &
 for _ in $(seq 60); do katydid members >/dev/null 2>&1 && break; sleep 1; done
@@ -38,7 +38,7 @@ def make_disk(name, built):
     top = shell.empty(places.WORK / name / "boot")
     (top / "bin").mkdir()
     busybox = inputs.get(places.WORK, "busybox-static", name) / "usr/bin/busybox"
-    for program in (busybox, built / "katydid", built / "tests/test_confine"):
+    for program in (busybox, built / "katydid", built / "tests/test_confine_process"):
         shutil.copy(program, top / "bin")
     (top / "init").write_text(INIT)
     (top / "init").chmod(0o755)
