@@ -131,7 +131,7 @@ class Booted:
         pi.type("/opt/katydid join - --service", stdin=nas.shell("katydid invite").stdout)
         nas.wait("katydid members | grep 'pi.*alive'")
         self.report("from the token to a member", time.monotonic() - begun, "s")
-        self.assertEqual(nas.shell("katydid --json members").stdout.count('"confined": "full"'), 2)
+        nas.wait("""[ $(katydid --json members | grep -c '"confined": "full"') = 2 ]""")
         nas.type("katydid add up --boot --node pi --user root --shell 'echo up >> /opt/boots' > /dev/null")
         pi.wait("katydid show up")
         begun = time.monotonic()
@@ -340,7 +340,7 @@ class Systemd(Debian, fleet_case.FleetCase):
         pi.type("katydid join - --service", stdin=nas.shell("katydid invite").stdout)
         nas.wait("katydid members | grep 'pi.*alive'")
         self.report("from an empty machine to a member", time.monotonic() - begun, "s", "under 60")
-        self.assertEqual(nas.shell("katydid --json members").stdout.count('"confined": "full"'), 2)
+        nas.wait("""[ $(katydid --json members | grep -c '"confined": "full"') = 2 ]""")
         self.assertEqual(nas.type("find /usr/local /etc/systemd -type f -name 'katydid*'"), "")
 
         self.begin_long_job(nas, "long")
