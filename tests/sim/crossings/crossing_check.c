@@ -170,6 +170,14 @@ static bool has_dead_branch(const struct crossing_history *history, size_t job)
     return false;
 }
 
+// Returns the earliest end of the attempt's run. No other node can settle a pinned run whose node went down.
+static int64_t run_end_ms(const struct crossing_history *history, const struct crossing_attempt *attempt)
+{
+    const bool awaits_node =
+        attempt->end == END_LOST && history->jobs[attempt->job].placement == PLACE_PINNED;
+    return awaits_node ? MAX_OF(attempt->ended_ms, history->outage.until_ms) : attempt->ended_ms;
+}
+
 // A job is never named if all went well, and is not named at the end if its last run went well.
 static void check_healthy(const struct check *check, size_t job)
 {
@@ -189,8 +197,9 @@ static void check_healthy(const struct check *check, size_t job)
         if (judged->task.job == job && judged->task.round == last->task.round)
             is_last_well &= judged->progress.ok_ms != CROSSING_NEVER && !judged->progress.is_doubtful;
     for (size_t i = 0; last && i < history->attempt_count; i++) // an older run may have ended after it
-        is_last_well &= history->attempts[i].job != job || history->attempts[i].end == END_OK ||
-                        (history->attempts[i].ended_ms < last->expected.due_ms && !is_judged_per_node);
+        is_last_well &=
+            history->attempts[i].job != job || history->attempts[i].end == END_OK ||
+            (run_end_ms(history, &history->attempts[i]) < last->expected.due_ms && !is_judged_per_node);
     // A file's run that ends after the last round opens a window in which the other parent is no longer due
     for (size_t i = 0;
          history->jobs[job].has_window && history->jobs[0].trigger == ON_FILE && i < history->attempt_count;

@@ -289,13 +289,27 @@ static void apply_outage(const struct crossing_history *history, struct model_ta
         limit(expectation, MODEL_EXPECTED, "the outage may have outlasted the catch-up window");
 }
 
+// Returns true if the node returned while its rollout was still busy with the other nodes.
+static bool is_back_for_its_turn(const struct crossing_history *history, struct model_task task)
+{
+    for (struct model_task other = {task.job, task.round, 0};
+         history->jobs[task.job].placement == PLACE_ROLLING && other.task < CROSSING_NODE_COUNT;
+         other.task++) {
+        const struct model_progress progress = model_progress_of(history, other);
+        if (other.task != task.task && progress.attempt_count &&
+            progress.ended_ms + MODEL_RACE_MS > history->outage.until_ms)
+            return true;
+    }
+    return false;
+}
+
 // An event waits for a node only until it expires. So does a rollout that the event has started.
 static void apply_expiry(const struct crossing_history *history, struct model_task task,
                          struct model_expectation *expectation)
 {
     if (!(history->jobs[task.job].brief_rounds >> task.round & 1))
         return;
-    if (needs_down_node(history, task) &&
+    if (needs_down_node(history, task) && !is_back_for_its_turn(history, task) &&
         expectation->due_ms + CROSSING_BRIEF_MS + MODEL_RACE_MS < history->outage.until_ms)
         limit(expectation, MODEL_MISSED, "its node was offline until after the event had expired");
     else
