@@ -71,6 +71,11 @@ katydid_test(sim.seed_800817 NICE PROGRAM sim_seeds --seed 800817 --count 1)
 katydid_test(sim.seed_362 NICE PROGRAM sim_seeds --seed 362 --count 1)
 # A node runs a job during a partition and leaves the fleet before the partition heals.
 katydid_test(sim.seed_335 NICE PROGRAM sim_seeds --seed 335 --count 1)
+# An executor returns after the rerun of its attempt has ended, and must not keep the job busy.
+katydid_test(sim.seed_returned_executor NICE PROGRAM sim_seeds --seed 1798676032699 --count 1)
+# A node is back before a slow rollout reaches it; a pinned run is found lost after a later one was due.
+katydid_test(sim.crossings_slow_rollout NICE PROGRAM sim_seeds --crossings --seed 1798676102261 --count 1)
+katydid_test(sim.crossings_late_loss NICE PROGRAM sim_seeds --crossings --seed 1798676101573 --count 1)
 # One block of seeds, which covers every pair of values (scenario_crossing_pairs.c).
 katydid_test(sim.crossings NICE PROGRAM sim_seeds --crossings --seed 1 --count 50 --parallel 2)
 # File triggers: an edit drops a waiting retry; a join on all nodes has no upstream task on one of them.

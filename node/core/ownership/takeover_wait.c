@@ -74,7 +74,8 @@ void takeover_on_mark_read(struct takeovers *takeovers)
 
 // --- peers that return or stall ---
 
-// Returns true if this node, as the job's owner, is waiting for the result of an attempt on node `id`.
+// Returns true if this node, as the job's owner, is waiting for the result of an attempt on node `id`, or
+// counts that attempt against the job's concurrency although a rerun has ended its run.
 static bool relies_on(const struct takeovers *takeovers, const struct job *job, const struct node_id *id)
 {
     for (size_t i = 0; job->ownership.role == OWNER_STATE_OWNER && i < job->attempts.count; i++) {
@@ -83,7 +84,7 @@ static bool relies_on(const struct takeovers *takeovers, const struct job *job, 
             const struct attempt *attempt = &due->attempts[k];
             if (attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, id) &&
                 ledger_epoch_compare(&attempt->running, &job->ownership.epoch) == 0 &&
-                takeover_is_unsettled(takeovers, job, due))
+                (!jobs_is_task(job, &due->key.target) || takeover_is_unsettled(takeovers, job, due)))
                 return true;
         }
     }
