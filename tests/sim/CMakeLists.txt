@@ -76,6 +76,8 @@ katydid_test(sim.seed_returned_executor NICE PROGRAM sim_seeds --seed 1798676032
 # A node is back before a slow rollout reaches it; a pinned run is found lost after a later one was due.
 katydid_test(sim.crossings_slow_rollout NICE PROGRAM sim_seeds --crossings --seed 1798676102261 --count 1)
 katydid_test(sim.crossings_late_loss NICE PROGRAM sim_seeds --crossings --seed 1798676101573 --count 1)
+# The clock of an owner jumps two months ahead, and it records valid events as expired.
+katydid_test(sim.seed_expired_by_jump NICE PROGRAM sim_seeds --at-most-once --seed 1798676489110 --count 1)
 # One block of seeds, which covers every pair of values (scenario_crossing_pairs.c).
 katydid_test(sim.crossings NICE PROGRAM sim_seeds --crossings --seed 1 --count 50 --parallel 2)
 # File triggers: an edit drops a waiting retry; a join on all nodes has no upstream task on one of them.

@@ -397,11 +397,19 @@ static bool is_left_by_jump(const struct ingest *ingest, const struct event_row 
     return is_long_after(row) && left_ms > 0 && left_ms <= CLOCK_AHEAD_MS;
 }
 
+// Returns true if a clock that is far ahead has taken an event or run request for expired. It may still run.
+static bool is_expired_by_jump(const struct ingest *ingest, const struct ledger_skip *skip)
+{
+    return skip->status == LEDGER_MISSED && !skip->occurrence.due_ms && clock_is_known(ingest->self) &&
+           skip->at_ms > ingest->self->wall_ms + CLOCK_BACK_MS;
+}
+
 static void apply_skip(struct ingest *ingest, struct job *job, const struct event_row *row,
                        enum signer_verdict verdict)
 {
     const struct ledger_skip *skip = &row->is.skip;
-    if (row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) || is_left_by_jump(ingest, row))
+    if (row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) || is_left_by_jump(ingest, row) ||
+        is_expired_by_jump(ingest, skip))
         return;
     // An old due time may still be queued, retried or rolling out. The owner knows that, and a bystander does
     // not.

@@ -76,9 +76,11 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
 }
 
 // Assigns a time to an item of a manual or event-triggered run, which has no due time. All items and tasks of
-// the run get the time of the first one stored, so they count as one due time.
+// the run get the time of the first one stored, so they count as one due time. A time far in the future would
+// hide the run, and gives way to the next record with an earlier one.
 static int assign_due_time(struct database *database, struct item *item)
 {
+    enum { AHEAD_MS = 30 * 60 * 1000 };
     const enum run_kind kind = run_kind_of(&item->series.first);
     if (kind == RUN_CALENDAR || kind == RUN_BACKFILL)
         return 0;
@@ -86,7 +88,12 @@ static int assign_due_time(struct database *database, struct item *item)
     int outcome =
         database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET "LIMIT 1",
                         SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
-    item->series.first.due_ms = item->series.last_ms = moment_ms;
+    const bool is_ahead = moment_ms - AHEAD_MS > MAX_OF(item->at_ms, database->wall_ms);
+    item->series.first.due_ms = item->series.last_ms = is_ahead ? item->at_ms : moment_ms;
+    if (!outcome && is_ahead)
+        outcome = database_run(database,
+                               "UPDATE item SET first = ?7, last = ?7 WHERE cause = ?6 AND" SERIES_ANY_TARGET,
+                               SQL_VALUES(SERIES_VALUES(&item->series)));
     return outcome;
 }
 
