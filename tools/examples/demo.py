@@ -188,8 +188,8 @@ class Demo:
                           30, f"{self.victim} has run task-1")
         self.last_run = own_runs[0]["run"]
         self.step(f"Kill {self.victim}, the owner of task-1, with kill -9 and move its directory away")
-        self.killed = datetime.datetime.now(datetime.timezone.utc)
         self.kill(self.victim)
+        self.killed = datetime.datetime.now(datetime.timezone.utc)
         os.rename(self.directory(self.victim), self.directory(self.victim) + ".away")
         row = self.wait_until(self.first_by_successor, 30, "a run of task-1 started by the successor")
         late = (parse_time(row["started"]) - self.killed).total_seconds()
@@ -236,11 +236,21 @@ class Demo:
                 if row["node"] == self.victim and row["started"] and parse_time(row["started"]) > instant]
         return min(rows, key=lambda row: row["started"]) if rows else None
 
+    def is_rerun(self, rows):
+        """Returns True if the rows are the victim's last run before the kill, and one repeat of it on another node."""
+        starts = [parse_time(row["started"]) for row in self.runs(self.survivor, "task-1") + rows
+                  if row["node"] == self.victim and row["started"]]
+        first, *rest = sorted(rows, key=lambda row: row["started"])
+        return (len(rest) == 1 and first["node"] == self.victim != rest[0]["node"] and first["due"] == rest[0]["due"] and
+                parse_time(first["started"]) == max(start for start in starts if start <= self.killed))
+
     def check_no_duplicates(self):
         self.step("Check that no run was duplicated or lost")
-        duplicates = [row for row in self.runs(self.survivor, "task-1", "--duplicates")]
-        if duplicates:
+        duplicates = self.runs(self.survivor, "task-1", "--duplicates")
+        if duplicates and not self.is_rerun(duplicates):
             raise Failed(f"duplicate runs: {duplicates}")
+        if duplicates:
+            self.print_indented(f"the kill interrupted the run due {duplicates[0]['due']}, so another node repeated it")
         rows = sorted(self.runs(self.survivor, "task-1"), key=lambda row: row["due"])
         rows = [row for row in rows if row["outcome"]]
         period = max(1, round(60 / self.options.speed))
