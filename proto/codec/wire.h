@@ -31,7 +31,7 @@ void wire_bool(struct wire *wire, bool *member);
 void wire_bytes(struct wire *wire, void *member, size_t size);
 // Reads or writes a valid "namespace/name" after its length. When reading, `member` must be zeroed.
 void wire_full_name(struct wire *wire, char member[NAME_JOB_SIZE]);
-// Reads or writes bytes after their size, which takes `size_size` bytes. When reading, `member` becomes a
+// Reads or writes a byte string with a length prefix of `size_size` bytes. When reading, `member` becomes a
 // slice of the input.
 void wire_blob(struct wire *wire, struct bytes *member, size_t size_size);
 // Reads or writes all remaining bytes. When reading, `member` becomes a slice of the input.

@@ -75,10 +75,10 @@ enum message_type {
     MESSAGE_QUERY_DUE,
     MESSAGE_QUERY_OUTPUT,
     MESSAGE_QUERY_EVENT_LOG,
-    MESSAGE_QUERY_CAUSE,  // with a zero cause, a barrier: the reply confirms that the records before it are
-                          // stored
-    MESSAGE_QUERY_STATUS, // asks for the last outcome of each job that the receiver owns
-    MESSAGE_QUERY_QUEUE,  // asks for the receiver's running and waiting runs
+    // With a zero cause, this is a barrier: the reply confirms that the records sent before it are stored.
+    MESSAGE_QUERY_CAUSE,
+    MESSAGE_QUERY_STATUS,    // asks for the last outcome of each job that the receiver owns
+    MESSAGE_QUERY_QUEUE,     // asks for the receiver's running and waiting runs
     MESSAGE_QUERY_PREFLIGHT, // asks what would prevent a job from starting on the receiver
     MESSAGE_QUERY_METRICS,   // requests one page of the receiver's metrics
     MESSAGE_QUERY_COUNTS,    // asks how many runs of the listed jobs had each outcome

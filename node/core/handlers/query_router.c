@@ -100,7 +100,7 @@ static bool handle_failure(struct core *core, uint64_t query)
 {
     struct self *self = &core->self;
     const enum query_owner owner = query_id_owner(query);
-    if (owner == QUERY_API || owner == QUERY_PEER) // the client or peer gets the failure in its reply
+    if (owner == QUERY_API || owner == QUERY_PEER) // the requester marks its result as incomplete
         return false;
     if (!features_has_tag(&self->features, features_problem_tag(FILE_PROBLEM_UNREADABLE)))
         event_log_announce(

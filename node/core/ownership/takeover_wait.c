@@ -74,8 +74,8 @@ void takeover_on_mark_read(struct takeovers *takeovers)
 
 // --- peers that return or stall ---
 
-// Returns true if this node, as the job's owner, is waiting for the result of an attempt on node `id`, or
-// counts that attempt against the job's concurrency although a rerun has ended its run.
+// Returns true if this node owns the job and takes an attempt to be running on node `id`. That includes an
+// attempt whose rerun has ended, because it still counts against the job's concurrency limit.
 static bool relies_on(const struct takeovers *takeovers, const struct job *job, const struct node_id *id)
 {
     for (size_t i = 0; job->ownership.role == OWNER_STATE_OWNER && i < job->attempts.count; i++) {

@@ -109,8 +109,8 @@ struct retired_view { // a retired schedule, rebuilt from its old definition
     struct arena arena;
     const struct zone *zone;
     struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL for non-calendar triggers
-    // Calendars and blackouts are then not compiled, and the window of a join only once its saved keys have
-    // their records. Two crashes on that unload the definition (state/quarantine.h).
+    // The definition has crashed this process (state/quarantine.h). Its calendars and blackouts are not
+    // compiled. The window of a join is compiled only after the join's saved keys have their records.
     bool is_quarantined;
 };
 

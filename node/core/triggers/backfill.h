@@ -32,8 +32,8 @@ bool backfill_begin(struct schedule *schedule, struct job *job, const struct has
 // may pass on only the first. The others are claimed under the same schedule, or else recorded as missed.
 void backfill_complete(struct schedule *schedule, struct job *job, const struct hash *id,
                        const struct run_request *request);
-// The same for a request that an edit has overtaken (job/run_version.h), whose due times no node may be able
-// to list. If the backfill has begun and stops short, the request as a whole gets a record.
+// Records an unfinished backfill as missed after an edit has overtaken its request (job/run_version.h). One
+// record stands for the whole request, because its schedule may be gone, and with it the list of due times.
 void backfill_record_overtaken(struct schedule *schedule, struct job *job, const struct hash *id);
 
 #endif

@@ -189,8 +189,8 @@ static void list_request(struct schedule *schedule, struct job *job, const struc
         unclaimed_request_inquire(schedule, job, &key, request);
 }
 
-// Sees to the record of a request that an edit has overtaken. reconcile/unstarted_runs.c does that at the
-// request's expiry, but the request may arrive only afterwards.
+// Records a run request as missed if an edit keeps it from running. reconcile/unstarted_runs.c covers neither
+// a backfill that has begun, nor a request that arrives after its expiry.
 static void record_overtaken(struct schedule *schedule, struct job *job, const struct table_run_request *row)
 {
     if (has_begun(job, &row->record->id.hash))

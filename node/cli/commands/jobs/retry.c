@@ -454,7 +454,7 @@ static bool may_still_run(const struct control_run *row)
            (held && reason_number(held, "until") >= clock_wall_ms());
 }
 
-// Such a task would run twice if it were retried. Leaving it out must not start a downstream job early.
+// Reports that `node` is not retried. Refuses if no node is left, or a downstream job would start too early.
 static int leave_out(struct repeat *repeat, const char *node)
 {
     struct print_text downstream;
