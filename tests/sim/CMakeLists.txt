@@ -12,6 +12,7 @@ set(files append_log_open append_log_append append_log_append_buffered append_lo
 list(TRANSFORM files PREPEND "LINKER:--wrap=")
 target_link_options(sim PUBLIC ${files} LINKER:--undefined=sim_files_open)
 target_link_options(sim PUBLIC LINKER:--wrap=message_promise_encode LINKER:--wrap=message_dispatch_encode
+                    LINKER:--wrap=attempts_claim
                     LINKER:--undefined=sim_node_step)
 target_link_options(sim PUBLIC LINKER:--wrap=sqlite3_prepare_v3 LINKER:--undefined=sim_database_open)
 # These scenarios forge records, measure compression, or depend on real hashes. The others use the stand-ins below.
@@ -78,6 +79,8 @@ katydid_test(sim.crossings_slow_rollout NICE PROGRAM sim_seeds --crossings --see
 katydid_test(sim.crossings_late_loss NICE PROGRAM sim_seeds --crossings --seed 1798676101573 --count 1)
 # The clock of an owner jumps two months ahead, and it records valid events as expired.
 katydid_test(sim.seed_expired_by_jump NICE PROGRAM sim_seeds --at-most-once --seed 1798676489110 --count 1)
+# Two owners in a partition give the same retry to one node, of which one is that node itself.
+katydid_test(sim.seed_claimed_twice NICE PROGRAM sim_seeds --seed 1798676358713 --count 1)
 # One block of seeds, which covers every pair of values (scenario_crossing_pairs.c).
 katydid_test(sim.crossings NICE PROGRAM sim_seeds --crossings --seed 1 --count 50 --parallel 2)
 # File triggers: an edit drops a waiting retry; a join on all nodes has no upstream task on one of them.

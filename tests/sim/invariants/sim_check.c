@@ -38,6 +38,7 @@ void sim_check_deinit(struct sim_check *check)
     free(check->starts);
     free(check->holds);
     free(check->dispatched.items);
+    free(check->claimed.items);
     free(check->balloted.items);
     free(check->connectivity.items);
     sim_propagation_deinit(&check->propagation);

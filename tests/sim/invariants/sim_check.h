@@ -91,6 +91,7 @@ struct sim_check {
     struct sim_ownership *holds;          // owned; indexed by job, then node
     size_t hold_count;
     struct sim_run_ids dispatched; // runs that a node was seen to send to another
+    struct sim_run_ids claimed;    // runs that a node was seen to claim for itself
     struct sim_run_ids balloted;   // runs for which a runner was seen to draw a ballot
 };
 

@@ -289,6 +289,12 @@ void sim_ownership_dispatched(struct sim *sim, const struct run_id *run)
     *APPEND(runs->items, runs->count, runs->capacity) = *run;
 }
 
+void sim_ownership_claimed(struct sim *sim, const struct run_id *run)
+{
+    struct sim_run_ids *runs = &sim->check->claimed;
+    *APPEND(runs->items, runs->count, runs->capacity) = *run;
+}
+
 static bool was_dispatched(const struct sim *sim, const struct run_id *run)
 {
     for (size_t i = 0; i < sim->node_count; i++)
@@ -309,6 +315,9 @@ void sim_ownership_requested(struct sim *sim, struct sim_node *node, const char 
     if (local && local->round && has_run(&sim->check->balloted, run))
         return;
     const struct attempt *remote = find_dispatched(node, job, run);
+    // A rival owner's claim can name a run that this node has claimed too. The rules for owners apply then.
+    if (remote && !was_dispatched(sim, run) && has_run(&sim->check->claimed, run))
+        remote = NULL;
     if (remote && !sim_rule(sim, SIM_RULE_DISPATCH, was_dispatched(sim, run)))
         sim_fail(sim, "%s requests %s, which no node has sent to it", node->identity->name, name);
     // The takeover reply already listed this run as running

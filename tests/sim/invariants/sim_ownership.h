@@ -17,5 +17,7 @@ void sim_ownership_replied(struct sim *sim, const struct sim_node *node,
 void sim_ownership_ballot_drawn(struct sim *sim, const struct run_id *run);
 // Records that a node asks another to start the run.
 void sim_ownership_dispatched(struct sim *sim, const struct run_id *run);
+// Records that an owner claims the run for itself.
+void sim_ownership_claimed(struct sim *sim, const struct run_id *run);
 
 #endif

@@ -1,5 +1,7 @@
 #include "tests/sim/world/sim_node.h"
 
+#include "node/ledger/attempt_table.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/peer/message.h"
 #include "tests/sim/invariants/sim_check.h"
 #include "tests/sim/invariants/sim_ownership.h"
@@ -263,6 +265,21 @@ void __wrap_message_dispatch_encode(const struct message_dispatch *dispatch, str
     __real_message_dispatch_encode(dispatch, out);
     if (stepping && dispatch->kind == MESSAGE_DISPATCH_START)
         sim_ownership_dispatched(stepping->sim, &dispatch->claim.run);
+}
+
+// The same for each claim that a node makes for itself.
+void __real_attempts_claim(struct attempt_table *table, const struct ledger_claim *claim);
+void __wrap_attempts_claim(struct attempt_table *table, const struct ledger_claim *claim);
+void __wrap_attempts_claim(struct attempt_table *table, const struct ledger_claim *claim)
+{
+    __real_attempts_claim(table, claim);
+    if (!stepping || !node_id_equal(&claim->epoch.node, &stepping->identity->id) ||
+        !node_id_equal(&claim->executor, &claim->epoch.node))
+        return;
+    const struct event_row row = {.kind = EVENT_ROW_CLAIM, .is.claim = *claim};
+    struct row_run run;
+    for (uint32_t i = 0; row_run(&row, i, &run); i++)
+        sim_ownership_claimed(stepping->sim, &run.id);
 }
 
 void sim_node_step(struct sim_node *node, struct event *event)
