@@ -57,7 +57,7 @@ struct trigger_state {
     // Owned; NULL for other triggers, and while the job's zone is missing
     WRITTEN_BY(jobs, struct trigger_join *, join);
     WRITTEN_BY(schedule_cursor, struct cursor, cursor);
-    // The latest due time that had to wait because the job was catching up, or 0
+    // The latest due time that was late because the job was catching up, or 0
     WRITTEN_BY(concurrency_policy, int64_t, behind_ms);
     // Owned; opaque (triggers/dropped_causes.h); NULL if there are none
     WRITTEN_BY(dropped_causes, struct trigger_drops *, drops);

@@ -73,23 +73,37 @@ static bool is_open_and_claimed_late(const struct job *job, const struct attempt
            !jobs_is_task(job, &due->key.target) && attempts_first_claimed_ms(due) > due->key.due_ms;
 }
 
+// Returns the period of the attempt's trigger if the job's runs are shorter than that, so that a backlog
+// would shrink. Otherwise returns 0.
+static int64_t spare_period_ms(const struct job *job, const struct attempts_key *key)
+{
+    const struct due *calendar =
+        key->trigger < job->trigger_count ? job->triggers[key->trigger].compiled : NULL;
+    const int64_t period_ms = calendar ? due_period_ms(calendar, key->due_ms) : 0;
+    return (int64_t)outcomes_of(job)->estimate.mean_ms < period_ms ? period_ms : 0;
+}
+
+// Returns true if the next due time has come before this one got its turn, and all of them must run. Due
+// times pile up after their claim too, for example while the clock is being checked.
+static bool is_piled_up(const struct schedule *schedule, const struct job *job,
+                        const struct attempts_key *key)
+{
+    const int64_t period_ms = misfire_runs_all(schedule, job, key) ? spare_period_ms(job, key) : 0;
+    return period_ms && schedule->self->wall_ms - key->due_ms >= period_ms;
+}
+
 // Returns true while the job works off due times that passed during an outage, on any node. The runs that
 // had to wait for those belong to the backlog too, unless the job takes so long that it would never shrink.
 static bool is_catching_up(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending)
 {
     const bool runs_all = misfire_runs_all(schedule, job, &pending->key);
-    const struct due *calendar =
-        pending->key.trigger < job->trigger_count ? job->triggers[pending->key.trigger].compiled : NULL;
     const bool has_waiting = count_before(job, pending) > 0;
     if (has_waiting && !runs_all) // the waiting run stands for all later due times
         return false;
-    const bool can_shrink = calendar && (int64_t)outcomes_of(job)->estimate.mean_ms <
-                                            due_period_ms(calendar, pending->key.due_ms);
-    // Due times pile up after their claim too, for example while the clock is being checked
-    const bool is_piled_up = can_shrink && schedule->self->wall_ms - pending->key.due_ms >=
-                                               due_period_ms(calendar, pending->key.due_ms);
-    if (runs_all && can_shrink && (is_piled_up || has_waiting || has_delayed_run(schedule, job)))
+    const bool can_shrink = spare_period_ms(job, &pending->key) > 0;
+    if (is_piled_up(schedule, job, &pending->key) ||
+        (runs_all && can_shrink && (has_waiting || has_delayed_run(schedule, job))))
         return true;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
@@ -173,8 +187,11 @@ enum start_decision concurrency_decide(struct schedule *schedule, struct job *jo
 {
     // The attempt must already be due; otherwise it could start ahead of attempts that are due.
     assert(pending->start_ms <= schedule->self->wall_ms);
-    if (schedule_is_unblocked(schedule, job, pending))
+    if (schedule_is_unblocked(schedule, job, pending)) {
+        if (pending->cause == FRAME_SCHEDULED && is_piled_up(schedule, job, &pending->key))
+            OWN(&job->triggers[pending->key.trigger], behind_ms) = pending->key.due_ms;
         return START_NOW;
+    }
     switch (policy_of(schedule, job, pending)) {
     case DEFINITION_BUSY_ALLOW:
         if (schedule_count_active(schedule, job) <
