@@ -389,27 +389,23 @@ static void apply_result(struct ingest *ingest, struct job *job, const struct ev
         schedule_run_ended(ingest->schedule, job, &key);
 }
 
-// Returns true if a clock that was far ahead wrote the row about due times that are just about to come. Such
-// rows stay on disk when the jump is undone, and must not close those due times at the next start.
-static bool is_left_by_jump(const struct ingest *ingest, const struct event_row *row)
+// Returns true if a clock that was far ahead has given up a run that may still start: a due time that is just
+// about to come, an event or a run request. Such records stay on disk when the jump is undone.
+static bool is_premature(const struct ingest *ingest, const struct ledger_skip *skip)
 {
-    const int64_t left_ms = row_last_due_ms(row) - ingest->self->wall_ms;
-    return is_long_after(row) && left_ms > 0 && left_ms <= CLOCK_AHEAD_MS;
-}
-
-// Returns true if a clock that is far ahead has taken an event or run request for expired. It may still run.
-static bool is_expired_by_jump(const struct ingest *ingest, const struct ledger_skip *skip)
-{
-    return skip->status == LEDGER_MISSED && !skip->occurrence.due_ms && clock_is_known(ingest->self) &&
-           skip->at_ms > ingest->self->wall_ms + CLOCK_BACK_MS;
+    const int64_t wall_ms = ingest->self->wall_ms;
+    if (skip->at_ms <= wall_ms + CLOCK_BACK_MS)
+        return false;
+    if (skip->occurrence.due_ms)
+        return skip->last_due_ms > wall_ms && skip->last_due_ms <= wall_ms + CLOCK_AHEAD_MS;
+    return skip->status == LEDGER_MISSED && clock_is_known(ingest->self);
 }
 
 static void apply_skip(struct ingest *ingest, struct job *job, const struct event_row *row,
                        enum signer_verdict verdict)
 {
     const struct ledger_skip *skip = &row->is.skip;
-    if (row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) || is_left_by_jump(ingest, row) ||
-        is_expired_by_jump(ingest, skip))
+    if (row_last_due_ms(row) > outcome_limit_ms(ingest, job, &row->signer) || is_premature(ingest, skip))
         return;
     // An old due time may still be queued, retried or rolling out. The owner knows that, and a bystander does
     // not.

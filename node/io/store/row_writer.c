@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "node/core/clock/clock_trust.h"
 #include "node/io/store/audit_table.h"
 #include "node/io/store/backlog_table.h"
 #include "node/io/store/chunk_table.h"
@@ -80,7 +81,6 @@ static void item_of(const struct decoded_record *record, size_t index, struct it
 // hide the run, and gives way to the next record with an earlier one.
 static int assign_due_time(struct database *database, struct item *item)
 {
-    enum { AHEAD_MS = 30 * 60 * 1000 };
     const enum run_kind kind = run_kind_of(&item->series.first);
     if (kind == RUN_CALENDAR || kind == RUN_BACKFILL)
         return 0;
@@ -88,7 +88,7 @@ static int assign_due_time(struct database *database, struct item *item)
     int outcome =
         database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET "LIMIT 1",
                         SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
-    const bool is_ahead = moment_ms - AHEAD_MS > MAX_OF(item->at_ms, database->wall_ms);
+    const bool is_ahead = moment_ms - CLOCK_BACK_MS > MAX_OF(item->at_ms, database->wall_ms);
     item->series.first.due_ms = item->series.last_ms = is_ahead ? item->at_ms : moment_ms;
     if (!outcome && is_ahead)
         outcome = database_run(database,

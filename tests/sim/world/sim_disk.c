@@ -41,6 +41,7 @@ static void perform(struct sim_disk *disk, const struct effect_write *write)
 {
     if (disk->node->sim->is_loud)
         log_write(disk->node, write);
+    disk->database.wall_ms = sim_node_wall_ms(disk->node);
     int outcome = writer_perform(&disk->database, write);
     struct prune_task task = {0};
     if (write->kind == EFFECT_WRITE_RETAIN && disk->prunes)
