@@ -1,0 +1,153 @@
+// retry_tasks.c - chooses the tasks of a fan-out run that a retry repeats.
+#include "node/cli/commands/jobs/retry.h"
+
+#include "crdt/hlc_stamp.h"
+#include "node/cli/client/job_graph.h"
+#include "node/cli/client/verified_nodes.h"
+#include "node/cli/output/print.h"
+#include "node/core/triggers/sources/upstream_fan_in.h"
+#include "node/ledger/run_kind.h"
+#include "node/ledger/run_outcome.h"
+#include "node/os/clock.h"
+#include "proto/reason/reason.h"
+#include "proto/record/node_filter.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+// Returns true if the task has no outcome, as on an offline node, or waits for the end of a drain.
+static bool may_still_run(const struct control_run *row)
+{
+    const char *held = reason_find(row->reason, REASON_UNTIL_UNDRAINED);
+    return run_status_of_reply(row) == LEDGER_OPEN ||
+           (held && reason_number(held, "until") >= clock_wall_ms());
+}
+
+// Reports that `node` is not retried. Refuses if no node is left, or a downstream job would start too early.
+static int leave_out(struct repeat *repeat, const char *node)
+{
+    struct print_text downstream;
+    RETURN_IF_ERROR(graph_find_downstream(&repeat->session, repeat->run->job, &downstream));
+    if (!repeat->target_count || downstream.text[0])
+        return print_failure("the task of %s on %s may still run when that node returns or its drain ends; "
+                             "wait for it, or use `katydid cancel %s`",
+                             repeat->job, node, repeat->job);
+    print_notice("left out %s, and any other node whose task may still run", node);
+    return COMMAND_DONE;
+}
+
+int retry_tasks_choose_nodes(struct repeat *repeat, const char *only)
+{
+    const struct task_rows *rows = repeat->tasks.count ? &repeat->tasks : &repeat->runs;
+    const char *unfinished = NULL;
+    for (const struct control_run *row = rows->rows; row < rows->rows + rows->count; row++) {
+        const char *node = row->node[0] ? row->node : row->owner; // a task that never started has no executor
+        if (run_status_of_reply(row) == LEDGER_OK || run_target_of(&row->target) == RUN_ANY_NODE ||
+            (only && strcmp(node, only) != 0))
+            continue;
+        if (may_still_run(row)) {
+            unfinished = node;
+            continue;
+        }
+        *APPEND(repeat->targets, repeat->target_count, repeat->target_capacity) = row->target;
+        repeat->node = repeat->target_count == 1 ? node : NULL;
+    }
+    if (unfinished)
+        return leave_out(repeat, unfinished);
+    if (only && !repeat->target_count)
+        return print_failure(
+            "that run of %s has no unsuccessful task on %s; `katydid runs %s` lists its tasks", repeat->job,
+            only, repeat->job);
+    return COMMAND_DONE;
+}
+
+// Moves the nodes that are done from the list into a filter, together with those of an earlier retry.
+static void filter_done_nodes(struct repeat *repeat)
+{
+    const struct directory *directory = &repeat->session.directory;
+    AUTO_FREE struct node_filter_item *items = base_alloc(directory->nodes.count, sizeof *items);
+    size_t count = 0, task_count = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(directory, node));) {
+        const bool was_done = directory_node_joined_ms(node) <= stamp_wall_ms(repeat->old.stamp) &&
+                              node_filter_has(repeat->old.done_nodes, &node->id);
+        if (!node->is_revoked)
+            items[count++] = (struct node_filter_item){
+                node->id, was_done || node_id_is_among(&node->id, repeat->done, repeat->done_count)};
+    }
+    node_filter_build(items, count, &repeat->done_nodes);
+    repeat->request.done_nodes = buffer_view(&repeat->done_nodes);
+    for (size_t i = 0; i < repeat->done_count; i++)
+        if (spread_task_of(&repeat->done[i]).number)
+            repeat->done[task_count++] = repeat->done[i];
+    repeat->done_count = task_count;
+}
+
+int retry_tasks_check_divisible(struct repeat *repeat)
+{
+    struct print_text downstream;
+    RETURN_IF_ERROR(graph_find_downstream(&repeat->session, repeat->run->job, &downstream));
+    if (downstream.text[0])
+        return print_failure("a retry on more than %zu nodes takes several runs, and each would start %s; "
+                             "use `katydid run %s`",
+                             sign_target_count_max(), downstream.text, repeat->job);
+    return COMMAND_DONE;
+}
+
+int retry_tasks_choose(struct repeat *repeat)
+{
+    const bool needs_nodes = repeat->session.view.signed_.definition.fanout.kind == SPREAD_NODES;
+    struct run_request *request = &repeat->request;
+    if (needs_nodes)
+        RETURN_IF_ERROR(nodes_load(&repeat->session));
+    for (size_t i = 0; i < repeat->tasks.count; i++) {
+        const struct control_run *task = &repeat->tasks.rows[i];
+        if (run_status_of_reply(task) != LEDGER_OK)
+            continue;
+        *APPEND(repeat->done, repeat->done_count, repeat->done_capacity) = task->target;
+        for (const struct directory_node *node = NULL;
+             needs_nodes && (node = directory_next(&repeat->session.directory, node));)
+            if (!node->is_revoked && strcmp(node->name, task->node) == 0)
+                *APPEND(repeat->done, repeat->done_count, repeat->done_capacity) = node->id;
+    }
+    if (repeat->done_count > sign_target_count_max() || repeat->old.done_nodes.size) {
+        RETURN_IF_ERROR(nodes_load(&repeat->session));
+        filter_done_nodes(repeat);
+    }
+    if (repeat->done_count > LIMIT_TARGET_COUNT_MAX)
+        return print_failure("more than %d tasks of %s would have to be named; use `katydid run %s`",
+                             LIMIT_TARGET_COUNT_MAX, repeat->job, repeat->job);
+    request->done = repeat->done;
+    request->done_count = repeat->done_count;
+    return COMMAND_DONE;
+}
+
+static bool is_repeated(const struct repeat *repeat, const struct control_run *task)
+{
+    if (repeat->run->is_per_node && repeat->target_count)
+        return node_id_is_among(&task->target, repeat->targets, repeat->target_count);
+    return run_status_of_reply(task) != LEDGER_OK;
+}
+
+int retry_tasks_keep_files(struct repeat *repeat)
+{
+    struct run_request *request = &repeat->request;
+    request->keeps_files = repeat->old.keeps_files;
+    for (size_t i = 0; i < repeat->tasks.count; i++)
+        request->keeps_files |=
+            repeat->tasks.rows[i].files.size_bytes && !is_repeated(repeat, &repeat->tasks.rows[i]);
+    if (request->keeps_files)
+        request->kept_files = repeat->run->task_count ? repeat->run->task_index : repeat->old.kept_files;
+    if (!request->keeps_files || request->kept_files.size_bytes)
+        return COMMAND_DONE;
+    CLEANUP(graph_deinit) struct graph graph = {0};
+    RETURN_IF_ERROR(graph_load(&graph, &repeat->session));
+    for (size_t i = 0; i < graph.count; i++) {
+        const struct definition *taker = graph.jobs[i].definition;
+        if (taker && upstream_gives_files(taker, repeat->run->job) &&
+            !(repeat->run->is_per_node && taker->spread == DEFINITION_SPREAD_ALL))
+            return print_failure("%s needs the files of that run, which are listed once no node of %s is "
+                                 "awaited; try again then, or use `katydid run %s`",
+                                 name_short_job(graph.jobs[i].name), repeat->job, repeat->job);
+    }
+    return COMMAND_DONE;
+}
