@@ -59,6 +59,12 @@ export async function request(path, parameters, { signal, body } = {}) {
     throw new ApiError(response.status, failure?.end?.text || `the node returned HTTP status ${response.status}`);
 }
 
+// Returns the whole body of a response that is not JSON. The node breaks off one that it cannot complete.
+export const blobOf = (response) =>
+    response.blob().catch((error) => {
+        throw error.name === "AbortError" ? error : new ApiError(0, "a node stopped answering, so a part is missing");
+    });
+
 const TIME_KEYS = ["retry", "due", "triggered", "last_due", "claimed", "started", "ended", "at", "start", "next", "before", "after", "time",
     "submitted", "predicted_end", "expires"];
 

@@ -1,6 +1,6 @@
 // log.jsx - live output of a run, with colours, search and download.
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { request, stream } from "./api.js";
+import { blobOf, request, stream } from "./api.js";
 import { Search, Section, Sentence } from "./components.jsx";
 import { LogLines, parse } from "./log_lines.js";
 import { count, number, size, some } from "./format.js";
@@ -74,7 +74,7 @@ export function Download({ path, parameters, name }) {
     const [state, setState] = useState({});
     async function save() {
         setState({ isBusy: true });
-        const href = URL.createObjectURL(await (await request(path, parameters)).blob());
+        const href = URL.createObjectURL(await blobOf(await request(path, parameters)));
         Object.assign(document.createElement("a"), { href, download: name.replace("/", "-") }).click();
         setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_MS);
         setState({});

@@ -2,7 +2,7 @@
 // latest.
 import "./timeline.css";
 import { useRef, useState } from "preact/hooks";
-import { ask, itemsOf, queueEntriesOf, request, runsWithTasks } from "./api.js";
+import { ask, blobOf, itemsOf, queueEntriesOf, request, runsWithTasks } from "./api.js";
 import { useLoad, useNow } from "./live.js";
 import { Download, Log } from "./log.jsx";
 import { LoadState, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, Table } from "./components.jsx";
@@ -100,7 +100,7 @@ const DATA_SHOWN_BYTES = 2000, DATA_RELOAD_MS = 3600000;
 
 // Returns the size of a run's data and its beginning, in which invisible characters are escaped.
 async function loadData(parameters, signal) {
-    const data = await (await request("/v1/data", parameters, { signal })).blob();
+    const data = await blobOf(await request("/v1/data", parameters, { signal }));
     const escaped = (char) => `\\u{${char.codePointAt(0).toString(16)}}`;
     return { sizeBytes: data.size, text: (await data.slice(0, DATA_SHOWN_BYTES).text()).replace(/[^\P{C}\n\t]/gu, escaped) };
 }

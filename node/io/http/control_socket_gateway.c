@@ -183,27 +183,40 @@ static void send_body(struct gateway_exchange *exchange)
     }
 }
 
-// Maps an exit status (node/cli/command.h) to an HTTP status. A response that merely reports problems in the
-// fleet gets 200.
+enum { FAILED = 1, USAGE = 2, NOT_FOUND = 4, PARTIAL = 5 }; // exit statuses (node/cli/command.h)
+
+// Returns true if the query has failed in a way that the body cannot express. Output that is gone for good is
+// no such failure: the rest is the whole answer, and the gap is marked in it.
+static bool is_cut_off(const struct gateway_exchange *exchange, const struct control_reply *last)
+{
+    const bool is_all_there_is =
+        last->exit_status == PARTIAL && !last->unreachable_count && exchange->body.reply_count;
+    return exchange->call.route->format->is_bare && last->exit_status && !is_all_there_is;
+}
+
+// Maps an exit status to an HTTP status. A response that merely reports problems in the fleet gets 200.
 static unsigned status_of(const struct gateway_exchange *exchange, const struct control_reply *last)
 {
-    enum { FAILED = 1, USAGE = 2, NOT_FOUND = 4 };
-    bool has_failed = !exchange->body.reply_count || exchange->call.route->kind == CONTROL_PUT;
+    const bool is_empty = !exchange->body.reply_count,
+               has_failed = is_empty || exchange->call.route->kind == CONTROL_PUT;
     return last->exit_status == NOT_FOUND              ? 404
            : last->exit_status == USAGE                ? 400
            : last->exit_status == FAILED && has_failed ? 409
+           : is_empty && is_cut_off(exchange, last)    ? 503
                                                        : 200;
 }
 
 static void send_rest(struct gateway_exchange *exchange, const struct http_head *head)
 {
+    if (exchange->body.is_cut_off && !exchange->has_started)
+        begin(exchange);
     for (size_t i = 0; i < exchange->client_count; i++) {
         if (!exchange->has_started) {
             http_respond(exchange->clients[i], head, buffer_view(&exchange->body.text));
             continue;
         }
         http_send(exchange->clients[i], buffer_view(&exchange->body.text));
-        http_end(exchange->clients[i]);
+        (exchange->body.is_cut_off ? http_abort : http_end)(exchange->clients[i]);
     }
     end(exchange);
 }
@@ -231,6 +244,8 @@ static void finish(struct gateway_exchange *exchange, struct control_reply *last
         head.type = format->type;
         exchange->body.text.size = exchange->body.reply_count = 0;
     }
+    exchange->body.is_cut_off =
+        head.status == 200 && (exchange->body.is_cut_off || is_cut_off(exchange, last));
     if (exchange->body.status)
         head.status = exchange->body.status;
     if (format->more) {

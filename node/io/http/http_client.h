@@ -24,6 +24,7 @@ struct http_client {
     llhttp_t parser;
     enum http_state state;
     bool is_trusted, is_being_parsed, has_begun, has_head, is_in_value, is_complete, keep_alive, is_chunked;
+    bool ends_by_close;   // the response is streamed in HTTP/1.0, which has no chunks
     bool is_paused;       // its socket is not read
     uint64_t idle_ms;     // time of the accept or of the last response
     uint64_t deadline_ms; // timeout in the states HTTP_READING and HTTP_CLOSING

@@ -84,7 +84,11 @@ void http_drop(struct http_client *client)
     *link = client->next;
     client->http->client_count--;
     client->http->unsent_size -= http_unsent_size(client);
-    uv_close((uv_handle_t *)&client->tcp, client_free);
+    // If an orderly close ends the body, only a reset shows that a part is missing.
+    const bool is_cut_off =
+        client->ends_by_close && (client->state == HTTP_ANSWERING || http_unsent_size(client));
+    if (!is_cut_off || uv_tcp_close_reset(&client->tcp, client_free) != 0)
+        uv_close((uv_handle_t *)&client->tcp, client_free);
     buffer_deinit(&client->writing);
     buffer_deinit(&client->output);
     if (!client->is_being_parsed)
@@ -226,6 +230,7 @@ void http_begin(struct http_client *client, const struct http_head *head)
 {
     size_t size = client->output.size;
     add_head(client, head);
+    client->ends_by_close = !client->is_chunked;
     buffer_add_text(&client->output, client->is_chunked ? "Transfer-Encoding: chunked\r\n\r\n" : "\r\n");
     send_output(client, size);
 }
@@ -249,6 +254,14 @@ void http_send(struct http_client *client, struct bytes data)
 void http_end(struct http_client *client)
 {
     send_chunk(client, (struct bytes){0});
+    finish(client);
+}
+
+void http_abort(struct http_client *client)
+{
+    client->keep_alive = false;
+    if (client->ends_by_close)
+        http_drop(client);
     finish(client);
 }
 

@@ -98,6 +98,8 @@ void http_respond(struct http_client *client, const struct http_head *head, stru
 void http_begin(struct http_client *client, const struct http_head *head);
 void http_send(struct http_client *client, struct bytes data);
 void http_end(struct http_client *client);
+// Like http_end, but the client sees a failed transfer: the connection closes without the last chunk.
+void http_abort(struct http_client *client);
 // Sends an error response in the API's JSON format.
 void http_refuse(struct http_client *client, unsigned status, const char *format, ...) PRINTF_LIKE(3, 4);
 

@@ -15,6 +15,8 @@
 
 #include "proto/local/metrics_counters.h"
 
+enum { COLLECTED_SIZE_MAX = 128 << 20 }; // over twice the need of a fleet with the most nodes and jobs
+
 struct node {
     // Copy of the node's report; its pointers must not be used, as their data is copied into the fields below
     struct control_metrics report;
@@ -73,15 +75,20 @@ static void collect_node(struct node *node, const struct control_metrics *report
     }
 }
 
-// Stores a reply for later output. The numbers of nodes and jobs are capped, because under `katydid web` the
-// replies come from another process, which could send them forever.
+// Stores a reply for later output. The memory is capped, because under `katydid web` the replies come from
+// another process, which could send them forever. The scrape then fails.
 static void collect_reply(struct format_body *body, const struct control_reply *reply)
 {
     struct exposition *all = exposition_of(body);
     const struct control_job_health *report = &reply->is.health;
-    if (reply->kind == CONTROL_REPLY_METRICS && all->node_count < LIMIT_MEMBER_COUNT_MAX)
+    body->is_cut_off =
+        all->node_count * sizeof *all->nodes + all->job_count * sizeof *all->jobs + all->names.size >
+        COLLECTED_SIZE_MAX;
+    if (body->is_cut_off)
+        return;
+    if (reply->kind == CONTROL_REPLY_METRICS)
         collect_node(APPEND(all->nodes, all->node_count, all->node_capacity), &reply->is.metrics);
-    if (reply->kind != CONTROL_REPLY_HEALTH || all->job_count == LIMIT_JOB_COUNT_MAX)
+    if (reply->kind != CONTROL_REPLY_HEALTH)
         return;
     *APPEND(all->jobs, all->job_count, all->job_capacity) =
         (struct job){.last_success_ms = report->last_success_ms,
@@ -388,7 +395,7 @@ static bool write_more(struct format_body *body, bool is_openmetrics)
 {
     struct exposition *all = exposition_of(body);
     if (all->family == FAMILY_COUNT) {
-        buffer_add_text(&body->text, "# EOF\n");
+        buffer_add_text(&body->text, body->is_cut_off ? "" : "# EOF\n");
         return false;
     }
     const size_t count = all->family >= JOB_SUCCESS ? all->job_count : all->node_count;
@@ -416,8 +423,10 @@ static bool write_prometheus(struct format_body *body)
 const struct format format_openmetrics = {.type = FORMAT_OPENMETRICS "; version=1.0.0; charset=utf-8",
                                           .add = collect_reply,
                                           .more = write_openmetrics,
+                                          .is_bare = true,
                                           .free_state = exposition_free};
 const struct format format_prometheus = {.type = "text/plain; version=0.0.4; charset=utf-8",
                                          .add = collect_reply,
                                          .more = write_prometheus,
+                                         .is_bare = true,
                                          .free_state = exposition_free};

@@ -70,14 +70,25 @@ static void add_event(struct format_body *body, const struct control_reply *repl
 static void add_text(struct format_body *body, const struct control_reply *reply)
 {
     const struct control_log *log = &reply->is.log;
+    if (reply->kind == CONTROL_REPLY_RUN && !body->reply_count)
+        buffer_add_text(&body->text,
+                        "[katydid: only the tasks of this run have output; /v1/logs lists them]\n");
     if (reply->kind != CONTROL_REPLY_LOG)
         return;
     // Plain text has no place for an exit status, so a gap is marked in the text itself.
+    body->has_mark |= log->is_gap;
     if (log->is_gap)
         buffer_add_format(&body->text, "\n[katydid: %.*s]\n", (int)log->data.size,
                           (const char *)log->data.data);
     else if (log->stream)
         buffer_add(&body->text, log->data.data, log->data.size);
+}
+
+static void end_text(struct format_body *body, const struct control_reply *end)
+{
+    if (end->exit_status && !body->has_mark)
+        buffer_add_format(&body->text, "\n[katydid: %s]\n",
+                          end->text[0] ? end->text : "a node did not answer; the output may be incomplete");
 }
 
 static void add_health(struct format_body *body, const struct control_reply *reply)
@@ -99,4 +110,5 @@ const struct format format_json = {
     .type = "application/json", .add = add_json, .end = end_json, .free_state = free_pending};
 const struct format format_events = {
     .type = "text/event-stream", .add = add_event, .end = add_event, .heartbeat = ":\n\n"};
-const struct format format_text = {.type = "text/plain; charset=utf-8", .add = add_text, .end = add_text};
+const struct format format_text = {
+    .type = "text/plain; charset=utf-8", .add = add_text, .end = end_text, .is_bare = true};

@@ -20,6 +20,8 @@ struct format_body {
     size_t reply_count; // number of replies before the one being added
     void *state;        // private state of the format; initially NULL
     unsigned status;    // the HTTP status if the format has chosen one, otherwise 0
+    bool is_cut_off;    // the body is incomplete and cannot say so, so the response has to fail
+    bool has_mark;      // format_text has marked a gap
 };
 
 struct format {
@@ -33,6 +35,7 @@ struct format {
     bool (*more)(struct format_body *body);
     void (*free_state)(void *state);
     bool is_tunnel; // the client reads errors from the body, so the status is always 200
+    bool is_bare;   // the body has no place for the exit status, so only HTTP can report a failure
 };
 
 extern const struct format format_json, format_events, format_text, format_health, format_openmetrics,

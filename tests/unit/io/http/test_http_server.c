@@ -183,11 +183,13 @@ static void connection_flood_does_not_evict_unread_request(void **state)
     (void)read_answer(client, "200");
 }
 
+static const char RESET[] = "the server has reset the connection";
+
 // Sends `requests` in pieces of `piece_size` bytes and returns everything received until the server closes.
-static const char *exchange(const char *requests, size_t piece_size)
+static const char *exchange_with(const struct http *http, const char *requests, size_t piece_size)
 {
     static char text[8 * 1024];
-    const int client = connect_to(&server);
+    const int client = connect_to(http);
     size_t size = 0;
     for (const char *rest = requests; *rest; uv_run(&loop, UV_RUN_NOWAIT)) {
         const ssize_t sent = send(client, rest, MIN_OF(strlen(rest), piece_size), 0);
@@ -195,12 +197,19 @@ static const char *exchange(const char *requests, size_t piece_size)
         rest += sent;
     }
     for (ssize_t got; (got = recv(client, text + size, sizeof text - 1 - size, MSG_DONTWAIT));) {
+        if (got < 0 && errno == ECONNRESET)
+            return RESET;
         assert_true(got > 0 || errno == EAGAIN);
         size += (size_t)MAX_OF(got, 0);
         uv_run(&loop, UV_RUN_NOWAIT);
     }
     text[size] = 0;
     return text;
+}
+
+static const char *exchange(const char *requests, size_t piece_size)
+{
+    return exchange_with(&server, requests, piece_size);
 }
 
 static size_t count_occurrences(const char *text, const char *part)
@@ -287,20 +296,92 @@ static void abandoned_queries_keep_their_slots(void **state)
                     GATEWAY_ACTIVE_COUNT_MAX * (1 + (uv_now(&loop) - begun_ms) / GATEWAY_ABANDONED_MS));
 }
 
-static void metrics_replies_are_capped_at_fleet_size(void **state)
+// Connects to a fake agent that sends `replies`, up to the last one.
+static int connect_to_scripted_agent(void *replies)
 {
-    const struct control_reply reply = {.kind = CONTROL_REPLY_METRICS,
-                                        .is.metrics = {.node = "a", .version = ""}};
+    const int connection = connect_to_mute_agent(&(size_t){0});
+    for (const struct control_reply *reply = replies;; reply++) {
+        CLEANUP(buffer_deinit) struct buffer message = {0}, frame = {0};
+        control_reply_encode(reply, &message);
+        buffer_add_u32(&frame, (uint32_t)message.size);
+        buffer_add(&frame, message.data, message.size);
+        assert_int_equal(write(sockets[socket_count - 1], frame.data, frame.size), frame.size);
+        if (reply->last)
+            return connection;
+    }
+}
+
+static void a_body_without_a_status_fails_with_its_query(void **state)
+{
+    static const char *const offline[] = {"pi"};
+    static struct router site; // static, because the loop closes it after the test returns
+    const struct control_reply output = {.kind = CONTROL_REPLY_LOG,
+                                         .is.log = {.stream = 1, .data = bytes_of_text("half")}},
+                               node = {.kind = CONTROL_REPLY_METRICS,
+                                       .is.metrics = {.node = "a", .version = ""}},
+                               done = {.kind = CONTROL_REPLY_END, .last = true};
+    struct control_reply failed = done, partial = done, cut = done;
+    failed.exit_status = 1;
+    partial.exit_status = cut.exit_status = 5;
+    partial.text = "some is missing";
+    cut.unreachable = offline;
+    cut.unreachable_count = 1;
+    struct {
+        const char *request;
+        struct control_reply replies[2];
+        const char *part;
+        bool is_whole;
+    } cases[] = {
+        {"/v1/logs/text?job=a HTTP/1.1", {output, done}, "Content-Length: 4\r\n", true},
+        {"/v1/logs/text?job=a HTTP/1.1", {output, failed}, "half", false},
+        {"/v1/logs/text?job=a HTTP/1.1", {output, cut}, "half\n[katydid: ", false},
+        {"/v1/logs/text?job=a HTTP/1.0", {output, cut}, RESET, false},
+        {"/v1/logs/text?job=a HTTP/1.1", {output, partial}, "half\n[katydid: some is missing]", true},
+        {"/v1/data?job=a&cause=00 HTTP/1.1", {partial}, "HTTP/1.1 503", true},
+        {"/v1/logs?job=a HTTP/1.1", {output, cut}, "\"exit_status\":5", true},
+        {"/metrics HTTP/1.1", {node, done}, "# EOF", true},
+        {"/metrics HTTP/1.1", {node, failed}, "HTTP/1.1 200", false},
+    };
+    struct address address;
+    (void)state;
+    site.gateway = (struct gateway){.connect = connect_to_scripted_agent};
+    auth_make_token(site.auth.token);
+    assert_true(auth_parse_address("0", &address) && router_open(&site, &loop, &address) == 0);
+    size_t wrong_count = 0;
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        char request[256];
+        snprintf(request, sizeof request,
+                 "GET %s\r\nHost: localhost\r\nAuthorization: Bearer %s\r\nConnection: close\r\n\r\n",
+                 cases[i].request, site.auth.token);
+        site.gateway.context = cases[i].replies;
+        const char *response = exchange_with(&site.http, request, SIZE_MAX);
+        const bool is_whole = strstr(response, "Content-Length") || strstr(response, "\r\n0\r\n\r\n");
+        if (!strstr(response, cases[i].part) || is_whole != cases[i].is_whole) {
+            print_error("case %zu was answered with: %.40s\n", i, response);
+            wrong_count++;
+        }
+    }
+    router_close(&site);
+    assert_int_equal(wrong_count, 0);
+}
+
+static void metrics_leave_nothing_out_unless_they_fail(void **state)
+{
+    const struct control_reply node = {.kind = CONTROL_REPLY_METRICS,
+                                       .is.metrics = {.node = "a", .version = ""}};
     struct format_body body = {0};
     size_t count = 0;
     (void)state;
     for (size_t i = 0; i <= LIMIT_MEMBER_COUNT_MAX; i++)
-        format_prometheus.add(&body, &reply);
+        format_prometheus.add(&body, &node);
     for (; format_prometheus.more(&body) && !memmem(body.text.data, body.text.size, "answered", 8); count++)
         body.text.size = 0;
+    assert_int_equal(count, LIMIT_MEMBER_COUNT_MAX + 1);
+    for (; !body.is_cut_off; count++)
+        format_prometheus.add(&body, &node);
+    assert_in_range(count, 4 * LIMIT_MEMBER_COUNT_MAX, 32 * LIMIT_MEMBER_COUNT_MAX);
     format_prometheus.free_state(body.state);
     buffer_deinit(&body.text);
-    assert_int_equal(count, LIMIT_MEMBER_COUNT_MAX);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -318,7 +399,8 @@ int main(void)
         TEST(an_upgrade_request_is_answered_and_the_connection_is_kept),
         TEST(a_malformed_request_gets_one_400_response),
         TEST(abandoned_queries_keep_their_slots),
-        cmocka_unit_test(metrics_replies_are_capped_at_fleet_size),
+        TEST(a_body_without_a_status_fails_with_its_query),
+        cmocka_unit_test(metrics_leave_nothing_out_unless_they_fail),
     };
     signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);
