@@ -274,6 +274,7 @@ static void on_heartbeat(struct core *core, const struct frame *frame)
     if (frame->is_stopping && !core->self.is_stopping)
         prepare_stop(core);
     core->self.is_stopping = frame->is_stopping;
+    reason_copy(core->self.policy_problem.packed, sizeof core->self.policy_problem.packed, frame->reason);
     become_ready(core);
     hand_over_if_slow(core);
 }

@@ -60,7 +60,8 @@ enum frame_kind {
     // The network process has retaken ownership of its jobs after the machine was suspended, so the runner
     // may start runs again
     FRAME_RESUME,
-    // Sent in both directions every second; the runner also sends one whenever accepts_starts changes.
+    // Sent in both directions every second; the runner also sends one whenever accepts_starts changes. Its
+    // `reason` is the error of a local policy that blocks all starts.
     FRAME_HEARTBEAT,
     // The network process sends this to ask whether a job could start on this node. The runner replies with a
     // frame of the same kind and the same `preflight`, whose `reason` is empty if the job could start.

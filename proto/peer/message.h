@@ -429,6 +429,7 @@ struct message_metrics {
 enum message_overload {     // flags for what a node has lacked lately
     MESSAGE_LACKS_TIME = 1, // to admit its callers
     MESSAGE_LACKS_SOCKETS = 2,
+    MESSAGE_LACKS_POLICY = 4, // a valid one, so it starts no job
 };
 
 // A reply to a query. The sections that do not belong to the query's type are empty.

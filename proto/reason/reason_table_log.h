@@ -204,6 +204,8 @@
         "node {node} is degraded: its disk writes are failing|; run `katydid status` there") \
     ROW(FINDING_NODE_RUNNER_FAILED, OTHER, \
         "node {node} is degraded: its runner cannot write its journal|; run `katydid status` there") \
+    ROW(FINDING_NODE_POLICY_INVALID, OTHER, \
+        "node {node} starts no job, because its policy file is missing or invalid|; run `katydid status` there") \
     ROW(FINDING_NODE_CLOCK_UNTRUSTED, OTHER, \
         "node {node} is degraded: its clock is not trusted|; run `katydid status` there") \
     ROW(FINDING_TAKEOVER_BLOCKED, OTHER, \

@@ -507,6 +507,9 @@ static void report_overload(const struct api *api, const struct node_id *id, uin
     if (overload & MESSAGE_LACKS_SOCKETS)
         problem_add(found, problem_about_node(api, id),
                     reason_make(REASON_FINDING_SOCKETS_FULL, fleet_node_name(api->fleet, id)));
+    if (overload & MESSAGE_LACKS_POLICY)
+        problem_add(found, problem_about_node(api, id),
+                    reason_make(REASON_FINDING_NODE_POLICY_INVALID, fleet_node_name(api->fleet, id)));
 }
 
 static void find_overloaded(const struct api *api, uint64_t since_ms, struct problem_list *found)
@@ -546,6 +549,8 @@ static void find_own(const struct api *api, struct problem_list *found)
         problem_add(found, own, reason_make(REASON_FINDING_RUNNER_FAILED));
     if (!clock_is_trusted(api->self))
         problem_add(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
+    if (api->self->policy_problem.packed[0])
+        problem_add(found, own, api->self->policy_problem);
     if (api->self->listeners.packed[0])
         problem_add(found, own, api->self->listeners);
     if (api->self->confined == MEMBER_CONFINED_NO)

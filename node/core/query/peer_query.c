@@ -357,7 +357,8 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
         stream_activity_encode(&jobs_find_stream(named)->activity, &activity);
     reply.counts = buffer_view(&activity);
     reply.done = true;
-    reply.overload = socket_overload(ingest->net);
+    reply.overload =
+        socket_overload(ingest->net) | (ingest->self->policy_problem.packed[0] ? MESSAGE_LACKS_POLICY : 0);
     send_reply(ingest, &incoming, &reply);
 }
 

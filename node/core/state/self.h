@@ -48,7 +48,8 @@ struct self {
     uint64_t booted_ms; // monotonic time at which this process started
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
     size_t address_count;
-    struct reason listeners; // see EVENT_LISTENERS
+    struct reason listeners;      // see EVENT_LISTENERS
+    struct reason policy_problem; // see FRAME_HEARTBEAT
     enum member_confined confined;
     char confined_text[LIMIT_TEXT_SIZE_MAX];
     char version[NAME_SIZE];

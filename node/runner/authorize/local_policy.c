@@ -34,7 +34,7 @@ struct policy_line {
 
 void policy_init(struct policy *policy, const char *path, bool may_be_missing)
 {
-    *policy = (struct policy){.path = path, .may_be_missing = may_be_missing};
+    *policy = (struct policy){.path = path, .may_be_missing = may_be_missing, .owner = geteuid()};
 }
 
 static void clear(struct policy *policy)
@@ -107,9 +107,9 @@ static bool read_line(struct policy *policy, char *text, unsigned number)
     return true;
 }
 
-static bool is_private(const struct stat *status)
+static bool is_private(const struct stat *status, uid_t owner)
 {
-    bool is_owner_trusted = status->st_uid == 0 || status->st_uid == geteuid();
+    bool is_owner_trusted = status->st_uid == 0 || status->st_uid == owner;
     return is_owner_trusted && S_ISREG(status->st_mode) && !(status->st_mode & (S_IWGRP | S_IWOTH));
 }
 
@@ -151,7 +151,7 @@ static void refresh(struct policy *policy)
         clear(policy);
         if (error && !missing)
             policy->problem = reason_make(REASON_POLICY_UNREADABLE, policy->path, strerror(error));
-        else if (!error && !is_private(&status))
+        else if (!error && !is_private(&status, policy->owner))
             policy->problem = reason_make(REASON_POLICY_WRITABLE, policy->path);
         else if (!error)
             read_file(policy, fd);
@@ -325,6 +325,13 @@ size_t policy_list_variable_rules(const struct policy *policy, const struct defi
     return count;
 }
 
+const char *policy_check(struct policy *policy)
+{
+    if (policy->path)
+        refresh(policy);
+    return policy->problem.packed;
+}
+
 bool policy_denies_background(struct policy *policy)
 {
     if (!policy->path)
@@ -338,8 +345,7 @@ bool policy_allows(struct policy *policy, const struct definition *definition, s
 {
     if (!policy->path)
         return true;
-    refresh(policy);
-    if (policy->problem.packed[0]) {
+    if (policy_check(policy)[0]) {
         *ret_reason = policy->problem;
         return false;
     }

@@ -26,6 +26,7 @@ enum {
 struct policy {
     const char *path; // borrowed; NULL if there is no policy
     bool may_be_missing;
+    uid_t owner; // may own the file, besides root; initially the effective user
     bool is_read;
     struct stat status;        // file status at the last read
     struct policy_line *lines; // owned
@@ -36,6 +37,8 @@ struct policy {
 void policy_init(struct policy *policy, const char *path, bool may_be_missing);
 void policy_deinit(struct policy *policy); // safe on a zeroed struct
 
+// Returns the error that blocks all starts, or "". Reloads the file if it has changed.
+const char *policy_check(struct policy *policy);
 // Returns true if the policy allows the job; otherwise `ret_reason` names the denying line. Reloads the file
 // if it has changed.
 bool policy_allows(struct policy *policy, const struct definition *definition,

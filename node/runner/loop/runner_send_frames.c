@@ -12,9 +12,11 @@ enum { OTHER_FILE_COUNT = 128 }; // number of descriptors set aside for everythi
 
 void runner_heartbeat(struct runner *runner)
 {
-    const struct frame frame = {.kind = FRAME_HEARTBEAT,
-                                .accepts_starts = runner->refusal[0] == '\0',
-                                .is_stopping = runner->is_stopping};
+    struct frame frame = {.kind = FRAME_HEARTBEAT,
+                          .accepts_starts = runner->refusal[0] == '\0',
+                          .is_stopping = runner->is_stopping};
+    for (size_t i = 0; i < COUNT_OF(runner->policies) && !frame.reason[0]; i++)
+        reason_copy(frame.reason, sizeof frame.reason, policy_check(&runner->policies[i]));
     child_send(&runner->child, &frame);
 }
 

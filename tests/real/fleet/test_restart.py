@@ -92,6 +92,23 @@ class Restart(fleet_case.FleetCase):
         self.open_gate()
         self.assertEqual((self.ended("slow")[0]["outcome"], len(lines_of(mark))), ("ok", 1))
 
+    def test_a_bad_policy_is_refused_or_reported(self):
+        two = self.fleet.join("two", self.one)
+        policy = pathlib.Path(self.fleet.path("policy"))
+        options = ("restart", "--", "--listen", f"{self.one.listen}:{network.PORT}", "--policy", str(policy))
+        self.assertIn("No such file", self.one.run(*options, status=fleet.USAGE).stderr)
+        policy.touch(0o644)
+        policy.write_text("allow\n", encoding="ascii")
+        self.assertIn("line 1", self.one.run(*options, status=fleet.USAGE).stderr)
+        policy.write_text("", encoding="ascii")
+        self.one.run(*options)
+        reporting = lambda: ["policy" in " ".join(node.status()["problems"]) for node in (self.one, two)]
+        policy.unlink()
+        fleet.wait_until(lambda: all(reporting()), 30, "both nodes report the missing policy")
+        self.one.run("restart")  # an upgrade does not depend on the policy
+        policy.touch(0o644)
+        fleet.wait_until(lambda: not any(reporting()), 30, "the problem has ended")
+
     def test_options_that_cannot_work_are_taken_back(self):
         mark = self.begin("slow", self.until_gate)
         self.one.run("restart", "--", "--listen", f"{self.one.listen}:0", "--slots", "3")

@@ -19,6 +19,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/os/socket_address.h"
+#include "node/runner/authorize/local_policy.h"
 #include "node/runner/upgrade/hot_upgrade.h"
 #include "node/runner/upgrade/upgrade_state.h"
 
@@ -114,11 +115,27 @@ static struct address find_http(const struct command_line *line)
     return text && auth_parse_address(text, &address) ? address : (struct address){0};
 }
 
+// Refuses a policy with which the agent would start, but deny every job.
+static int check_policy(const struct restart *restart, const char *path)
+{
+    CLEANUP(policy_deinit) struct policy policy = {0};
+    struct ucred agent;
+    if (path && path[0] != '/')
+        return print_usage(
+            "--policy %s: give an absolute path, because the agent has its own working directory", path);
+    policy_init(&policy, path, false);
+    if (getsockopt(restart->socket, SOL_SOCKET, SO_PEERCRED, &agent, &(socklen_t){sizeof agent}) == 0)
+        policy.owner = agent.uid;
+    const char *problem = policy_check(&policy);
+    return problem[0] ? print_usage("%s", reason_text(problem).text) : COMMAND_DONE;
+}
+
 // Compares new options with the current ones. The agent falls back to those if it cannot start. It does start
 // without its HTTP port, so that port is probed here.
 static int check_change(struct restart *restart, const struct command_line *wanted)
 {
     CLEANUP(command_line_deinit) struct command_line current = {0};
+    RETURN_IF_ERROR(check_policy(restart, command_line_find(wanted, "policy")));
     const size_t at = hot_upgrade_find_line(&restart->offer, HOT_UPGRADE_OFFER_COUNT);
     if (command_line_parse(wanted->table, (int)(restart->offer.count - at),
                            (char **)(uintptr_t)(restart->offer.words + at), &current) != COMMAND_DONE)
