@@ -265,6 +265,26 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         with open(seen) as tasks:
             self.assertEqual(tasks.read().split(), ["shards-1", "all-bert"])
 
+    def test_retry_starts_the_next_job_only_when_every_node_has_succeeded(self):
+        node, seen = self.nodes[0], pathlib.Path(self.fleet.path("retried"))
+        first, *others = (other.name for other in self.nodes)
+        node.add("part", "--every", "30d", "--spread", "all", "--shell", f"test $KATYDID_CAUSE = retry && echo $KATYDID_NODE >> {seen}")
+        node.add("own", "--after", "part", "--spread", "all", "--", "true")
+        node.add("whole", "--after", "part", "--", "true")
+        for other in self.nodes:
+            fleet.wait_until(lambda: any(job["name"] == "whole" for job in other.ask("jobs")), 20, "the job has arrived")
+        node.run("run", "part", "--wait", status=fleet.FAILED)
+        run = node.ask("runs", "part")["items"][0]["tasks"][0]["run"]
+        runs = lambda job: [run["outcome"] for run in node.ask("runs", job)["items"]]
+        self.assertIn("whole would start", node.run("retry", run, "--on", first, status=fleet.FAILED).stderr)
+        node.run("pause", "whole")
+        self.assertIn("will be skipped", node.run("retry", run, "--on", first, "--wait").stderr)
+        fleet.wait_until(lambda: runs("whole") == ["skipped"], 20, "the paused job is skipped")
+        node.run("resume", "whole")
+        self.assertNotIn("left out", node.run("retry", run, "--wait").stderr)
+        fleet.wait_until(lambda: (runs("whole"), runs("own")) == (["ok", "skipped"], ["ok"]), 20, "each job has run once")
+        self.assertCountEqual(seen.read_text().split(), [first, *others])
+
     def test_retry_completes_the_runs_of_jobs_on_every_node(self):
         node, each = self.nodes[0], ("--spread", "all")
         node.add("up", "--every", "30d", *each, "--shell", "test $KATYDID_NODE != bert -o $KATYDID_CAUSE = retry")
