@@ -115,6 +115,18 @@ class StartupErrors(fleet_case.FleetCase):
         self.assertIn("may not have reached any peer", output)
         self.assertIn("katydid expel two", output)
 
+    def test_a_new_identity_does_not_erase_the_only_copy(self):
+        self.node.start()
+        two = self.fleet.join("two", self.node)
+        token = self.node.run("invite").stdout
+        self.node.kill()
+        two.run("add", "lost", "--every", "1h", *fleet.USER, "--", "true")
+        join = ("join", "--new-identity", "--name", "three", "-")
+        self.assertIn("is kept", two.run(*join, stdin=token, status=fleet.FAILED).stderr)
+        self.assertTrue(os.path.exists(f"{two.directory}/net/katydid.db"))
+        self.node.start()
+        two.run(*join, stdin=token)
+
     def test_a_node_that_left_is_not_started_again(self):
         self.node.start()
         two = self.fleet.join("two", self.node)

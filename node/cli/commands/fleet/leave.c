@@ -305,7 +305,15 @@ int leave_clear_dir(const struct command_line *line, const char *directory, char
     if (outcome == 0 && !*ret_former)
         status = erase(directory);
     agent_dir_close(&dir);
-    return outcome == AGENT_DIR_LOCKED ? leave(line, directory, true, true) : status;
+    if (outcome != AGENT_DIR_LOCKED)
+        return status;
+    char name[NAME_SIZE];
+    status = leave(line, directory, true, leave_is_clone(line, directory, name));
+    return status != COMMAND_PARTIAL ? status
+                                     : print_failure("this node has left its fleet and has not joined again: "
+                                                     "%s is kept, because it may have the only copy; "
+                                                     "repeating this command deletes it and joins",
+                                                     directory);
 }
 
 void leave_finish(const char *directory, const char *former, bool is_replaced)
