@@ -561,6 +561,15 @@ static bool on_header(struct archive_target *target, struct level *level)
     return unpacker->mode > MODE_MASK ? fail(target, MALFORMED) : expect(unpacker, AT_NAME, name_size);
 }
 
+bool archive_starts_with(struct bytes start, const char *name)
+{
+    struct reader reader = reader_of(start);
+    (void)reader_u32(&reader); // version, type and mode
+    const size_t name_size = reader_u8(&reader);
+    (void)reader_u64(&reader);
+    return bytes_equal(reader_bytes(&reader, name_size), bytes_of_text(name));
+}
+
 static bool is_requested(const struct archive_target *target, const char *name)
 {
     for (size_t i = 0; i < target->pattern_count; i++)

@@ -63,6 +63,10 @@ struct archive_target {
     struct archive_unpacker *unpacker;
 };
 
+enum { ARCHIVE_START_SIZE = 1 + 12 + UINT8_MAX }; // enough for the name of the first entry
+// Returns true if the first entry of the archive that begins with `start` is called `name`.
+bool archive_starts_with(struct bytes start, const char *name);
+
 content_stream_consumer archive_unpack; // the context is a struct archive_target
 // Releases the target; call it also after a failure. Returns true if a whole archive was unpacked, and
 // otherwise sets `error`.

@@ -43,7 +43,7 @@ static bool make_folders(const char *path)
     return true;
 }
 
-static int place_open(struct place *place, const struct destination *destination)
+static int place_open(struct place *place, const struct destination *destination, bool is_folder)
 {
     const char *path = destination->path, *subfolder = destination->subfolder;
     const char *separator = path[strlen(path) - 1] == '/' ? "" : "/";
@@ -52,7 +52,7 @@ static int place_open(struct place *place, const struct destination *destination
     place->target.directory = -1;
     if (subfolder && (strchr(subfolder, '/') || !subfolder[strspn(subfolder, ".")]))
         return print_failure("`%s` cannot be the name of a folder", subfolder);
-    if (subfolder || !*separator || (stat(path, &status) == 0 && S_ISDIR(status.st_mode))) {
+    if (is_folder || subfolder || !*separator || (stat(path, &status) == 0 && S_ISDIR(status.st_mode))) {
         place->folder =
             print_new("%s%s%s%s", path, separator, subfolder ? subfolder : "", subfolder ? "/" : "");
     } else {
@@ -80,6 +80,18 @@ static int place_finish(struct place *place, const char *cause)
     return is_whole ? COMMAND_DONE : print_failure("in %s: %s", place->folder, place->target.error);
 }
 
+static bool collect(void *buffer, struct bytes data)
+{
+    buffer_add(buffer, data.data, data.size);
+    return true;
+}
+
+static int explain_download(const struct content_stream *stream, const char *folder, int outcome)
+{
+    return print_failure("cannot download from %s to %s: %s", stream->node, folder,
+                         content_stream_explain(stream->client, outcome));
+}
+
 int destination_download(struct destination *destination, struct client *client,
                          const struct control_run *run)
 {
@@ -91,20 +103,29 @@ int destination_download(struct destination *destination, struct client *client,
                                           .node = run->node,
                                           .on_progress = progress_bar_on_bytes,
                                           .progress_context = &transfer};
-    RETURN_IF_ERROR(place_open(&place, destination));
-    // A copy in the agent's store arrives faster and can be resumed, but is not needed.
-    int outcome = run->files.size_bytes > CONTENT_PIECE_SIZE_MAX
-                      ? content_stream_await(&stream, CONTROL_CONTENT_FETCH)
+    CLEANUP(buffer_deinit) struct buffer start = {0};
+    int outcome = destination->literal
+                      ? content_stream_download_range(&stream, 0, ARCHIVE_START_SIZE, collect, &start)
                       : 0;
+    progress_bar_erase();
+    if (outcome)
+        return explain_download(&stream, destination->path, outcome);
+    RETURN_IF_ERROR(
+        place_open(&place, destination,
+                   destination->literal && !archive_starts_with(buffer_view(&start), destination->literal)));
+    // A copy in the agent's store arrives faster and can be resumed, but is not needed.
+    outcome = run->files.size_bytes > CONTENT_PIECE_SIZE_MAX
+                  ? content_stream_await(&stream, CONTROL_CONTENT_FETCH)
+                  : 0;
     transfer.activity = "writing";
     if (!outcome || outcome == CONTROL_CONTENT_NO_SPACE)
         outcome = content_stream_download(&stream, archive_unpack, &place.target);
     destination->file_count += place.target.file_count;
     if (!outcome || outcome == CONTENT_STREAM_STOPPED)
         return place_finish(&place, "");
-    AUTO_FREE char *cause = print_new("cannot download from %s to %s: %s", run->node, place.folder,
-                                      content_stream_explain(client, outcome));
-    return place_finish(&place, cause);
+    (void)archive_finish(&place.target);
+    progress_bar_erase();
+    return explain_download(&stream, place.folder, outcome);
 }
 
 static int install(const char *files, const char *path)
@@ -117,7 +138,8 @@ static int install(const char *files, const char *path)
     struct archive_source source = {.paths = (const char *[]){contents}, .path_count = 1};
     RETURN_IF_ERROR(place_open(
         &place,
-        &(struct destination){.path = path, .target = {.policy = ARCHIVE_REPLACE, .keeps_order = true}}));
+        &(struct destination){.path = path, .target = {.policy = ARCHIVE_REPLACE, .keeps_order = true}},
+        false));
     archive_pack(&source, archive_unpack, &place.target);
     if (place.target.superseded_count)
         print_line("left %s alone that a later `katydid cp` has written",

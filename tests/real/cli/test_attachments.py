@@ -118,6 +118,7 @@ class Attachments(fleet_case.FleetCase):
         self.sh('katydid cp $U a:$PWD/{"[id].js","[id]/p.js","[id]/q*","[hi]/p.js","all/*"} to')
         self.assertEqual(self.tree("to"), {"[id].js": "[id].js", "p.js": "[id]/p.js", "q.js": "[id]/q.js", "i/p.js": "i/p.js",
                                            "a": "all/a", "*": "all/*"})
+        self.sh('katydid cp $U a:$PWD/"[id].js" file && katydid cp $U a:$PWD/"[hi].js" matches && test -f file -a -f matches/i.js')
         self.sh("katydid add j $U --directory $PWD --collect '[id]/p.js' -- true; katydid run j --wait; katydid fetch j got")
         self.assertEqual(self.tree("got"), {"[id]/p.js": "[id]/p.js"})
 

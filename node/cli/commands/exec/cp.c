@@ -98,8 +98,7 @@ int commands_cp(const struct command_line *line)
         else
             add_collect(&exec, from.path, &target, &arena);
     }
-    const bool is_many =
-        count > 1 || archive_names_contents(words[3]) || (!to.node && strpbrk(words[3], "*?["));
+    const bool is_many = count > 1 || archive_names_contents(words[3]) || (!to.node && strchr(words[3], '*'));
     if (is_many && to.path[strlen(to.path) - 1] != '/')
         to.path = arena_text_format(&arena, "%s/", to.path);
     words[0] = SPAWN_OWN_PROGRAM;
@@ -114,9 +113,13 @@ int commands_cp(const struct command_line *line)
         words[3] = to.path;
         return exec_run(&exec, NULL, NULL, NULL);
     }
-    struct copying copying = {.destination = {.path = to.path, .target = target},
-                              .has_subfolders = !*node || strpbrk(node, "*?"),
-                              .awaits_offline = command_line_has(line, "within")};
+    const bool may_be_many = !is_many && strpbrk(words[3], "?[");
+    struct copying copying = {
+        .destination = {.path = to.path,
+                        .literal = may_be_many ? target.patterns[target.pattern_count - 1] : NULL,
+                        .target = target},
+        .has_subfolders = !*node || strpbrk(node, "*?"),
+        .awaits_offline = command_line_has(line, "within")};
 
     return exec_run(&exec, NULL, download_all, &copying);
 }
