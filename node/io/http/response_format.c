@@ -88,7 +88,7 @@ static void end_text(struct format_body *body, const struct control_reply *end)
 {
     if (end->exit_status && !body->has_mark)
         buffer_add_format(&body->text, "\n[katydid: %s]\n",
-                          end->text[0] ? end->text : "a node did not answer; the output may be incomplete");
+                          end->text[0] ? end->text : "a node did not answer, and may have more output");
 }
 
 static void add_health(struct format_body *body, const struct control_reply *reply)
