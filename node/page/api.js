@@ -62,7 +62,7 @@ export async function request(path, parameters, { signal, body } = {}) {
 // Returns the whole body of a response that is not JSON. The node breaks off one that it cannot complete.
 export const blobOf = (response) =>
     response.blob().catch((error) => {
-        throw error.name === "AbortError" ? error : new ApiError(0, "a node did not answer, so a part may be missing; the command line shows what there is");
+        throw error.name === "AbortError" ? error : new ApiError(0, "the node broke the download off; try again");
     });
 
 const TIME_KEYS = ["retry", "due", "triggered", "last_due", "claimed", "started", "ended", "at", "start", "next", "before", "after", "time",

@@ -55,11 +55,15 @@ export const Unreachable = ({ names }) => names.length > 0 && (
     <p class="quiet"><State word="Incomplete:" tone="warn" /> no answer from {names.slice(0, 3).join(", ")}{names.length > 3 && " and more"}.</p>
 );
 
+const PARTIAL = 5; // exit status
+
 // Shows the state of a useQuery request if it is still loading, has failed or returned a partial result.
 export function LoadState({ of: { answer, error } }) {
     if (error && (error.status || !answer)) return <p class="note bad" role="alert"><Sentence text={error.message} /></p>;
     if (!answer) return <p class="quiet waiting">loading…</p>;
-    return <Unreachable names={answer.end?.unreachable ?? []} />;
+    const { unreachable = [], exit_status: status, text } = answer.end ?? {};
+    if (status === PARTIAL && text && !unreachable.length) return <p class="quiet"><State word="Incomplete:" tone="warn" /> <Sentence text={text} /></p>;
+    return <Unreachable names={unreachable} />;
 }
 
 export const Section = ({ title, aside, children, ...rest }) => (

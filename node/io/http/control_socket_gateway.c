@@ -185,12 +185,11 @@ static void send_body(struct gateway_exchange *exchange)
 
 enum { FAILED = 1, USAGE = 2, NOT_FOUND = 4, PARTIAL = 5 }; // exit statuses (node/cli/command.h)
 
-// Returns true if the query has failed in a way that the body cannot express. Output that is gone for good is
-// no such failure: the rest is the whole answer, and the gap is marked in it.
+// Returns true if the query has failed in a way that the body cannot express. The partial output of a node
+// that is offline is no such failure: it is all there is to get, and the text says what is missing.
 static bool is_cut_off(const struct gateway_exchange *exchange, const struct control_reply *last)
 {
-    const bool is_all_there_is =
-        last->exit_status == PARTIAL && !last->unreachable_count && exchange->body.reply_count;
+    const bool is_all_there_is = last->exit_status == PARTIAL && exchange->body.reply_count;
     return exchange->call.route->format->is_bare && last->exit_status && !is_all_there_is;
 }
 

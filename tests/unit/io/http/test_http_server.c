@@ -334,8 +334,8 @@ static void a_body_without_a_status_fails_with_its_query(void **state)
     } cases[] = {
         {"/v1/logs/text?job=a HTTP/1.1", {output, done}, "Content-Length: 4\r\n", true},
         {"/v1/logs/text?job=a HTTP/1.1", {output, failed}, "half", false},
-        {"/v1/logs/text?job=a HTTP/1.1", {output, cut}, "half\n[katydid: ", false},
-        {"/v1/logs/text?job=a HTTP/1.0", {output, cut}, RESET, false},
+        {"/v1/logs/text?job=a HTTP/1.1", {output, cut}, "half\n[katydid: ", true},
+        {"/v1/logs/text?job=a HTTP/1.0", {output, failed}, RESET, false},
         {"/v1/logs/text?job=a HTTP/1.1", {output, partial}, "half\n[katydid: some is missing]", true},
         {"/v1/data?job=a&cause=00 HTTP/1.1", {partial}, "HTTP/1.1 503", true},
         {"/v1/logs?job=a HTTP/1.1", {output, cut}, "\"exit_status\":5", true},
