@@ -20,6 +20,8 @@
 
 #include <string.h>
 
+enum { UPSTREAM_COUNT_MAX = 64 }; // jobs examined for a pause that excuses a join
+
 struct search {
     const struct schedule *schedule;
     const struct job *job;
@@ -261,8 +263,27 @@ static void find_unclaimed(struct search *search, int64_t up_since_ms)
     }
 }
 
+// Returns true if a pause or blackout since `since_ms` may have kept `job` from running, also one of a job
+// further upstream. Visits at most *budget jobs, because dependencies can form cycles.
+static bool was_suspended(const struct jobs *jobs, const struct job *job, int64_t since_ms, int *budget)
+{
+    if (!job || !job->row || (*budget)-- <= 0)
+        return false;
+    if (job->spec.is_paused || jobs_resumed_ms(job) >= since_ms ||
+        (job->trigger_count && blackout_until_ms(job->triggers, since_ms)))
+        return true;
+    const struct definition *definition = job->spec.has_dependencies ? jobs_definition(jobs, job) : NULL;
+    for (size_t i = 0; definition && i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
+            if (was_suspended(jobs, jobs_find(jobs, trigger->jobs[k]), since_ms, budget))
+                return true;
+    }
+    return false;
+}
+
 // Finds a join that still waits for an upstream job, although that job can no longer be due for it. By
-// default the upstream job gets time to run. Its pause or blackout excuses the join.
+// default the upstream job gets time to run. A pause or blackout excuses the join.
 static void find_open_join(struct search *search)
 {
     struct joins_wait wait = {0};
@@ -279,10 +300,8 @@ static void find_open_join(struct search *search)
                                ? OVERDUE_DURATION_COUNT * (int64_t)usual->mean_ms
                                : DEFINITION_TIME_LIMIT_MS_DEFAULT;
     if (is_late_by_records(search, since_ms + (search->job->spec.expect_within_ms ? 0 : run_ms)) &&
-        !upstream->spec.is_paused &&
-        MAX_OF(jobs_resumed_ms(upstream), jobs_resumed_ms(search->job)) < wait.since_ms &&
-        outcomes_of(search->job)->served_ms < since_ms &&
-        !(upstream->trigger_count && blackout_until_ms(upstream->triggers, wait.since_ms)))
+        jobs_resumed_ms(search->job) < wait.since_ms && outcomes_of(search->job)->served_ms < since_ms &&
+        !was_suspended(search->schedule->jobs, upstream, wait.since_ms, &(int){UPSTREAM_COUNT_MAX}))
         add(search, since_ms, reason_make(REASON_OVERDUE_JOIN, wait.upstream).packed);
 }
 

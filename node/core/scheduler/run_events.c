@@ -391,8 +391,8 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
                       !hash_equal(&frame->start.definition, &definition));
     bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
     // The denial is not final if the START frame was stale or arrived before RESUME, or if the job was edited
-    // while the frame was in transit. In those cases send START again if the run may still start.
-    if (frame->rule == 0 || is_edited || is_expired) {
+    // or the clock set back while the frame was in transit. Then send START again if the run may still start.
+    if (frame->rule == 0 || is_edited || is_expired || reason_code(frame->reason) == REASON_NOT_YET_DUE) {
         if (frame->rule == 0)
             run_events_resume(schedule);
         if (!run->is_cancelled && !renew_start(schedule, run))
