@@ -225,7 +225,7 @@ static void run_frame(struct core *core, const struct frame *frame)
 {
     struct frame corrected = *frame;
     corrected.started_ms = corrected_ms(core, frame->started_ms);
-    corrected.ended_ms = corrected_ms(core, frame->ended_ms);
+    corrected.result.ended_ms = corrected_ms(core, frame->result.ended_ms);
     stall_detection_on_frame(core, frame);
     run_events_frame(&core->schedule, &corrected);
 }
@@ -271,9 +271,9 @@ static void on_heartbeat(struct core *core, const struct frame *frame)
 {
     // A heartbeat means that the runner has reported all running processes, because it sends those first
     core->self.is_runner_ready = true;
-    if (frame->is_stopping && !core->self.is_stopping)
+    if (frame->heartbeat.is_stopping && !core->self.is_stopping)
         prepare_stop(core);
-    core->self.is_stopping = frame->is_stopping;
+    core->self.is_stopping = frame->heartbeat.is_stopping;
     reason_copy(core->self.policy_problem.packed, sizeof core->self.policy_problem.packed, frame->reason);
     become_ready(core);
     hand_over_if_slow(core);
@@ -283,9 +283,9 @@ static void runner_frame(struct core *core, const struct frame *frame)
 {
     switch (frame->kind) {
     case FRAME_HELLO:
-        core->self.is_resumed |= frame->is_resumed && !core->self.is_runner_ready;
-        slots_changed(core, frame->slots);
-        memcpy(core->sources.check.boot, frame->boot, sizeof core->sources.check.boot);
+        core->self.is_resumed |= frame->hello.is_resumed && !core->self.is_runner_ready;
+        slots_changed(core, frame->hello.slots);
+        memcpy(core->sources.check.boot, frame->hello.boot, sizeof core->sources.check.boot);
         run_events_resume(&core->schedule);
         return;
     case FRAME_HEARTBEAT:

@@ -542,7 +542,7 @@ static void beat_while_opening(void)
     if (now_ms < due_ms)
         return;
     if (due_ms) {
-        frame_encode(&(struct frame){.kind = FRAME_HEARTBEAT, .is_idle = true}, &frame);
+        frame_encode(&(struct frame){.kind = FRAME_HEARTBEAT, .heartbeat.is_idle = true}, &frame);
         (void)send(CHILD_RUNNER_FD, frame.data, frame.size, MSG_DONTWAIT);
     }
     due_ms = now_ms + RUNNER_PEER_BEAT_MS;

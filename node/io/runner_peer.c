@@ -115,7 +115,7 @@ void runner_peer_send(struct runner_peer *peer, const struct frame *frame)
 uint64_t runner_peer_beat(struct runner_peer *peer, bool is_idle)
 {
     peer->is_idle = is_idle && !peer->silent_beats;
-    const struct frame frame = {.kind = FRAME_HEARTBEAT, .is_idle = peer->is_idle};
+    const struct frame frame = {.kind = FRAME_HEARTBEAT, .heartbeat.is_idle = peer->is_idle};
     if (!peer->is_open || peer->is_lost)
         return RUNNER_PEER_BEAT_MS;
     runner_peer_send(peer, &frame);
@@ -131,7 +131,7 @@ void runner_peer_on_progress(struct runner_peer *peer, uint64_t now_ms)
     if (!peer->beat_due_ms || now_ms < peer->beat_due_ms + RUNNER_PEER_BEAT_MS)
         return;
     peer->beat_due_ms = now_ms;
-    runner_peer_send(peer, &(struct frame){.kind = FRAME_HEARTBEAT, .is_idle = peer->is_idle});
+    runner_peer_send(peer, &(struct frame){.kind = FRAME_HEARTBEAT, .heartbeat.is_idle = peer->is_idle});
 }
 
 void runner_peer_close(struct runner_peer *peer)

@@ -94,9 +94,9 @@ static void preflight(struct wire *wire, struct frame *frame)
 
 static void heartbeat(struct wire *wire, struct frame *frame)
 {
-    wire_bool(wire, &frame->accepts_starts);
-    wire_bool(wire, &frame->is_stopping);
-    wire_bool(wire, &frame->is_idle);
+    wire_bool(wire, &frame->heartbeat.accepts_starts);
+    wire_bool(wire, &frame->heartbeat.is_stopping);
+    wire_bool(wire, &frame->heartbeat.is_idle);
 }
 
 static void ok(struct wire *wire, struct frame *frame)
@@ -106,8 +106,8 @@ static void ok(struct wire *wire, struct frame *frame)
 
 static void rule(struct wire *wire, struct frame *frame)
 {
-    WIRE_NUMBER(wire, frame->rule, 1);
-    wire_check(wire, frame->rule <= RULE_MAX);
+    WIRE_NUMBER(wire, frame->denied.rule, 1);
+    wire_check(wire, frame->denied.rule <= RULE_MAX);
 }
 
 static void reason(struct wire *wire, struct frame *frame)
@@ -124,28 +124,28 @@ static void process(struct wire *wire, struct frame *frame)
 
 static void end(struct wire *wire, struct frame *frame)
 {
-    wall(wire, &frame->ended_ms);
-    WIRE_NUMBER(wire, frame->status, 1);
-    WIRE_NUMBER(wire, frame->exit_code, 4);
-    WIRE_NUMBER(wire, frame->signal, 4);
-    WIRE_NUMBER(wire, frame->user_ms, 8);
-    WIRE_NUMBER(wire, frame->system_ms, 8);
-    WIRE_NUMBER(wire, frame->memory_bytes, 8);
-    wire_check(wire, frame->status >= LEDGER_LOST && frame->status <= LEDGER_OK);
-    wire_check(wire, frame->exit_code >= -1 && frame->exit_code <= UINT8_MAX);
-    wire_check(wire, frame->signal >= 0 && frame->signal <= SIGNAL_MAX);
+    wall(wire, &frame->result.ended_ms);
+    WIRE_NUMBER(wire, frame->result.status, 1);
+    WIRE_NUMBER(wire, frame->result.exit_code, 4);
+    WIRE_NUMBER(wire, frame->result.signal, 4);
+    WIRE_NUMBER(wire, frame->result.user_ms, 8);
+    WIRE_NUMBER(wire, frame->result.system_ms, 8);
+    WIRE_NUMBER(wire, frame->result.memory_bytes, 8);
+    wire_check(wire, frame->result.status >= LEDGER_LOST && frame->result.status <= LEDGER_OK);
+    wire_check(wire, frame->result.exit_code >= -1 && frame->result.exit_code <= UINT8_MAX);
+    wire_check(wire, frame->result.signal >= 0 && frame->result.signal <= SIGNAL_MAX);
 }
 
 static void usage(struct wire *wire, struct frame *frame)
 {
-    WIRE_NUMBER(wire, frame->written_bytes, 8);
-    WIRE_NUMBER(wire, frame->frozen_ms, 8);
+    WIRE_NUMBER(wire, frame->result.written_bytes, 8);
+    WIRE_NUMBER(wire, frame->result.frozen_ms, 8);
 }
 
 static void action(struct wire *wire, struct frame *frame)
 {
-    WIRE_NUMBER(wire, frame->action, 1);
-    wire_check(wire, frame->action >= FRAME_TERM && frame->action <= FRAME_CONTINUE);
+    WIRE_NUMBER(wire, frame->signal.action, 1);
+    wire_check(wire, frame->signal.action >= FRAME_TERM && frame->signal.action <= FRAME_CONTINUE);
 }
 
 // Encodes or decodes the union of `zone`, `build` and `file_change`.
@@ -156,37 +156,38 @@ static void name(struct wire *wire, struct frame *frame)
 
 static void host(struct wire *wire, struct frame *frame)
 {
-    WIRE_BYTES(wire, frame->boot);
-    WIRE_NUMBER(wire, frame->confined, 1);
-    wire_bool(wire, &frame->is_root);
-    wire_bool(wire, &frame->is_resumed);
-    WIRE_NUMBER(wire, frame->slots, 2);
-    wire_check(wire, frame->confined <= MEMBER_CONFINED_FULL && frame->slots <= LIMIT_RUNNING_COUNT_MAX);
+    WIRE_BYTES(wire, frame->hello.boot);
+    WIRE_NUMBER(wire, frame->hello.confined, 1);
+    wire_bool(wire, &frame->hello.is_root);
+    wire_bool(wire, &frame->hello.is_resumed);
+    WIRE_NUMBER(wire, frame->hello.slots, 2);
+    wire_check(wire, frame->hello.confined <= MEMBER_CONFINED_FULL &&
+                         frame->hello.slots <= LIMIT_RUNNING_COUNT_MAX);
 }
 
 static void boottime(struct wire *wire, struct frame *frame)
 {
-    WIRE_NUMBER(wire, frame->boottime_ns, 8);
+    WIRE_NUMBER(wire, frame->resume.boottime_ns, 8);
 }
 
 static void line(struct wire *wire, struct frame *frame)
 {
-    wire_bool(wire, &frame->is_stopping);
-    wire_bool(wire, &frame->is_oldest);
+    wire_bool(wire, &frame->line.is_stopping);
+    wire_bool(wire, &frame->line.is_oldest);
 }
 
 static void stamp(struct wire *wire, struct frame *frame)
 {
-    WIRE_NUMBER(wire, frame->stamp, 8);
+    WIRE_NUMBER(wire, frame->line_ack.stamp, 8);
 }
 
 static void item(struct wire *wire, struct frame *frame)
 {
-    WIRE_NUMBER(wire, frame->upstream_index, 1);
-    WIRE_NUMBER(wire, frame->index, 2);
-    WIRE_NUMBER(wire, frame->position, 2);
-    wire_check(wire, frame->upstream_index < LIMIT_UPSTREAM_COUNT_MAX &&
-                         frame->index < LIMIT_LEDGER_ITEM_COUNT_MAX);
+    WIRE_NUMBER(wire, frame->proof.upstream_index, 1);
+    WIRE_NUMBER(wire, frame->proof.index, 2);
+    WIRE_NUMBER(wire, frame->proof.position, 2);
+    wire_check(wire, frame->proof.upstream_index < LIMIT_UPSTREAM_COUNT_MAX &&
+                         frame->proof.index < LIMIT_LEDGER_ITEM_COUNT_MAX);
 }
 
 static void consumed(struct wire *wire, struct frame *frame)
@@ -232,18 +233,19 @@ static void data(struct wire *wire, struct frame *frame)
 static void values(struct wire *wire, struct frame *frame)
 {
     enum { HAS_RECEIPT = 0x8000, HAS_FILES = 0x4000 };
-    uint16_t size = (uint16_t)(frame->data.size | (hash_is_zero(&frame->receipt) ? 0U : HAS_RECEIPT) |
-                               (frame->files.size_bytes ? HAS_FILES : 0U));
+    uint16_t size = (uint16_t)(frame->data.size | (hash_is_zero(&frame->result.receipt) ? 0U : HAS_RECEIPT) |
+                               (frame->result.files.size_bytes ? HAS_FILES : 0U));
     WIRE_NUMBER(wire, size, 2);
     if (size & HAS_RECEIPT) {
-        WIRE_BYTES(wire, frame->receipt.b);
-        wire_check(wire, !hash_is_zero(&frame->receipt));
+        WIRE_BYTES(wire, frame->result.receipt.b);
+        wire_check(wire, !hash_is_zero(&frame->result.receipt));
         size ^= HAS_RECEIPT;
     }
     if (size & HAS_FILES) {
-        WIRE_BYTES(wire, frame->files.hash.b);
-        WIRE_NUMBER(wire, frame->files.size_bytes, 8);
-        wire_check(wire, frame->files.size_bytes && frame->files.size_bytes <= CONTENT_SIZE_MAX);
+        WIRE_BYTES(wire, frame->result.files.hash.b);
+        WIRE_NUMBER(wire, frame->result.files.size_bytes, 8);
+        wire_check(wire,
+                   frame->result.files.size_bytes && frame->result.files.size_bytes <= CONTENT_SIZE_MAX);
         size ^= HAS_FILES;
     }
     data(wire, frame);

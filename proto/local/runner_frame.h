@@ -189,6 +189,45 @@ enum {
     FRAME_IDLE_BEAT_MS = 10 * 1000,
 };
 
+struct frame_hello {
+    uint8_t boot[16]; // the kernel's boot id
+    // The best sandbox level that the network process can reach; partial if it has the runner's uid
+    enum member_confined confined;
+    // In the first HELLO: the runner has outlived an earlier network process, and that is no crash loop
+    bool is_resumed;
+    bool is_root;   // the runner can run jobs as other users
+    uint16_t slots; // maximum concurrent runs, or 0 if the journal cannot be written
+};
+
+struct frame_heartbeat {
+    bool accepts_starts; // from the runner: false while it refuses all starts
+    bool is_stopping;    // from the runner: the agent is being stopped
+    bool is_idle;        // from the network process: the next heartbeat may be late
+};
+
+struct frame_proof {
+    uint8_t upstream_index; // position of the upstream job in the trigger's list of jobs
+    uint16_t index;         // position of the upstream result among the items of the signed record
+    uint16_t position;      // which run is meant, if that item covers several
+};
+
+struct frame_line {
+    bool is_stopping; // the agent is being stopped
+    bool is_oldest;   // all earlier lines have been acknowledged
+};
+
+struct frame_result {
+    int64_t ended_ms;            // wall time at which the run ended
+    enum ledger_status status;   // ok, failed, timeout, cancelled or lost
+    int32_t exit_code;           // or -1 if none
+    int32_t signal;              // the signal that ended the command, or 0
+    uint64_t user_ms, system_ms; // CPU times
+    uint64_t memory_bytes;       // peak memory use
+    uint64_t written_bytes, frozen_ms;
+    struct hash receipt;      // allows a retry (ballot.h), or zero
+    struct content_ref files; // what the run has collected
+};
+
 struct frame {
     enum frame_kind kind;
     // Id of the run, in STARTED, DENIED, ENDED, RUNNING, DRAINED, SIGNAL and SAVED frames. In a DENIED frame
@@ -196,26 +235,15 @@ struct frame {
     struct run_id run;
     // What to start; set in a START frame and echoed in STARTED, DENIED, ENDED and RUNNING
     struct frame_start start;
-    struct frame_preflight preflight; // PREFLIGHT: the requested check
     // In RECORD_ACK and NEED frames: id of the record. In RUNNING: the service_digest() of a service, or
     // zero.
     struct hash record;
     // In a PROOF frame: the cause of the start. `record` is then the occurrence id of the run to be started,
     // without its target, because downstream jobs with one cause may go by different results.
     struct hash cause;
-    uint8_t upstream_index; // in a PROOF frame: position of the upstream job in the trigger's list of jobs
-    uint16_t index; // in a PROOF frame: position of the upstream result among the items of the signed record
-    uint16_t position; // in a PROOF frame: which run is meant, if that item covers several
     // RECORD_ACK: the record was accepted. SETTLED: the files need no further run.
     bool ok;
     enum frame_batch batch; // in a FILE_CHANGED frame; in SETTLED, whether to keep it
-    bool is_stopping;       // in the runner's HEARTBEAT and in LINE: the agent is being stopped
-    bool is_oldest;         // in a LINE frame: all earlier lines have been acknowledged
-    bool accepts_starts;    // in the runner's HEARTBEAT: false while it refuses all starts
-    bool is_idle;           // in the network process's HEARTBEAT: the next one may be late
-    // In a DENIED frame: number of the runner rule that denied the start; 0 if the START is stale or the
-    // runner is stopping
-    uint8_t rule;
     // In RECORD_ACK, DENIED, ENDED, WATCH and PREFLIGHT frames: an encoded reason (proto/reason/reason.h), or
     // ""
     char reason[FRAME_REASON_SIZE];
@@ -223,34 +251,36 @@ struct frame {
     int64_t started_ms; // in STARTED, RUNNING and ENDED frames: wall time of the start
     // In RUNNING, DRAINED and SAVED frames: bytes consumed from stdout and stderr so far
     uint64_t consumed[2];
-    int64_t ended_ms;                          // in an ENDED frame: wall time at which the run ended
-    enum ledger_status status;                 // in an ENDED frame: ok, failed, timeout, cancelled or lost
-    int32_t exit_code;                         // in an ENDED frame: exit code, or -1 if none
-    int32_t signal;                            // in an ENDED frame: signal that ended the command, or 0
-    uint64_t user_ms, system_ms, memory_bytes; // in an ENDED frame: CPU times and peak memory use
-    uint64_t written_bytes, frozen_ms;         // in an ENDED frame: bytes written and time spent frozen
-    struct hash receipt;                       // in an ENDED frame: allows a retry (ballot.h), or zero
-    struct content_ref files;                  // in an ENDED frame: what the run has collected
-    enum frame_signal action;                  // in a SIGNAL frame: what to do to the run
     union {                          // a frame carries at most one of these texts, depending on its kind
         char zone[FRAME_NAME_SIZE];  // in ZONE and ZONE_REQUEST frames: name of the time zone
         char build[FRAME_NAME_SIZE]; // HELLO: version of the runner
         char file_change[FRAME_NAME_SIZE]; // in a FILE_CHANGED frame: the change as text, for the event log
     };
-    uint64_t stamp;       // in a LINE_ACK frame
-    uint8_t boot[16];     // in a HELLO frame: the kernel's boot id
-    uint64_t boottime_ns; // in a RESUME frame: clock_boottime_ns() when sent
-    // In a HELLO frame: the best sandbox level that the network process can reach; partial if it has the
-    // runner's uid
-    enum member_confined confined;
-    // In the first HELLO frame: the runner has outlived an earlier network process, and that is no crash loop
-    bool is_resumed;
-    bool is_root;   // in a HELLO frame: the runner can run jobs as other users
-    uint16_t slots; // in a HELLO frame: maximum concurrent runs, or 0 if the journal cannot be written
     // The payload, which points into the encoded frame. For RECORD and PROOF it is a signed record. For ZONE
     // it is the zone file, or empty if there is none. For ENDED_ACK it is a list of run ids (see
     // frame_acknowledged). For ENDED it is the values for downstream jobs (proto/record/step_values.h).
     struct bytes data;
+
+    // Each of the following is encoded in one kind of frame. They are not a union: the runner adds up usage
+    // in the `result` of a STARTED frame, and the core reads the zero `result` of a DENIED frame.
+    struct frame_result result; // ENDED
+    struct frame_hello hello;
+    struct frame_preflight preflight;
+    struct frame_proof proof;
+    struct frame_heartbeat heartbeat;
+    struct frame_line line;
+    struct {
+        uint8_t rule; // number of the runner rule; 0 if the START is stale or the runner is stopping
+    } denied;
+    struct {
+        enum frame_signal action;
+    } signal;
+    struct {
+        uint64_t stamp;
+    } line_ack;
+    struct {
+        uint64_t boottime_ns; // clock_boottime_ns() when sent
+    } resume;
 };
 
 int frame_decode(struct bytes input, struct frame *ret_frame) WARN_UNUSED;

@@ -152,13 +152,13 @@ static void send_any(struct world *world, const struct script_action *action)
                                     .cause = FRAME_SCHEDULED,
                                     .attempt = 1,
                                     .sent_boottime_ns = clock_boottime_ns()},
-                          .position = (uint16_t)action->position,
-                          .action = (enum frame_signal)(uint8_t)value,
+                          .proof.position = (uint16_t)action->position,
+                          .signal.action = (enum frame_signal)(uint8_t)value,
                           .batch = (enum frame_batch)(uint8_t)(value / 2),
                           .ok = value % 2,
-                          .is_idle = value % 2,
+                          .heartbeat.is_idle = value % 2,
                           .consumed = {value, value},
-                          .boottime_ns = clock_boottime_ns() + value};
+                          .resume.boottime_ns = clock_boottime_ns() + value};
     snprintf(frame.zone, sizeof frame.zone, "%s", ZONES[value % COUNT_OF(ZONES)]);
     if ((uint64_t)action->run < processes->count)
         frame.run = processes->items[action->run]->id;

@@ -16,8 +16,9 @@ void script_sender_feed(struct script_sender *sender, const struct sim_record *r
 static struct hash prove(struct script_sender *sender, const struct sim_record *record,
                          const struct definition *definition, const struct script_action *action)
 {
-    struct frame frame = {
-        .kind = FRAME_PROOF, .data = buffer_view(&record->envelope), .position = (uint16_t)action->position};
+    struct frame frame = {.kind = FRAME_PROOF,
+                          .data = buffer_view(&record->envelope),
+                          .proof.position = (uint16_t)action->position};
     if (!definition)
         return record->id.hash;
     struct ledger_occurrence downstream = {.incarnation = definition->incarnation,

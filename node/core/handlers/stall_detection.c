@@ -37,7 +37,7 @@ void stall_detection_on_frame(struct core *core, const struct frame *frame)
     // Only the answer to a start is progress. The runner repeats its other reports, and a denial by rule 0
     // means that it read the request too late.
     const struct run *run = runs_find(&core->runs, &frame->run);
-    if (frame->kind == FRAME_DENIED ? frame->rule != 0 : run && attempt_is_starting(&run->progress))
+    if (frame->kind == FRAME_DENIED ? frame->denied.rule != 0 : run && attempt_is_starting(&run->progress))
         core->stall_detection.start_wait_s = 0;
 }
 

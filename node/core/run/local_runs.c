@@ -141,7 +141,7 @@ struct run_name runs_name_of(const struct run *run)
 
 void runs_signal(struct runs *runs, const struct run *run, enum frame_signal action)
 {
-    const struct frame frame = {.kind = FRAME_SIGNAL, .run = run->id, .action = action};
+    const struct frame frame = {.kind = FRAME_SIGNAL, .run = run->id, .signal.action = action};
     outbox_frame(&runs->self->outbox, &frame);
 }
 

@@ -123,13 +123,13 @@ static void set_result(struct run *run, enum ledger_status status, const char *w
     struct reason reason = {0};
     reason_append(&reason, why);
     reason_append(&reason, note ? note : "");
-    run->ended.status = status;
+    run->ended.result.status = status;
     reason_copy(run->ended.reason, sizeof run->ended.reason, reason.packed);
 }
 
 static void check_output(struct run *run)
 {
-    bool is_ok = run->ended.status == LEDGER_OK;
+    bool is_ok = run->ended.result.status == LEDGER_OK;
     const enum reason_code code = reason_code(run->ended.reason);
     if (code == REASON_VALUES_TOO_LARGE || code == REASON_VALUES_MALFORMED ||
         collection_failure_find(run->ended.reason))
@@ -145,13 +145,13 @@ static void check_output(struct run *run)
 void exit_policy_apply(struct run *run)
 {
     const struct frame *ended = &run->ended;
-    if (ended->kind != FRAME_ENDED || !run->started_ms || ended->status < LEDGER_CANCELLED ||
+    if (ended->kind != FRAME_ENDED || !run->started_ms || ended->result.status < LEDGER_CANCELLED ||
         run->is_cancelled)
         return;
     if (run->stop_reason)
         set_result(run, LEDGER_CANCELLED, run->stop_reason);
-    else if (run->limit_ms && ended->ended_ms >= run->limit_ms)
+    else if (run->limit_ms && ended->result.ended_ms >= run->limit_ms)
         set_result(run, LEDGER_TIMEOUT, REASON_CONST(TOTAL_LIMIT));
-    else if (ended->status >= LEDGER_FAILED && !ended->signal && ended->exit_code >= 0)
+    else if (ended->result.status >= LEDGER_FAILED && !ended->result.signal && ended->result.exit_code >= 0)
         check_output(run);
 }

@@ -185,7 +185,8 @@ static void restore_claim(const struct schedule *schedule, struct job *job, cons
                                        .epoch = {.node = schedule->self->id},
                                        .definition = frame->start.definition,
                                        .count = 1,
-                                       .at_ms = frame->started_ms ? frame->started_ms : frame->ended_ms};
+                                       .at_ms =
+                                           frame->started_ms ? frame->started_ms : frame->result.ended_ms};
     attempts_claim(&job->attempts, &claim);
 }
 
@@ -279,6 +280,6 @@ void orphans_discard(struct schedule *schedule, const struct frame *frame)
     hex_encode(frame->run.b, RUN_ID_SIZE, run);
     if (!job || !find_attempt(job, &frame->run, &key))
         event_log_add(schedule->self, NULL, NULL, REASON_LOG_RESULT_DISCARDED, run,
-                      ledger_status_text(frame->status), frame->exit_code);
+                      ledger_status_text(frame->result.status), frame->result.exit_code);
     runs_acknowledge(schedule->runs, &frame->run, 1);
 }

@@ -198,7 +198,7 @@ struct reason admission_explain(const struct job *job, const struct run *run)
     uint64_t threshold_ms = job && coalesce_step_ms(job, &run->key) ? COALESCE_BLOCK_MS : JOBS_QUEUED_MS;
     const struct permit *permit = permits_of(run->entry);
     uint64_t group_ms = permit ? permit->waited_ms : 0;
-    uint64_t frozen_ms = run->ended.frozen_ms;
+    uint64_t frozen_ms = run->ended.result.frozen_ms;
     struct reason reason = {0};
     if (group_ms >= threshold_ms)
         reason = reason_make(REASON_WAITED_FOR_GROUP, round_to_seconds(group_ms), permits_group_name(permit),
@@ -226,10 +226,10 @@ struct ledger_usage admission_usage(const struct schedule *schedule, const struc
     const struct frame *ended = &run->ended;
     return (struct ledger_usage){
         .waited_ms = MIN_OF(run->entry->waited_ms, (uint64_t)LIMIT_PERIOD_MS_MAX),
-        .frozen_ms = MIN_OF(ended->frozen_ms, (uint64_t)LIMIT_PERIOD_MS_MAX),
-        .cpu_ms = MIN_OF(ended->user_ms + ended->system_ms, (uint64_t)INT64_MAX),
-        .memory_bytes = MIN_OF(ended->memory_bytes, (uint64_t)INT64_MAX),
-        .written_bytes = MIN_OF(ended->written_bytes, (uint64_t)INT64_MAX),
+        .frozen_ms = MIN_OF(ended->result.frozen_ms, (uint64_t)LIMIT_PERIOD_MS_MAX),
+        .cpu_ms = MIN_OF(ended->result.user_ms + ended->result.system_ms, (uint64_t)INT64_MAX),
+        .memory_bytes = MIN_OF(ended->result.memory_bytes, (uint64_t)INT64_MAX),
+        .written_bytes = MIN_OF(ended->result.written_bytes, (uint64_t)INT64_MAX),
         .predicted_start_ms = admission_forecast_ms(schedule->self, run->entry->predicted_start_ms),
         .predicted_end_ms = admission_forecast_ms(schedule->self, run->entry->predicted_end_ms)};
 }

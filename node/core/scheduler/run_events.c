@@ -122,7 +122,7 @@ static bool discard_if_premature(struct schedule *schedule, struct run *run, str
     if (!runs_is_future(schedule->runs, &key))
         return false;
     event_log_add(schedule->self, job, &key, REASON_LOG_WRONG_CLOCK_RUN_ENDED,
-                  ledger_status_text(run->ended.status));
+                  ledger_status_text(run->ended.result.status));
     answer_run_ended(schedule->answers, &(struct ledger_result){.run = run->id});
     runs_acknowledge(schedule->runs, &run->id, 1);
     if (job)
@@ -170,7 +170,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
     const struct attempts_key key = run->key;
     assert(run->progress.state == ATTEMPT_ENDED);
     exit_policy_apply(run);
-    enum ledger_status status = ended->kind == FRAME_DENIED ? LEDGER_DENIED : ended->status;
+    enum ledger_status status = ended->kind == FRAME_DENIED ? LEDGER_DENIED : ended->result.status;
     if (run->is_cancelled && status != LEDGER_OK && status != LEDGER_DENIED)
         status = LEDGER_CANCELLED;
     log_finish(schedule->runs, &run->log);
@@ -184,11 +184,11 @@ static void finish_run(struct schedule *schedule, struct run *run)
     CLEANUP(buffer_deinit) struct buffer cause_record = run->cause_record;
     run->cause_record = (struct buffer){0};
     struct ledger_result result = result_of(run, status, reason.packed);
-    result.ended_ms = ended->ended_ms ? ended->ended_ms : schedule->self->wall_ms;
-    result.exit_code = ended->kind == FRAME_DENIED ? -1 : ended->exit_code;
-    result.signal = ended->signal;
+    result.ended_ms = ended->result.ended_ms ? ended->result.ended_ms : schedule->self->wall_ms;
+    result.exit_code = ended->kind == FRAME_DENIED ? -1 : ended->result.exit_code;
+    result.signal = ended->result.signal;
     result.values = buffer_view(&values);
-    result.files = ended->files;
+    result.files = ended->result.files;
     if (status != LEDGER_OK || shows_data(run, buffer_view(&cause_record)))
         result.cause_record = buffer_view(&cause_record);
     result.output_bytes = run->log.offset;
@@ -200,7 +200,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
     if (job) {
         result.root = cause_root(schedule->sources, job, &key);
         if (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE))
-            result.receipt = ended->receipt;
+            result.receipt = ended->result.receipt;
         ensured_on_result(schedule->sources, job, &result);
         ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     }
@@ -350,7 +350,7 @@ static void handle_held(struct schedule *schedule, struct run *run, const struct
         run->share_wait_ms = 0;
     else if (!run->share_wait_ms)
         run->share_wait_ms = schedule->self->wall_ms;
-    if (frame->rule == FRAME_RULE_NOT_NOW && owner_state_may_start(job))
+    if (frame->denied.rule == FRAME_RULE_NOT_NOW && owner_state_may_start(job))
         condition_hold(schedule, job, run, frame->reason);
     else if (lacks_files && owner_state_may_start(job))
         files_wait_hold(schedule, job, run, code == REASON_FILES_UNREACHABLE);
@@ -389,11 +389,12 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     bool is_edited = job && job->row &&
                      (!run_version_find(schedule->jobs, job, &run->key, run->attempt, &definition) ||
                       !hash_equal(&frame->start.definition, &definition));
-    bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
+    bool is_expired = frame->denied.rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
     // The denial is not final if the START frame was stale or arrived before RESUME, or if the job was edited
     // or the clock set back while the frame was in transit. Then send START again if the run may still start.
-    if (frame->rule == 0 || is_edited || is_expired || reason_code(frame->reason) == REASON_NOT_YET_DUE) {
-        if (frame->rule == 0)
+    if (frame->denied.rule == 0 || is_edited || is_expired ||
+        reason_code(frame->reason) == REASON_NOT_YET_DUE) {
+        if (frame->denied.rule == 0)
             run_events_resume(schedule);
         if (!run->is_cancelled && !renew_start(schedule, run))
             withdraw(schedule, run);
@@ -403,12 +404,13 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
         handle_missing_payload(schedule, run, frame);
         return;
     }
-    if (frame->rule == FRAME_RULE_NOT_NOW || frame->rule == FRAME_RULE_PENDING) {
+    if (frame->denied.rule == FRAME_RULE_NOT_NOW || frame->denied.rule == FRAME_RULE_PENDING) {
         handle_held(schedule, run, frame);
         return;
     }
     if (job)
-        event_log_add(schedule->self, job, &run->key, REASON_LOG_RUNNER_DENIED, frame->rule, frame->reason);
+        event_log_add(schedule->self, job, &run->key, REASON_LOG_RUNNER_DENIED, frame->denied.rule,
+                      frame->reason);
     record_end(schedule, run, frame);
     finish_if_over(schedule, run);
 }
@@ -569,8 +571,9 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
             launch_resend(schedule, run);
         return;
     }
-    struct frame end = {
-        .kind = FRAME_ENDED, .status = is_deleted ? LEDGER_CANCELLED : LEDGER_SKIPPED, .exit_code = -1};
+    struct frame end = {.kind = FRAME_ENDED,
+                        .result.status = is_deleted ? LEDGER_CANCELLED : LEDGER_SKIPPED,
+                        .result.exit_code = -1};
     reason_copy(end.reason, sizeof end.reason, reason);
     record_end(schedule, run, &end);
 }
@@ -667,7 +670,7 @@ static void send_resume(void *context, struct timeout *timer)
 {
     struct schedule *schedule = context;
     (void)timer;
-    const struct frame frame = {.kind = FRAME_RESUME, .boottime_ns = schedule->self->boottime_ns};
+    const struct frame frame = {.kind = FRAME_RESUME, .resume.boottime_ns = schedule->self->boottime_ns};
     outbox_frame(&schedule->self->outbox, &frame);
     for (size_t i = 0; i < schedule->runs->count; i++)
         runs_check_now(schedule->runs, schedule->runs->items[i]);

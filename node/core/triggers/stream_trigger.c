@@ -23,7 +23,8 @@ void stream_trigger_send_time(struct self *self)
 static void on_submitted(void *context, const char *job, uint64_t stamp, enum delivery_outcome outcome)
 {
     struct self *self = context;
-    struct frame frame = {.kind = FRAME_LINE_ACK, .stamp = stamp, .ok = outcome == DELIVERY_ACCEPTED};
+    struct frame frame = {
+        .kind = FRAME_LINE_ACK, .line_ack.stamp = stamp, .ok = outcome == DELIVERY_ACCEPTED};
     (void)job;
     if (!frame.ok)
         reason_copy(frame.reason, sizeof frame.reason,
@@ -57,12 +58,13 @@ void stream_trigger_on_line(struct schedule *schedule, const struct frame *frame
     const struct inbox *inbox = job && job->row && job->incarnation == event.incarnation
                                     ? inbox_get(&sources->deliveries, inbox_id_of(job, INBOX_STREAM))
                                     : NULL;
-    if (!inbox || !(frame->is_oldest || is_in_order(inbox, event.position))) {
-        outbox_frame(&schedule->self->outbox, &(struct frame){.kind = FRAME_LINE_ACK, .stamp = event.stamp});
+    if (!inbox || !(frame->line.is_oldest || is_in_order(inbox, event.position))) {
+        outbox_frame(&schedule->self->outbox,
+                     &(struct frame){.kind = FRAME_LINE_ACK, .line_ack.stamp = event.stamp});
         return;
     }
     const bool is_forced =
-        frame->is_stopping && inbox_used_bytes(inbox) < inbox_share_bytes(inbox) + OVERDRAFT_SIZE;
+        frame->line.is_stopping && inbox_used_bytes(inbox) < inbox_share_bytes(inbox) + OVERDRAFT_SIZE;
     deliveries_submit(&sources->deliveries, job,
                       &(struct delivery_submission){.event = event,
                                                     .data = payload.size ? buffer_view(&payload) : event.data,

@@ -5,7 +5,7 @@
 static void deny(const struct gate *gate, const struct check *check)
 {
     struct frame frame = {
-        .kind = FRAME_DENIED, .run = check->run, .start = *check->start, .rule = check->rule};
+        .kind = FRAME_DENIED, .run = check->run, .start = *check->start, .denied.rule = check->rule};
     reason_copy(frame.reason, sizeof frame.reason, check->reason.packed);
     gate->host->send(gate->owner, check, &frame);
 }

@@ -40,7 +40,7 @@ static bool is_frozen_now(const struct processes_run *run)
 void processes_end_frozen_time(struct processes_run *run, uint64_t now_ms)
 {
     uint64_t frozen_ms = is_frozen_now(run) ? now_ms - run->frozen_at_ms : 0;
-    run->frame.frozen_ms += frozen_ms;
+    run->frame.result.frozen_ms += frozen_ms;
     run->deadline_ms += frozen_ms;
     run->is_frozen = false;
 }

@@ -232,11 +232,11 @@ static void merge_usage(const struct cgroup *cgroup, struct frame *ended)
     uint64_t user_ms = cgroup_read(cgroup, "cpu.stat", "user_usec ") / 1000;
     uint64_t system_ms = cgroup_read(cgroup, "cpu.stat", "system_usec ") / 1000;
     uint64_t written_bytes = cgroup_read(cgroup, "io.stat", "wbytes=");
-    if (user_ms + system_ms > ended->user_ms + ended->system_ms) {
-        ended->user_ms = user_ms;
-        ended->system_ms = system_ms;
+    if (user_ms + system_ms > ended->result.user_ms + ended->result.system_ms) {
+        ended->result.user_ms = user_ms;
+        ended->result.system_ms = system_ms;
     }
-    ended->written_bytes = MAX_OF(ended->written_bytes, written_bytes);
+    ended->result.written_bytes = MAX_OF(ended->result.written_bytes, written_bytes);
 }
 
 static void explain_failure(const struct run_limits *limits, const struct cgroup *cgroup, struct frame *ended)
@@ -264,8 +264,9 @@ void run_limits_report(const struct run_limits *limits, const struct run_limits_
     const struct cgroup cgroup = find_cgroup(limits, shared);
     merge_usage(&cgroup, ended);
     if (limits->memory || limits->cpu || limits->processes) // the peak includes the page cache
-        ended->memory_bytes = MAX_OF(ended->memory_bytes, cgroup_read(&cgroup, "memory.peak", ""));
-    if (ended->status == LEDGER_FAILED)
+        ended->result.memory_bytes =
+            MAX_OF(ended->result.memory_bytes, cgroup_read(&cgroup, "memory.peak", ""));
+    if (ended->result.status == LEDGER_FAILED)
         explain_failure(limits, &cgroup, ended);
     if (limits->cpu == RUN_LIMITS_NOT_ENFORCED)
         frame_add_reason(ended, REASON_CONST(CPU_LIMIT_NOT_ENFORCED));

@@ -237,21 +237,21 @@ static struct reason explain_exit(const struct processes_run *run, int32_t exit_
 // success.
 static void set_outcome(const struct processes_run *run, int status, struct frame *frame)
 {
-    frame->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
-    frame->signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-    bool is_ok = run->cause == PROCESSES_NOT_STOPPED && is_success(run, frame->exit_code);
-    frame->status = is_ok ? LEDGER_OK : STATUS_OF[run->cause];
+    frame->result.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+    frame->result.signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
+    bool is_ok = run->cause == PROCESSES_NOT_STOPPED && is_success(run, frame->result.exit_code);
+    frame->result.status = is_ok ? LEDGER_OK : STATUS_OF[run->cause];
     if (frame->reason[0])
         return; // the command never started, and the reason is already set
     struct reason reason = {0};
-    if (frame->status == LEDGER_TIMEOUT)
+    if (frame->result.status == LEDGER_TIMEOUT)
         reason = reason_make(run->state == PROCESSES_KILLED ? REASON_TIME_LIMIT_KILLED : REASON_TIME_LIMIT);
-    else if (frame->status == LEDGER_LOST)
+    else if (frame->result.status == LEDGER_LOST)
         reason = reason_make(REASON_AGENT_STOPPED);
-    else if (frame->status == LEDGER_FAILED && frame->signal)
-        reason = reason_make(REASON_SIGNAL, frame->signal, strsignal(frame->signal));
-    else if (frame->status == LEDGER_FAILED)
-        reason = explain_exit(run, frame->exit_code);
+    else if (frame->result.status == LEDGER_FAILED && frame->result.signal)
+        reason = reason_make(REASON_SIGNAL, frame->result.signal, strsignal(frame->result.signal));
+    else if (frame->result.status == LEDGER_FAILED)
+        reason = explain_exit(run, frame->result.exit_code);
     reason_copy(frame->reason, sizeof frame->reason, reason.packed);
 }
 
@@ -281,12 +281,12 @@ static void collect_values(struct processes_run *run)
     if (size <= LIMIT_VALUES_SIZE_MAX && !line) {
         buffer_add(&run->values, masked.data, masked.size);
         run->frame.data = buffer_view(&run->values);
-    } else if (run->frame.status == LEDGER_OK) {
+    } else if (run->frame.result.status == LEDGER_OK) {
         const struct reason reason =
             size > LIMIT_VALUES_SIZE_MAX
                 ? reason_make(REASON_VALUES_TOO_LARGE, size_of(run->values_file), LIMIT_VALUES_SIZE_MAX)
                 : reason_make(REASON_VALUES_MALFORMED, line);
-        run->frame.status = LEDGER_FAILED;
+        run->frame.result.status = LEDGER_FAILED;
         reason_copy(run->frame.reason, sizeof run->frame.reason, reason.packed);
     }
 }
@@ -326,12 +326,12 @@ void processes_end(struct processes *processes, struct processes_run *run, int64
     const struct supervisor_report *report = &run->child->report;
     struct frame *frame = &run->frame;
     frame->kind = FRAME_ENDED;
-    frame->ended_ms = wall_ms;
-    frame->status = STATUS_OF[run->cause];
-    frame->user_ms += report->user_us / 1000;
-    frame->system_ms += report->system_us / 1000;
-    frame->memory_bytes = MAX_OF(frame->memory_bytes, report->memory_bytes);
-    frame->written_bytes += report->written_bytes;
+    frame->result.ended_ms = wall_ms;
+    frame->result.status = STATUS_OF[run->cause];
+    frame->result.user_ms += report->user_us / 1000;
+    frame->result.system_ms += report->system_us / 1000;
+    frame->result.memory_bytes = MAX_OF(frame->result.memory_bytes, report->memory_bytes);
+    frame->result.written_bytes += report->written_bytes;
     processes_end_frozen_time(run, now_ms);
     if (report->pid) {
         const bool is_daemon = run->kind == PROCESSES_SERVICE && keeps_leftovers(run);

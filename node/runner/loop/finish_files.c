@@ -10,7 +10,7 @@ static const struct files_report INTERRUPTION = {.outcome = FILES_INTERRUPTED};
 // A failed or partial collection fails a run that would otherwise have succeeded.
 static void add_collection(struct frame *frame, const struct files_report *report)
 {
-    frame->files = report->collected;
+    frame->result.files = report->collected;
     if (report->outcome == FILES_DONE) {
         if (report->detail[0])
             frame_add_reason(frame, reason_make(REASON_COLLECT_NO_MATCH, report->detail).packed);
@@ -21,8 +21,8 @@ static void add_collection(struct frame *frame, const struct files_report *repor
         : report->outcome == FILES_NO_SPACE  ? reason_make(REASON_COLLECT_NO_SPACE)
                                              : reason_make(REASON_COLLECT_FAILED, report->detail);
     frame_add_reason(frame, failure.packed);
-    if (frame->status == LEDGER_OK)
-        frame->status = LEDGER_FAILED;
+    if (frame->result.status == LEDGER_OK)
+        frame->result.status = LEDGER_FAILED;
 }
 
 // `report` is NULL if there was nothing to do.

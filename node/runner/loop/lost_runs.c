@@ -84,9 +84,9 @@ void runner_end_leftovers(struct runner *runner)
         if (!is_lost(run))
             continue;
         run->frame.kind = FRAME_ENDED;
-        run->frame.status = LEDGER_LOST;
-        run->frame.exit_code = -1;
-        run->frame.ended_ms = clock_wall_ms();
+        run->frame.result.status = LEDGER_LOST;
+        run->frame.result.exit_code = -1;
+        run->frame.result.ended_ms = clock_wall_ms();
         reason_copy(run->frame.reason, sizeof run->frame.reason,
                     run->cause == PROCESSES_SHUTDOWN ? REASON_CONST(AGENT_DIED)
                                                      : REASON_CONST(MACHINE_RESTARTED));

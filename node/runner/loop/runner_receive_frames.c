@@ -132,10 +132,10 @@ static void on_preflight(struct runner *runner, const struct frame *frame)
 static void on_signal(struct runner *runner, const struct frame *frame)
 {
     struct processes_run *run = processes_find(&runner->processes, &frame->run);
-    if (run && processes_is_finishing(run) && frame->action <= FRAME_KILL)
+    if (run && processes_is_finishing(run) && frame->signal.action <= FRAME_KILL)
         finish_files_cancel(runner, run);
     else if (run)
-        processes_signal(&runner->processes, run, frame->action, PROCESSES_CANCELLED, clock_now_ms());
+        processes_signal(&runner->processes, run, frame->signal.action, PROCESSES_CANCELLED, clock_now_ms());
 }
 
 static void on_ended_ack(struct runner *runner, const struct frame *frame)
@@ -220,8 +220,8 @@ static void on_zone_request(struct runner *runner, const struct frame *frame)
 
 static void on_resume(struct runner *runner, const struct frame *frame)
 {
-    if (frame->boottime_ns < runner->resume_after_ns || frame->boottime_ns > clock_boottime_ns() ||
-        runner->is_stopping)
+    if (frame->resume.boottime_ns < runner->resume_after_ns ||
+        frame->resume.boottime_ns > clock_boottime_ns() || runner->is_stopping)
         return;
     runner->refusal[0] = '\0';
     runner_heartbeat(runner);
@@ -229,8 +229,9 @@ static void on_resume(struct runner *runner, const struct frame *frame)
 
 static void on_heartbeat(struct runner *runner, const struct frame *frame)
 {
-    runner->child.is_idle = frame->is_idle;
-    if (frame->is_idle && clock_now_ms() < runner->beat_at_ms) // otherwise the beat that is due answers
+    runner->child.is_idle = frame->heartbeat.is_idle;
+    if (frame->heartbeat.is_idle &&
+        clock_now_ms() < runner->beat_at_ms) // otherwise the beat that is due answers
         runner_heartbeat(runner);
 }
 

@@ -13,8 +13,8 @@ enum { OTHER_FILE_COUNT = 128 }; // number of descriptors set aside for everythi
 void runner_heartbeat(struct runner *runner)
 {
     struct frame frame = {.kind = FRAME_HEARTBEAT,
-                          .accepts_starts = runner->refusal[0] == '\0',
-                          .is_stopping = runner->is_stopping};
+                          .heartbeat.accepts_starts = runner->refusal[0] == '\0',
+                          .heartbeat.is_stopping = runner->is_stopping};
     for (size_t i = 0; i < COUNT_OF(runner->policies) && !frame.reason[0]; i++)
         reason_copy(frame.reason, sizeof frame.reason, policy_check(&runner->policies[i]));
     child_send(&runner->child, &frame);
@@ -56,14 +56,15 @@ static uint16_t count_slots(const struct runner *runner)
 static void send_hello(struct runner *runner)
 {
     bool has_own_user = agent_dir_has_own_network_user(&runner->dir);
-    struct frame hello = {.kind = FRAME_HELLO,
-                          .confined = has_own_user ? MEMBER_CONFINED_FULL : MEMBER_CONFINED_PARTLY,
-                          .is_root = geteuid() == 0,
-                          .is_resumed = runner->is_ready && runner->child.retry_ms < CHILD_CRASH_LOOP_MS,
-                          .slots = count_slots(runner)};
-    snprintf(hello.build, sizeof hello.build, "%s", runner->options->build);
-    memcpy(hello.boot, runner->boot, sizeof hello.boot);
-    child_send(&runner->child, &hello);
+    struct frame frame = {.kind = FRAME_HELLO,
+                          .hello.confined = has_own_user ? MEMBER_CONFINED_FULL : MEMBER_CONFINED_PARTLY,
+                          .hello.is_root = geteuid() == 0,
+                          .hello.is_resumed =
+                              runner->is_ready && runner->child.retry_ms < CHILD_CRASH_LOOP_MS,
+                          .hello.slots = count_slots(runner)};
+    snprintf(frame.build, sizeof frame.build, "%s", runner->options->build);
+    memcpy(frame.hello.boot, runner->boot, sizeof frame.hello.boot);
+    child_send(&runner->child, &frame);
 }
 
 void runner_journal_failed(struct runner *runner, int error)

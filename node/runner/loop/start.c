@@ -146,7 +146,7 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
                                .run = check->run,
                                .start = *check->start,
                                .started_ms = wall_ms,
-                               .exit_code = -1};
+                               .result.exit_code = -1};
     if (run.kind == PROCESSES_SERVICE)
         run.frame.record = service_digest(definition);
     run.has_success_codes = definition->success_codes &&
@@ -156,14 +156,14 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
 
 void start_ended(struct runner *runner, struct processes_run *run)
 {
-    if (ledger_status_is(run->frame.status, LEDGER_IS_COMMAND_FAILURE) ||
-        (run->frame.status == LEDGER_OK && run->has_output_patterns))
-        run->frame.receipt = run->receipt;
+    if (ledger_status_is(run->frame.result.status, LEDGER_IS_COMMAND_FAILURE) ||
+        (run->frame.result.status == LEDGER_OK && run->has_output_patterns))
+        run->frame.result.receipt = run->receipt;
     script_file_remove(runner->dir.directory, &run->id);
     int r = journal_end(&runner->journal, &run->frame);
     if (r != 0)
         process_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));
-    if (run->frame.status != LEDGER_LOST)
+    if (run->frame.result.status != LEDGER_LOST)
         watchers_set_progress(&runner->watchers, &run->frame.start.cause_record, FRAME_BATCH_ENDED);
     durable_start_sync_soon(runner);
     runner_report_result(runner, run);
@@ -172,8 +172,8 @@ void start_ended(struct runner *runner, struct processes_run *run)
 static void fail_run(struct runner *runner, struct processes_run *run, const char *reason)
 {
     run->frame.kind = FRAME_ENDED;
-    run->frame.ended_ms = clock_wall_ms();
-    run->frame.status = LEDGER_FAILED;
+    run->frame.result.ended_ms = clock_wall_ms();
+    run->frame.result.status = LEDGER_FAILED;
     reason_copy(run->frame.reason, sizeof run->frame.reason, reason);
     run->state = PROCESSES_ENDED;
     start_ended(runner, processes_add(&runner->processes, run));

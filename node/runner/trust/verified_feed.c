@@ -360,10 +360,10 @@ static const char *read_result(const struct envelope *envelope, const struct fra
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct row_list list;
     struct event_row item = {.signer = envelope->signer}, row;
-    if (row_list_decode(envelope, &arena, &list) != 0 || frame->index >= list.count)
+    if (row_list_decode(envelope, &arena, &list) != 0 || frame->proof.index >= list.count)
         return "the upstream result is malformed";
-    row_list_get(&list, frame->index, &item);
-    if (!row_single(&item, frame->position, &row))
+    row_list_get(&list, frame->proof.index, &item);
+    if (!row_single(&item, frame->proof.position, &row))
         return "the upstream result is malformed";
     const struct node_id *target = &row_occurrence(&row)->target;
     if (run_target_of(target) != RUN_ANY_NODE &&
@@ -402,5 +402,5 @@ void verified_add_result(struct verified_records *verified, const struct frame *
     if (problem)
         ret_answer->reason = reason_make(REASON_RECORD_REFUSED, problem);
     else
-        proofs_add_result(&verified->proofs, &frame->record, frame->upstream_index, &result);
+        proofs_add_result(&verified->proofs, &frame->record, frame->proof.upstream_index, &result);
 }

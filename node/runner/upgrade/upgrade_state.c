@@ -33,11 +33,11 @@ static void frame(struct wire *wire, struct frame *member)
         wire_check(wire, frame_decode(reader_bytes(&wire->reader, size), member) == 0);
     // Encode or decode the run's resource usage so far separately, because a STARTED frame does not include
     // it.
-    WIRE_NUMBER(wire, member->user_ms, 8);
-    WIRE_NUMBER(wire, member->system_ms, 8);
-    WIRE_NUMBER(wire, member->memory_bytes, 8);
-    WIRE_NUMBER(wire, member->written_bytes, 8);
-    WIRE_NUMBER(wire, member->frozen_ms, 8);
+    WIRE_NUMBER(wire, member->result.user_ms, 8);
+    WIRE_NUMBER(wire, member->result.system_ms, 8);
+    WIRE_NUMBER(wire, member->result.memory_bytes, 8);
+    WIRE_NUMBER(wire, member->result.written_bytes, 8);
+    WIRE_NUMBER(wire, member->result.frozen_ms, 8);
     supervisor_wire_text(wire, member->reason, sizeof member->reason);
 }
 

@@ -85,15 +85,16 @@ void line_window_send(struct line_window *window, bool is_stopping, line_window_
             send(context, &(struct frame){.kind = FRAME_LINE_PART, .data = part});
         }
         send(context, &(struct frame){.kind = FRAME_LINE,
-                                      .is_stopping = is_stopping,
-                                      .is_oldest = line == window->lines,
+                                      .line.is_stopping = is_stopping,
+                                      .line.is_oldest = line == window->lines,
                                       .data = buffer_view(&line->event)});
     }
 }
 
 bool line_window_acknowledge(struct line_window *window, const struct frame *frame)
 {
-    const struct line_window_line *line = FIND_BY(window->lines, window->sent_count, stamp, &frame->stamp);
+    const struct line_window_line *line =
+        FIND_BY(window->lines, window->sent_count, stamp, &frame->line_ack.stamp);
     if (!line || !window->pending_count)
         return false;
     window->pending_count--;

@@ -86,7 +86,7 @@ static void request_start(struct link *link, const char *id)
     if (is_needed && answer.kind == FRAME_DENIED && reason_code(answer.reason) == REASON_START_STALE)
         puts("start: not started, no such definition");
     else if (answer.kind == FRAME_DENIED)
-        printf("start: denied by rule %d: %s\n", answer.rule, reason_text(answer.reason).text);
+        printf("start: denied by rule %d: %s\n", answer.denied.rule, reason_text(answer.reason).text);
     else
         puts("start: started");
 }
@@ -100,7 +100,7 @@ bool attacker_is_network_process(int argc, char **argv)
         return false;
     link_init(&link, CHILD_RUNNER_FD);
     send_frame(&link, &(struct frame){.kind = FRAME_HEARTBEAT});
-    send_frame(&link, &(struct frame){.kind = FRAME_RESUME, .boottime_ns = clock_boottime_ns()});
+    send_frame(&link, &(struct frame){.kind = FRAME_RESUME, .resume.boottime_ns = clock_boottime_ns()});
     for (int i = 2; i < argc; i++) {
         char *equal = strrchr(argv[i], '=');
         *equal = '\0';

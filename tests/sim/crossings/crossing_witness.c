@@ -40,8 +40,8 @@ static void read_proof(struct crossing_world *world, const struct frame *proof)
     struct row_list list = {0};
     struct event_row row = {0};
     int outcome = envelope_parse(proof->data, &envelope) || row_list_decode(&envelope, &arena, &list);
-    assert(outcome == 0 && proof->index < list.count);
-    row_list_get(&list, proof->index, &row);
+    assert(outcome == 0 && proof->proof.index < list.count);
+    row_list_get(&list, proof->proof.index, &row);
     const struct ledger_occurrence *upstream = row_occurrence(&row);
     const size_t job = crossing_find_job(world, upstream->job);
     if (world->crossing.values[CROSSING_SHAPE] == SHAPE_WINDOW && world->history.jobs[job].trigger == ON_FILE)

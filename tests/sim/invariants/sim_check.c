@@ -278,7 +278,7 @@ static enum sim_exemption excuse_denial(const struct sim_node *node, const struc
     // After a clock jump, the runner may remember a start that the node's database does not have (rule 5). A
     // node that adopts wrong fleet time may also request a retry too late.
     return sim_exempt_if(sim->check->is_time_unknown &&
-                             (denied->rule == 5 || denied->start.clock_offset_ms ||
+                             (denied->denied.rule == 5 || denied->start.clock_offset_ms ||
                               denied->start.due_ms > sim_wall_ms(sim) + CLOCK_AHEAD_MS),
                          EXEMPT_DENIED_TIME_UNKNOWN);
 }
@@ -288,16 +288,16 @@ void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame
     const struct sim_version *version = sim_jobs_version_of(sim, &denied->start.definition);
     char due[32];
     sim_log(sim, "the runner of %s denies %s, due %s, by rule %u: %s", node->identity->name,
-            version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->rule,
+            version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->denied.rule,
             reason_text(denied->reason).text);
-    if (denied->rule == 0) // not a verdict: the core sends the START again
+    if (denied->denied.rule == 0) // not a verdict: the core sends the START again
         return;
     const enum sim_exemption exemption = excuse_denial(node, denied);
     sim->check->denied_count += !exemption;
     if (!sim_rule_unless(sim, SIM_RULE_DENIED, false, exemption))
         sim_fail(sim, "the runner of %s denies %s, due %s, attempt %u, by rule %u: %s", node->identity->name,
                  version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->start.attempt,
-                 denied->rule, reason_text(denied->reason).text);
+                 denied->denied.rule, reason_text(denied->reason).text);
 }
 
 // Returns whether `node` cannot know the run's result, because it was never stored or had no time to arrive.
@@ -465,10 +465,10 @@ void sim_check_ended(struct sim *sim, struct sim_node *node, const struct sim_ru
     if (!start || start->status != LEDGER_OPEN)
         return;
     sim_log(sim, "%s: %s, due %lld, ended %s", node->identity->name, start->job, (long long)start->due_ms,
-            ledger_status_text(run->ended.status));
-    start->status = run->ended.status;
+            ledger_status_text(run->ended.result.status));
+    start->status = run->ended.result.status;
     start->ended_ms = sim->now_ms;
-    start->ended_wall_ms = run->ended.ended_ms;
+    start->ended_wall_ms = run->ended.result.ended_ms;
     sim_trace(sim, run->id.b, sizeof run->id.b);
 }
 

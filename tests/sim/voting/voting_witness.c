@@ -54,8 +54,8 @@ static void on_frame(struct sim_witness *witness, const struct sim_node *node, c
     struct row_list list = {0};
     struct event_row row = {0};
     int outcome = envelope_parse(frame->data, &envelope) || row_list_decode(&envelope, &arena, &list);
-    assert(outcome == 0 && frame->index < list.count);
-    row_list_get(&list, frame->index, &row);
+    assert(outcome == 0 && frame->proof.index < list.count);
+    row_list_get(&list, frame->proof.index, &row);
     const struct ledger_occurrence *upstream = row_occurrence(&row);
     const struct voting_occurrence *run =
         voting_find_run(world, upstream->job, upstream->due_ms, &upstream->cause);

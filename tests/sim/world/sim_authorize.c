@@ -180,8 +180,8 @@ static void send_reply(void *owner, const struct check *check, const struct fram
     struct sim_runner *runner = owner;
     struct sim *sim = runner->node->sim;
     if (frame->kind == FRAME_DENIED) {
-        runner->denied[frame->rule]++;
-        if (frame->rule < FRAME_RULE_NOT_NOW) // the core cannot predict conditions and votes
+        runner->denied[frame->denied.rule]++;
+        if (frame->denied.rule < FRAME_RULE_NOT_NOW) // the core cannot predict conditions and votes
             sim_check_denied(sim, runner->node, frame);
     } else if (frame->kind == FRAME_BALLOT) {
         sim_ownership_ballot_drawn(sim, &check->run);

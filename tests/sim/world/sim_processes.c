@@ -235,15 +235,15 @@ static void end(struct sim_runner *runner, struct sim_run *run)
                                 .start = run->start,
                                 .pid = run->pid,
                                 .started_ms = run->started_wall_ms,
-                                .ended_ms = sim_node_wall_ms(node),
-                                .status = run->end_status,
-                                .exit_code = run->end_exit,
-                                .signal = run->end_signal,
-                                .files = runner->collected,
-                                .frozen_ms = run->frozen_ms};
+                                .result.ended_ms = sim_node_wall_ms(node),
+                                .result.status = run->end_status,
+                                .result.exit_code = run->end_exit,
+                                .result.signal = run->end_signal,
+                                .result.files = runner->collected,
+                                .result.frozen_ms = run->frozen_ms};
     if (ledger_status_is(run->end_status, LEDGER_IS_COMMAND_FAILURE) ||
         (run->end_status == LEDGER_OK && run->is_judged))
-        run->ended.receipt = run->receipt;
+        run->ended.result.receipt = run->receipt;
     if (run->end_reason)
         reason_copy(run->ended.reason, sizeof run->ended.reason, run->end_reason);
     else if (run->work.is_oom)
@@ -255,7 +255,7 @@ static void end(struct sim_runner *runner, struct sim_run *run)
     struct processes_run *process = get_process(runner, run);
     if (process->state != PROCESSES_ENDED) {
         process->child = &(struct children_entry){.report.phase = SUPERVISOR_DONE}; // no real process
-        processes_end(&runner->real->processes, process, run->ended.ended_ms, node->sim->now_ms);
+        processes_end(&runner->real->processes, process, run->ended.result.ended_ms, node->sim->now_ms);
         processes_end_output(process);
     }
     const int r = journal_end(&runner->real->journal, &run->ended);

@@ -94,15 +94,15 @@ void sim_runner_forget_ahead(struct sim_runner *runner)
 
 static void send_hello(struct sim_runner *runner)
 {
-    struct frame hello = {.kind = FRAME_HELLO,
+    struct frame frame = {.kind = FRAME_HELLO,
                           .build = "sim",
-                          .confined = MEMBER_CONFINED_FULL,
-                          .is_root = true,
-                          .is_resumed = runner->back_off_ms > BACK_OFF_MIN_MS &&
-                                        runner->back_off_ms < CHILD_CRASH_LOOP_MS,
-                          .slots = runner->is_broken ? 0 : LIMIT_RUNNING_COUNT_MAX};
-    sim_node_boot_id(runner->node, hello.boot);
-    sim_runner_send(runner, &hello);
+                          .hello.confined = MEMBER_CONFINED_FULL,
+                          .hello.is_root = true,
+                          .hello.is_resumed = runner->back_off_ms > BACK_OFF_MIN_MS &&
+                                              runner->back_off_ms < CHILD_CRASH_LOOP_MS,
+                          .hello.slots = runner->is_broken ? 0 : LIMIT_RUNNING_COUNT_MAX};
+    sim_node_boot_id(runner->node, frame.hello.boot);
+    sim_runner_send(runner, &frame);
 }
 
 void sim_runner_break(struct sim_runner *runner)
@@ -113,8 +113,9 @@ void sim_runner_break(struct sim_runner *runner)
 
 static void send_heartbeat(struct sim_runner *runner)
 {
-    const struct frame frame = {
-        .kind = FRAME_HEARTBEAT, .accepts_starts = !runner->needs_resume, .is_stopping = runner->is_stopping};
+    const struct frame frame = {.kind = FRAME_HEARTBEAT,
+                                .heartbeat.accepts_starts = !runner->needs_resume,
+                                .heartbeat.is_stopping = runner->is_stopping};
     sim_runner_send(runner, &frame);
 }
 
@@ -252,7 +253,7 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
         ballot_box_add_votes(&runner->real->ballots, &runner->real->verified.authority, frame->data);
         return;
     case FRAME_SIGNAL:
-        sim_processes_signal(runner, &frame->run, frame->action);
+        sim_processes_signal(runner, &frame->run, frame->signal.action);
         return;
     case FRAME_ENDED_ACK:
         ended = frame_acknowledged(frame, &count);
@@ -266,7 +267,7 @@ static void handle_frame(struct sim_runner *runner, const struct frame *frame)
         sim_host_send_zone(runner, frame->zone);
         return;
     case FRAME_RESUME:
-        if (frame->boottime_ns < runner->gap_end_ns || !runner->needs_resume)
+        if (frame->resume.boottime_ns < runner->gap_end_ns || !runner->needs_resume)
             return;
         runner->needs_resume = false;
         send_heartbeat(runner);
@@ -311,7 +312,7 @@ void sim_runner_receive(struct sim_runner *runner, const struct frame *frame)
     struct frame sent = *frame;
     struct buffer bytes = {0};
     if (sent.kind == FRAME_RESUME)
-        sent.boottime_ns = sim_node_boottime_ns(runner->node);
+        sent.resume.boottime_ns = sim_node_boottime_ns(runner->node);
     frame_encode(&sent, &bytes);
     sim_trace(sim, bytes.data, bytes.size);
     struct sim_transit *transit = base_alloc(1, sizeof *transit + bytes.size);

@@ -146,7 +146,8 @@ static bool wait_for_frame(enum frame_kind kind)
 
 static void send_frame(enum frame_kind kind)
 {
-    struct frame frame = {.kind = kind, .boot = {1}, .confined = MEMBER_CONFINED_FULL, .slots = 64};
+    struct frame frame = {
+        .kind = kind, .hello.boot = {1}, .hello.confined = MEMBER_CONFINED_FULL, .hello.slots = 64};
     snprintf(frame.build, sizeof frame.build, "test");
     assert_int_equal(link_send(&runner, &frame, NULL, 0), 0);
 }

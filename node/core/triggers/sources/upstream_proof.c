@@ -113,9 +113,9 @@ bool completions_prove(struct trigger_sources *sources, const struct job *job, c
         const struct frame frame = {.kind = FRAME_PROOF,
                                     .record = occurrence_id_of_run(&downstream).hash,
                                     .cause = key->cause,
-                                    .upstream_index = (uint8_t)i,
-                                    .index = (uint16_t)item->index,
-                                    .position = (uint16_t)item->position,
+                                    .proof.upstream_index = (uint8_t)i,
+                                    .proof.index = (uint16_t)item->index,
+                                    .proof.position = (uint16_t)item->position,
                                     .data = buffer_view(&item->envelope)};
         outbox_frame(&sources->self->outbox, &frame);
     }

@@ -110,7 +110,7 @@ static void replace_terminates_the_run_and_waits(void **state)
     assert_int_equal(decide(job, FRAME_SCHEDULED), START_LATER);
     const struct frame *signal = support_core_next_frame(core, FRAME_SIGNAL);
     assert_non_null(signal);
-    assert_int_equal(signal->action, FRAME_TERM);
+    assert_int_equal(signal->signal.action, FRAME_TERM);
     assert_memory_equal(&signal->run, &core->runs.items[0]->id, sizeof signal->run);
 }
 

@@ -56,7 +56,7 @@ static void result_waits_for_the_end_of_output(void **state)
     (void)state;
     struct run *run = start(support_definition("backup"));
     report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
-    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 3});
+    report(run, (struct frame){.kind = FRAME_ENDED, .result.status = LEDGER_FAILED, .result.exit_code = 3});
     assert_int_equal(core->ledger.writer.result_count, 0);
     const struct event_output last = {.run = run->id, .stream = 2, .data = bytes_of_text("no space")};
     run_events_output(&core->schedule, &last);
@@ -67,7 +67,8 @@ static void result_waits_for_the_end_of_output(void **state)
     assert_int_equal(result()->output_bytes, 8);
     assert_int_equal(job->run_count, 0);
     // A duplicate report
-    report(&ended, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 3});
+    report(&ended,
+           (struct frame){.kind = FRAME_ENDED, .result.status = LEDGER_FAILED, .result.exit_code = 3});
     assert_int_equal(result()->status, LEDGER_FAILED);
     assert_int_equal(core->runs.count, 0);
     assert_null(support_core_next_frame(core, FRAME_ENDED_ACK)); // the result is not durable yet
@@ -80,7 +81,7 @@ static void cancelled_run_is_not_a_failure(void **state)
     report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
     (void)runs_cancel(&core->runs, "main/backup", NULL);
     close_output(run);
-    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .signal = 15});
+    report(run, (struct frame){.kind = FRAME_ENDED, .result.status = LEDGER_FAILED, .result.signal = 15});
     assert_int_equal(result()->status, LEDGER_CANCELLED);
 }
 
@@ -88,7 +89,7 @@ static void a_denial_is_a_result_with_its_reason(void **state)
 {
     (void)state;
     struct run *run = start(support_definition("backup"));
-    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "no such user"});
+    report(run, (struct frame){.kind = FRAME_DENIED, .denied.rule = 4, .reason = "no such user"});
     assert_int_equal(result()->status, LEDGER_DENIED);
     assert_string_equal(result()->reason, "no such user");
     assert_int_equal(result()->exit_code, -1);
@@ -100,7 +101,7 @@ static void start_denied_after_its_window_is_missed(void **state)
     (void)state;
     struct run *run = start(support_definition("backup"));
     support_core_advance(core, MINUTE_MS + 1);
-    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "beyond its window"});
+    report(run, (struct frame){.kind = FRAME_DENIED, .denied.rule = 4, .reason = "beyond its window"});
     assert_int_equal(core->ledger.writer.result_count, 0);
     assert_int_equal(run_status_so_far(&job->attempts.items[0]), LEDGER_MISSED);
 }
@@ -109,7 +110,7 @@ static void waiting_runner_is_resumed_and_the_start_resent(void **state)
 {
     (void)state;
     struct run *run = start(support_definition("backup"));
-    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 0});
+    report(run, (struct frame){.kind = FRAME_DENIED, .denied.rule = 0});
     assert_int_equal(core->ledger.writer.result_count, 0);
     support_core_advance(core, 10000);
     support_core_run_timers(core);
@@ -123,7 +124,8 @@ static void timer_is_set_only_while_a_run_needs_it(void **state)
     struct run *run = start(support_definition("backup"));
     report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
     assert_false(timer_is_running(&run->timer));
-    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_OK}); // a child keeps the pipe open
+    report(run,
+           (struct frame){.kind = FRAME_ENDED, .result.status = LEDGER_OK}); // a child keeps the pipe open
     assert_true(timer_is_running(&run->timer));
     support_core_advance(core, 10000);
     support_core_run_timers(core);
@@ -142,7 +144,7 @@ static void denial_without_a_run_id_finds_its_run(void **state)
 static void refused_start_of_paused_job_is_not_resent(void **state)
 {
     (void)state;
-    report(start(support_definition("backup")), (struct frame){.kind = FRAME_DENIED, .rule = 0});
+    report(start(support_definition("backup")), (struct frame){.kind = FRAME_DENIED, .denied.rule = 0});
     FORCE(job->suspension) = base_alloc(1, sizeof *job->suspension);
     FORCE(*job->suspension) =
         (struct job_suspension){.status = LEDGER_SKIPPED, .until_ms = INT64_MAX, .reason = "paused by ann"};
@@ -164,7 +166,8 @@ static void silence_is_no_proof_that_a_run_did_not_start(void **state)
     support_core_advance(core, 30000);
     support_core_run_timers(core);
     assert_int_equal(core->ledger.writer.result_count, 0);
-    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_OK, .started_ms = core->self.wall_ms});
+    report(run,
+           (struct frame){.kind = FRAME_ENDED, .result.status = LEDGER_OK, .started_ms = core->self.wall_ms});
     assert_int_equal(result()->status, LEDGER_OK);
 }
 
@@ -175,7 +178,7 @@ static void refused_start_is_reported_lost_after_takeover(void **state)
     struct run *run = start(support_definition("backup"));
     FORCE(job->ownership.role) = OWNER_STATE_NONE;
     run->is_reported = true;
-    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 0});
+    report(run, (struct frame){.kind = FRAME_DENIED, .denied.rule = 0});
     assert_int_equal(result()->status, LEDGER_LOST);
     assert_int_equal(result()->started_ms, 0);
     assert_int_equal(core->runs.count, 0);
@@ -227,7 +230,7 @@ static void a_failed_run_is_followed_by_its_retry(void **state)
     struct run *run = start(definition);
     report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
     close_output(run);
-    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 1});
+    report(run, (struct frame){.kind = FRAME_ENDED, .result.status = LEDGER_FAILED, .result.exit_code = 1});
     dispatch_run(&core->schedule);
     const struct frame *again = support_core_next_frame(core, FRAME_START);
     assert_int_equal(again->start.attempt, 2);
@@ -341,8 +344,8 @@ static void orphan_of_unknown_job_is_dropped_after_a_timeout(void **state)
     const struct frame frame = {.kind = FRAME_ENDED,
                                 .run = {{1}},
                                 .start.definition = {{1}},
-                                .status = LEDGER_FAILED,
-                                .exit_code = 3};
+                                .result.status = LEDGER_FAILED,
+                                .result.exit_code = 3};
     support_core_advance(core, ORPHANS_WAIT_MS);
     support_core_drain(core);
     run_events_frame(&core->schedule, &frame);
@@ -359,7 +362,7 @@ static void orphan_of_unknown_job_is_dropped_after_a_timeout(void **state)
 static void calendar_start_is_not_resent_during_a_clock_jump(void **state)
 {
     (void)state;
-    report(start(support_definition("backup")), (struct frame){.kind = FRAME_DENIED, .rule = 0});
+    report(start(support_definition("backup")), (struct frame){.kind = FRAME_DENIED, .denied.rule = 0});
     FORCE(job->spec.needs_clock) = true;
     support_core_advance(core, 10000);
     core->self.clock.correction_ms = 3600000;

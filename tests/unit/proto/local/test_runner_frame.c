@@ -24,26 +24,26 @@ static struct frame full_frame(enum frame_kind kind)
                   .clock_offset_ms = -600000},
         .preflight = {{{5}}, {{6}}, 7},
         .cause = {{8}},
-        .receipt = {{9}},
+        .result.receipt = {{9}},
         .ok = true,
-        .accepts_starts = true,
-        .rule = 4,
+        .heartbeat.accepts_starts = true,
+        .denied.rule = 4,
         .reason = "due time is not one of the trigger's",
         .pid = 4711,
         .started_ms = 1790000000200,
         .consumed = {70000, 5},
-        .ended_ms = 1790000000300,
-        .status = LEDGER_TIMEOUT,
-        .exit_code = -1,
-        .signal = 9,
-        .user_ms = 5,
-        .system_ms = 6,
-        .memory_bytes = 1 << 20,
-        .action = FRAME_STOP,
+        .result.ended_ms = 1790000000300,
+        .result.status = LEDGER_TIMEOUT,
+        .result.exit_code = -1,
+        .result.signal = 9,
+        .result.user_ms = 5,
+        .result.system_ms = 6,
+        .result.memory_bytes = 1 << 20,
+        .signal.action = FRAME_STOP,
         .zone = "Europe/Berlin",
-        .boottime_ns = 42,
-        .confined = MEMBER_CONFINED_FULL,
-        .is_root = true,
+        .resume.boottime_ns = 42,
+        .hello.confined = MEMBER_CONFINED_FULL,
+        .hello.is_root = true,
         .data = {ZONE_FILE, sizeof ZONE_FILE},
     };
     if (kind == FRAME_ENDED)
@@ -52,7 +52,7 @@ static struct frame full_frame(enum frame_kind kind)
     memset(frame.start.definition.b, 0x22, sizeof frame.start.definition.b);
     memset(frame.start.cause_record.b, 0x33, sizeof frame.start.cause_record.b);
     memset(frame.record.b, 0x44, sizeof frame.record.b);
-    memset(frame.boot, 0x55, sizeof frame.boot);
+    memset(frame.hello.boot, 0x55, sizeof frame.hello.boot);
     return frame;
 }
 
@@ -99,11 +99,12 @@ static void ended_frame_carries_all_fields(void **state)
     struct buffer out = {0};
     frame_encode(&frame, &out);
     assert_int_equal(frame_decode(buffer_view(&out), &decoded), 0);
-    assert_int_equal(decoded.status, LEDGER_TIMEOUT);
-    assert_int_equal(decoded.exit_code, -1);
-    assert_int_equal(decoded.signal, 9);
-    assert_true(decoded.started_ms == frame.started_ms && decoded.ended_ms == frame.ended_ms);
-    assert_true(decoded.user_ms == 5 && decoded.system_ms == 6 && decoded.memory_bytes == 1 << 20);
+    assert_int_equal(decoded.result.status, LEDGER_TIMEOUT);
+    assert_int_equal(decoded.result.exit_code, -1);
+    assert_int_equal(decoded.result.signal, 9);
+    assert_true(decoded.started_ms == frame.started_ms && decoded.result.ended_ms == frame.result.ended_ms);
+    assert_true(decoded.result.user_ms == 5 && decoded.result.system_ms == 6 &&
+                decoded.result.memory_bytes == 1 << 20);
     assert_string_equal(decoded.reason, frame.reason);
     assert_true(bytes_equal(decoded.data, frame.data));
     out.data[out.size - 1] = 0;

@@ -89,7 +89,7 @@ static bool send_proof(struct support_runner *runner, const struct envelope_sign
     const struct frame frame = {.kind = FRAME_PROOF,
                                 .cause = *cause,
                                 .record = downstream_of(cause),
-                                .upstream_index = place,
+                                .proof.upstream_index = place,
                                 .data = buffer_view(&envelope)};
     support_runner_send(runner, &frame);
     const struct frame *answer = support_runner_wait(runner, BIT(FRAME_RECORD_ACK));
@@ -209,7 +209,7 @@ static void each_run_of_a_range_proves_one_start(void **state)
         support_runner_send(runner, &(struct frame){.kind = FRAME_PROOF,
                                                     .cause = start.cause_record,
                                                     .record = downstream_of(&start.cause_record),
-                                                    .position = position,
+                                                    .proof.position = position,
                                                     .data = buffer_view(&envelope)});
         assert_int_equal(support_runner_wait(runner, BIT(FRAME_RECORD_ACK))->ok, position < range.count);
     }

@@ -62,7 +62,7 @@ static struct ballot expect_ballot(struct support_runner *runner, struct frame_s
                                                                 1U << FRAME_ENDED | 1U << FRAME_DENIED);
     assert_int_equal(frame->kind, FRAME_BALLOT);
     const struct ballot ballot = decode(frame->data);
-    assert_int_equal(support_runner_wait(runner, 1U << FRAME_DENIED)->rule, FRAME_RULE_PENDING);
+    assert_int_equal(support_runner_wait(runner, 1U << FRAME_DENIED)->denied.rule, FRAME_RULE_PENDING);
     return ballot;
 }
 
@@ -131,8 +131,8 @@ static void only_a_failure_reveals_the_receipt(void **state)
         send_votes(runner, &ballot, vote(runner, C, &ballot));
         const struct run_id run = support_runner_run(runner, &start);
         if (CASES[i].status == LEDGER_CANCELLED)
-            support_runner_send(runner,
-                                &(struct frame){.kind = FRAME_SIGNAL, .run = run, .action = FRAME_KILL});
+            support_runner_send(
+                runner, &(struct frame){.kind = FRAME_SIGNAL, .run = run, .signal.action = FRAME_KILL});
         if (CASES[i].status == LEDGER_FAILED) // the journal keeps the receipt
             support_runner_wait(runner, 1U << FRAME_ENDED);
         if (CASES[i].status == LEDGER_FAILED || CASES[i].status == LEDGER_LOST) {
@@ -140,8 +140,8 @@ static void only_a_failure_reveals_the_receipt(void **state)
             support_runner_start(runner);
         }
         const struct frame *ended = support_runner_wait(runner, 1U << FRAME_ENDED);
-        assert_int_equal(ended->status, CASES[i].status);
-        assert_int_equal(ballot_verify_receipt(&ballot.value, &ended->receipt), CASES[i].is_revealed);
+        assert_int_equal(ended->result.status, CASES[i].status);
+        assert_int_equal(ballot_verify_receipt(&ballot.value, &ended->result.receipt), CASES[i].is_revealed);
         support_runner_acknowledge(runner, &run);
     }
 }

@@ -103,7 +103,7 @@ static const struct frame *run_to_end(struct support_runner *runner, struct defi
 
 static void send_signal(struct support_runner *runner, const struct run_id *run, enum frame_signal action)
 {
-    support_runner_send(runner, &(struct frame){.kind = FRAME_SIGNAL, .run = *run, .action = action});
+    support_runner_send(runner, &(struct frame){.kind = FRAME_SIGNAL, .run = *run, .signal.action = action});
 }
 
 struct family {
@@ -175,7 +175,7 @@ static void all_processes_freeze_and_thaw_repeatedly(void **state)
     struct cgroup cgroup = cgroup_of(family.pids[0]);
     send_signal(runner, &family.run, FRAME_KILL);
     const struct frame *ended = support_runner_wait(runner, ENDED);
-    assert_in_range(ended->frozen_ms, 98, clock_now_ms() - start_ms);
+    assert_in_range(ended->result.frozen_ms, 98, clock_now_ms() - start_ms);
     wait_gone(runner, &family, &cgroup);
 }
 
@@ -187,8 +187,8 @@ static void frozen_run_receives_sigterm(void **state)
     send_signal(runner, &family.run, FRAME_TERM);
     send_signal(runner, &family.run, FRAME_STOP); // ignored because the run is already terminating
     const struct frame *ended = support_runner_wait(runner, ENDED);
-    assert_int_equal(ended->status, LEDGER_CANCELLED);
-    assert_int_equal(ended->exit_code, 7);
+    assert_int_equal(ended->result.status, LEDGER_CANCELLED);
+    assert_int_equal(ended->result.exit_code, 7);
     wait_gone(runner, &family, &cgroup);
 }
 
@@ -229,8 +229,8 @@ static void a_frozen_run_whose_leader_is_killed_leaves_nothing(void **state)
     usleep(20000);
     kill(family.pids[0], SIGKILL);
     const struct frame *ended = support_runner_wait(runner, ENDED);
-    assert_int_equal(ended->status, LEDGER_FAILED);
-    assert_true(ended->frozen_ms >= 19);
+    assert_int_equal(ended->result.status, LEDGER_FAILED);
+    assert_true(ended->result.frozen_ms >= 19);
     wait_gone(runner, &family, &cgroup);
 }
 
@@ -248,7 +248,7 @@ static void processes_that_ignore_sigterm_are_killed(void **state)
     char byte;
     EVENTUALLY(strlen(text_of("%s/born", runner->top)) == 63);
     send_signal(runner, &run, FRAME_TERM);
-    assert_int_equal(support_runner_wait(runner, ENDED)->signal, SIGKILL);
+    assert_int_equal(support_runner_wait(runner, ENDED)->result.signal, SIGKILL);
     EVENTUALLY(read(output, &byte, 1) == 0); // end of file shows that all writers have exited
     close(output);
 }
@@ -265,7 +265,7 @@ static void cpu_time_of_orphans_is_counted(void **state)
         runner, "orphan",
         "mkfifo done; (" SPIN " >done &); cat done; while [ -e /proc/$(cat spun) ]; do sleep 0.05; done");
     const struct frame *ended = run_to_end(runner, &definition);
-    assert_true(ended->user_ms + ended->system_ms >= 190);
+    assert_true(ended->result.user_ms + ended->result.system_ms >= 190);
 }
 
 static void cgroup_counts_process_that_left_the_session(void **state)
@@ -279,7 +279,7 @@ static void cgroup_counts_process_that_left_the_session(void **state)
         support_runner_definition(runner, "escaped", "mkfifo done; (setsid " SPIN " >done &); cat done");
     definition.memory_limit_bytes = 1 << 30;
     const struct frame *ended = run_to_end(runner, &definition);
-    assert_true(ended->user_ms + ended->system_ms >= 190);
+    assert_true(ended->result.user_ms + ended->result.system_ms >= 190);
 }
 
 static void memory_and_bytes_written_are_counted(void **state)
@@ -290,7 +290,7 @@ static void memory_and_bytes_written_are_counted(void **state)
     snprintf(command, sizeof command, "dd if=/dev/zero of=%s/big bs=8M count=1 2>/dev/null", runner->top);
     struct definition definition = support_runner_definition(runner, "writer", command);
     const struct frame *ended = run_to_end(runner, &definition);
-    assert_true(ended->memory_bytes >= 8 << 20);
+    assert_true(ended->result.memory_bytes >= 8 << 20);
     getrusage(RUSAGE_CHILDREN, &before);
     assert_int_equal(system(command), 0);
     getrusage(RUSAGE_CHILDREN, &after);
@@ -298,7 +298,7 @@ static void memory_and_bytes_written_are_counted(void **state)
         print_message("the kernel counts no I/O for the temporary directory\n");
         skip();
     }
-    assert_true(ended->written_bytes >= 8 << 20);
+    assert_true(ended->result.written_bytes >= 8 << 20);
 }
 
 // Many hosts lack the cgroup v2 memory controller, so a plain directory stands in for the run's cgroup.
@@ -314,14 +314,14 @@ static void oom_kill_counts_as_memory_limit_only_at_the_runs_own_limit(void **st
     assert_int_equal(mkdir(cgroup.path, 0700), 0);
     snprintf(path, sizeof path, "%s/memory.events", cgroup.path);
     for (int is_own_limit = 0; is_own_limit <= 1; is_own_limit++) {
-        struct frame ended = {.status = LEDGER_FAILED, .signal = SIGKILL};
+        struct frame ended = {.result.status = LEDGER_FAILED, .result.signal = SIGKILL};
         struct metrics metrics = {0};
         FILE *file = fopen(path, "w");
         assert_non_null(file);
         fprintf(file, "low 0\nhigh 0\nmax 35\noom %d\noom_kill 2\noom_group_kill 1\n", is_own_limit);
         assert_int_equal(fclose(file), 0);
         run_limits_report(&limits, &shared, &ended);
-        ++*metrics_outcome(&metrics, ended.status, ended.reason);
+        ++*metrics_outcome(&metrics, ended.result.status, ended.reason);
         assert_int_equal(metrics.outcomes[metrics_reason_index(LEDGER_FAILED, "memory_limit")], is_own_limit);
     }
 }

@@ -103,9 +103,9 @@ static void end(struct fixture *fixture, uint64_t run, int exit_code)
                           .run = run_number(run),
                           .start = {.cause = FRAME_SCHEDULED, .attempt = 1},
                           .reason = "because",
-                          .status = LEDGER_FAILED,
-                          .exit_code = exit_code,
-                          .ended_ms = NOW + 5};
+                          .result.status = LEDGER_FAILED,
+                          .result.exit_code = exit_code,
+                          .result.ended_ms = NOW + 5};
     assert_int_equal(journal_end(&fixture->journal, &frame), 0);
 }
 
@@ -138,7 +138,7 @@ static void result_is_resent_until_acknowledged(void **state)
     reopen(fixture);
     assert_int_equal(fixture->left_count, 1);
     assert_int_equal(fixture->left[0].frame.kind, FRAME_ENDED);
-    assert_int_equal(fixture->left[0].frame.exit_code, 3);
+    assert_int_equal(fixture->left[0].frame.result.exit_code, 3);
     assert_string_equal(fixture->left[0].frame.reason, "because");
     acknowledge(fixture, 1);
     acknowledge(fixture, 1); // a second acknowledgement is harmless

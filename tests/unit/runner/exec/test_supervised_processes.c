@@ -90,7 +90,7 @@ static void run_killed_during_spawn_is_killed_after_fork(void **state)
     struct processes_run *run = start(fixture, "sleep 1000");
     processes_signal(&fixture->processes, run, FRAME_KILL, PROCESSES_CANCELLED, 0);
     await_phase(fixture, SUPERVISOR_DONE);
-    assert_int_equal(run->frame.signal, SIGKILL);
+    assert_int_equal(run->frame.result.signal, SIGKILL);
 }
 
 static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
@@ -114,8 +114,8 @@ static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
     processes_signal(processes, run, FRAME_STOP, PROCESSES_CANCELLED, 6001);
     fixture->now_ms = 6100;
     await_phase(fixture, SUPERVISOR_DONE);
-    assert_int_equal(run->frame.status, LEDGER_TIMEOUT);
-    assert_int_equal(run->frame.frozen_ms, 5000);
+    assert_int_equal(run->frame.result.status, LEDGER_TIMEOUT);
+    assert_int_equal(run->frame.result.frozen_ms, 5000);
 }
 
 static void leftover_gets_the_grace_period_and_its_name_and_the_values_are_masked(void **state)
@@ -133,7 +133,7 @@ static void leftover_gets_the_grace_period_and_its_name_and_the_values_are_maske
     processes_tick(&fixture->processes, 1400);
     await_phase(fixture, SUPERVISOR_DONE);
     assert_no_writer(run);
-    assert_int_equal(run->frame.status, LEDGER_OK);
+    assert_int_equal(run->frame.result.status, LEDGER_OK);
     assert_string_equal(run->frame.reason, reason_make(REASON_LEFTOVER_KILLED, "***").packed);
     assert_true(bytes_equal(run->frame.data, bytes_of_text("a=***\n")));
 }
@@ -150,7 +150,7 @@ static void process_that_survives_sigkill_is_named(void **state)
     processes_end(&fixture->processes, run, 1, 0);
     children_send(run->child, SUPERVISOR_KILL);
     await_phase(fixture, SUPERVISOR_DONE);
-    assert_int_equal(run->frame.status, LEDGER_CANCELLED);
+    assert_int_equal(run->frame.result.status, LEDGER_CANCELLED);
     assert_string_equal(run->frame.reason, reason_make(REASON_PROCESS_SURVIVED, "sleep").packed);
 }
 
@@ -164,7 +164,7 @@ static void killed_supervisor_ends_its_run(void **state)
     kill(run->child->pid, SIGKILL);
     await_phase(fixture, SUPERVISOR_DONE);
     assert_no_writer(run);
-    assert_int_equal(run->frame.status, LEDGER_FAILED);
+    assert_int_equal(run->frame.result.status, LEDGER_FAILED);
     assert_int_equal(reason_code(run->frame.reason), REASON_SUPERVISOR_DIED);
 }
 
@@ -175,12 +175,12 @@ static void idle_supervisor_is_used_again_unless_it_has_died(void **state)
     await_phase(fixture, SUPERVISOR_DONE);
     assert_int_equal(start(fixture, "exit 4")->child->pid, first);
     await_phase(fixture, SUPERVISOR_DONE);
-    assert_int_equal(fixture->run->frame.exit_code, 4);
+    assert_int_equal(fixture->run->frame.result.exit_code, 4);
     kill(first, SIGKILL);
     assert_int_equal(waitpid(first, NULL, 0), first);
     start(fixture, "exit 5");
     await_phase(fixture, SUPERVISOR_DONE);
-    assert_int_equal(fixture->run->frame.exit_code, 5);
+    assert_int_equal(fixture->run->frame.result.exit_code, 5);
 }
 
 int main(int argc, char **argv)

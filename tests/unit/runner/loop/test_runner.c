@@ -74,10 +74,10 @@ static void runner_sends_hello_then_accepts_starts(void **state)
     struct support_runner *runner = *state;
     const struct frame *frame = support_runner_wait(runner, BIT(FRAME_HELLO));
     assert_string_equal(frame->build, "test");
-    assert_int_equal(frame->is_root, geteuid() == 0);
-    assert_in_range(frame->slots, 1, LIMIT_RUNNING_COUNT_MAX);
+    assert_int_equal(frame->hello.is_root, geteuid() == 0);
+    assert_in_range(frame->hello.slots, 1, LIMIT_RUNNING_COUNT_MAX);
     frame = support_runner_wait(runner, BIT(FRAME_HEARTBEAT));
-    assert_true(frame->accepts_starts);
+    assert_true(frame->heartbeat.accepts_starts);
 }
 
 static void a_due_job_runs_and_its_output_and_end_come_back(void **state)
@@ -88,11 +88,11 @@ static void a_due_job_runs_and_its_output_and_end_come_back(void **state)
     assert_string_equal((const char *)output.data, "hello\n");
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
     assert_memory_equal(&ended->run, &run, sizeof run);
-    assert_int_equal(ended->status, LEDGER_FAILED);
-    assert_int_equal(ended->exit_code, 3);
-    assert_int_equal(ended->signal, 0);
+    assert_int_equal(ended->result.status, LEDGER_FAILED);
+    assert_int_equal(ended->result.exit_code, 3);
+    assert_int_equal(ended->result.signal, 0);
     assert_string_equal(reason_text(ended->reason).text, "exit 3");
-    assert_true(ended->ended_ms >= ended->started_ms && ended->started_ms > 0);
+    assert_true(ended->result.ended_ms >= ended->started_ms && ended->started_ms > 0);
     buffer_deinit(&output);
 }
 
@@ -101,14 +101,14 @@ static void exit_zero_is_ok_and_a_signal_is_named(void **state)
     struct support_runner *runner = *state;
     run_shell(runner, "good", "exit 0");
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
-    assert_int_equal(ended->status, LEDGER_OK);
-    assert_int_equal(ended->exit_code, 0);
+    assert_int_equal(ended->result.status, LEDGER_OK);
+    assert_int_equal(ended->result.exit_code, 0);
     assert_string_equal(reason_text(ended->reason).text, "");
     run_shell(runner, "crashes", "kill -SEGV $$");
     ended = support_runner_wait(runner, BIT(FRAME_ENDED));
-    assert_int_equal(ended->status, LEDGER_FAILED);
-    assert_int_equal(ended->signal, SIGSEGV);
-    assert_int_equal(ended->exit_code, -1);
+    assert_int_equal(ended->result.status, LEDGER_FAILED);
+    assert_int_equal(ended->result.signal, SIGSEGV);
+    assert_int_equal(ended->result.exit_code, -1);
 }
 
 static void command_gets_its_run_environment(void **state)
@@ -140,7 +140,7 @@ static void a_command_that_cannot_be_executed_ends_failed_with_the_reason(void *
     definition.argv = missing;
     definition.argument_count = 1;
     const struct frame *ended = run_to_end(runner, &definition);
-    assert_int_equal(ended->status, LEDGER_FAILED);
+    assert_int_equal(ended->result.status, LEDGER_FAILED);
     assert_string_equal(reason_text(ended->reason).text, "exec: not found: /no/such/command");
     if (geteuid() != 0)
         return;
@@ -156,23 +156,24 @@ static void timeout_sends_sigterm_then_sigkill(void **state)
     const struct frame *ended = NULL;
     struct definition definition;
     // On a slow machine the timeout may fire before the trap is set, so retry with longer timeouts.
-    for (unsigned limit_ms = 300; limit_ms < 5000 && (!ended || ended->signal != SIGKILL); limit_ms *= 2) {
+    for (unsigned limit_ms = 300; limit_ms < 5000 && (!ended || ended->result.signal != SIGKILL);
+         limit_ms *= 2) {
         char name[32];
         snprintf(name, sizeof name, "stubborn%u", limit_ms);
         definition = support_runner_definition(runner, name, "trap '' TERM; exec sleep 1000");
         definition.time_limit_ms = limit_ms;
         definition.grace_ms = 300;
         ended = run_to_end(runner, &definition);
-        assert_int_equal(ended->status, LEDGER_TIMEOUT);
+        assert_int_equal(ended->result.status, LEDGER_TIMEOUT);
     }
-    assert_int_equal(ended->signal, SIGKILL);
-    assert_true(ended->ended_ms - ended->started_ms >= (int64_t)definition.time_limit_ms + 250);
+    assert_int_equal(ended->result.signal, SIGKILL);
+    assert_true(ended->result.ended_ms - ended->started_ms >= (int64_t)definition.time_limit_ms + 250);
 
     definition = support_runner_definition(runner, "obedient", "exec sleep 1000");
     definition.time_limit_ms = 300;
     ended = run_to_end(runner, &definition);
-    assert_int_equal(ended->status, LEDGER_TIMEOUT);
-    assert_int_equal(ended->signal, SIGTERM);
+    assert_int_equal(ended->result.status, LEDGER_TIMEOUT);
+    assert_int_equal(ended->result.signal, SIGTERM);
 }
 
 // Creates a program that hangs in exec without needing privileges: executing a file blocks while another
@@ -212,11 +213,11 @@ static void hanging_exec_blocks_only_its_own_job(void **state)
         start_program(runner, name, path, 0);
     }
     run_shell(runner, "other", "exit 0");
-    assert_int_equal(support_runner_wait(runner, BIT(FRAME_ENDED))->status, LEDGER_OK);
+    assert_int_equal(support_runner_wait(runner, BIT(FRAME_ENDED))->result.status, LEDGER_OK);
     struct run_id limited = start_program(runner, "limited", path, 300);
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
     assert_memory_equal(&ended->run, &limited, sizeof limited);
-    assert_int_equal(ended->status, LEDGER_TIMEOUT);
+    assert_int_equal(ended->result.status, LEDGER_TIMEOUT);
     char expected[SUPPORT_DIR_SIZE + 64];
     snprintf(expected, sizeof expected, "timed out accessing the command: %s", path);
     assert_string_equal(reason_text(ended->reason).text, expected);
@@ -238,7 +239,7 @@ static void sighup_is_ignored(void **state)
     struct support_runner *runner = *state;
     kill(runner->pid, SIGHUP);
     run_shell(runner, "goes-on", "exit 0");
-    assert_int_equal(support_runner_wait(runner, BIT(FRAME_ENDED))->status, LEDGER_OK);
+    assert_int_equal(support_runner_wait(runner, BIT(FRAME_ENDED))->result.status, LEDGER_OK);
 }
 
 static void a_run_is_stopped_continued_and_cancelled(void **state)
@@ -246,19 +247,20 @@ static void a_run_is_stopped_continued_and_cancelled(void **state)
     struct support_runner *runner = *state;
     struct run_id run;
     run_until_ready(runner, "long", false, &run);
-    struct frame frame = {.kind = FRAME_SIGNAL, .run = run, .action = FRAME_STOP};
+    struct frame frame = {.kind = FRAME_SIGNAL, .run = run, .signal.action = FRAME_STOP};
     support_runner_send(runner, &frame);
-    frame.action = FRAME_TERM; // the runner must continue a stopped command so that it can handle SIGTERM
+    frame.signal.action =
+        FRAME_TERM; // the runner must continue a stopped command so that it can handle SIGTERM
     support_runner_send(runner, &frame);
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
-    assert_int_equal(ended->status, LEDGER_CANCELLED);
-    assert_int_equal(ended->signal, SIGTERM);
+    assert_int_equal(ended->result.status, LEDGER_CANCELLED);
+    assert_int_equal(ended->result.signal, SIGTERM);
     run_until_ready(runner, "killed", true, &run);
-    frame = (struct frame){.kind = FRAME_SIGNAL, .run = run, .action = FRAME_KILL};
+    frame = (struct frame){.kind = FRAME_SIGNAL, .run = run, .signal.action = FRAME_KILL};
     support_runner_send(runner, &frame);
     ended = support_runner_wait(runner, BIT(FRAME_ENDED));
-    assert_int_equal(ended->status, LEDGER_CANCELLED);
-    assert_int_equal(ended->signal, SIGKILL);
+    assert_int_equal(ended->result.status, LEDGER_CANCELLED);
+    assert_int_equal(ended->result.signal, SIGKILL);
 }
 
 // Waits up to 10 s for a command to write a pid to `path`, and returns the pid.
@@ -298,7 +300,7 @@ static void leftover_processes_are_killed_even_in_other_sessions(void **state)
              first, second, second);
     run_shell(runner, "daemon", text);
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
-    assert_int_equal(ended->status, LEDGER_OK);
+    assert_int_equal(ended->result.status, LEDGER_OK);
     wait_until_gone(read_pid(first));
     wait_until_gone(read_pid(second));
 }
@@ -413,11 +415,11 @@ static void restarted_runner_reports_open_runs_as_lost(void **state)
     for (int i = 0; i < 2; i++) {
         const struct frame *frame = support_runner_wait(runner, BIT(FRAME_ENDED));
         if (run_id_equal(&frame->run, &done)) {
-            assert_int_equal(frame->status, LEDGER_FAILED);
-            assert_int_equal(frame->exit_code, 5);
+            assert_int_equal(frame->result.status, LEDGER_FAILED);
+            assert_int_equal(frame->result.exit_code, 5);
         } else {
             assert_true(run_id_equal(&frame->run, &run));
-            assert_int_equal(frame->status, LEDGER_LOST);
+            assert_int_equal(frame->result.status, LEDGER_LOST);
             assert_string_equal(reason_text(frame->reason).text, "the agent died during the run");
             assert_true(frame->start.due_ms == start.due_ms);
         }
@@ -428,7 +430,7 @@ static void restarted_runner_reports_open_runs_as_lost(void **state)
     support_runner_define(runner, &runner->alice, &definition);
     const struct frame *frame = support_runner_try(runner, &again);
     assert_int_equal(frame->kind, FRAME_DENIED);
-    assert_int_equal(frame->rule, 5);
+    assert_int_equal(frame->denied.rule, 5);
 }
 
 static void malformed_frame_restarts_network_process_but_keeps_runs(void **state)
@@ -476,12 +478,12 @@ static void after_a_gap_nothing_starts_until_resume(void **state)
     kill(runner->pid, SIGCONT);
     const struct frame *frame = support_runner_try(runner, &start);
     assert_int_equal(frame->kind, FRAME_DENIED);
-    assert_int_equal(frame->rule, 0);
-    struct frame resume = {.kind = FRAME_RESUME, .boottime_ns = before_ns};
+    assert_int_equal(frame->denied.rule, 0);
+    struct frame resume = {.kind = FRAME_RESUME, .resume.boottime_ns = before_ns};
     support_runner_send(runner, &resume); // ignored, because this RESUME predates the end of the gap
     frame = support_runner_try(runner, &start);
     assert_int_equal(frame->kind, FRAME_DENIED);
-    resume.boottime_ns = clock_boottime_ns();
+    resume.resume.boottime_ns = clock_boottime_ns();
     support_runner_send(runner, &resume);
     support_runner_run(runner, &start);
 }
@@ -495,11 +497,11 @@ static void a_start_that_waited_in_the_socket_is_stale(void **state)
     start.sent_boottime_ns = clock_boottime_ns() - 2100000000u;
     const struct frame *frame = support_runner_try(runner, &start);
     assert_int_equal(frame->kind, FRAME_DENIED);
-    assert_int_equal(frame->rule, 0);
+    assert_int_equal(frame->denied.rule, 0);
     start.sent_boottime_ns = clock_boottime_ns() + 1000000000u;
     frame = support_runner_try(runner, &start);
     assert_int_equal(frame->kind, FRAME_DENIED);
-    assert_int_equal(frame->rule, 0);
+    assert_int_equal(frame->denied.rule, 0);
     start.sent_boottime_ns = 0;
     support_runner_run(runner, &start);
 }
@@ -547,7 +549,7 @@ static void a_signal_ends_the_commands_and_the_agent(void **state)
     pid_t pid = run_until_ready(runner, "long", false, &run);
     kill(runner->pid, SIGTERM);
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
-    assert_int_equal(ended->status, LEDGER_LOST);
+    assert_int_equal(ended->result.status, LEDGER_LOST);
     assert_string_equal(reason_text(ended->reason).text, "the agent was stopped");
     support_runner_disconnect(runner);
     int status = support_runner_stop(runner, 0);
@@ -557,7 +559,7 @@ static void a_signal_ends_the_commands_and_the_agent(void **state)
     support_runner_start(runner);
     ended = support_runner_wait(runner, BIT(FRAME_ENDED)); // reported again because it was never acknowledged
     assert_true(run_id_equal(&ended->run, &run));
-    assert_int_equal(ended->status, LEDGER_LOST);
+    assert_int_equal(ended->result.status, LEDGER_LOST);
 }
 
 static void second_signal_stops_the_agent_at_once(void **state)
@@ -567,7 +569,7 @@ static void second_signal_stops_the_agent_at_once(void **state)
     pid_t pid = run_until_ready(runner, "stubborn", true, &run);
     uint64_t before_ms = clock_now_ms();
     kill(runner->pid, SIGINT);
-    while (support_runner_wait(runner, BIT(FRAME_HEARTBEAT))->accepts_starts)
+    while (support_runner_wait(runner, BIT(FRAME_HEARTBEAT))->heartbeat.accepts_starts)
         continue;
     int status = support_runner_stop(runner, SIGINT);
     assert_true(WIFEXITED(status));

@@ -53,12 +53,12 @@ static void frames_arrive_in_order(void **state)
 {
     struct world *world = *state;
     for (int i = 1; i <= 10; i++) {
-        struct frame frame = {.kind = FRAME_RESUME, .boottime_ns = (uint64_t)i};
+        struct frame frame = {.kind = FRAME_RESUME, .resume.boottime_ns = (uint64_t)i};
         assert_int_equal(link_send(&world->left, &frame, NULL, 0), 0);
     }
     for (int i = 1; i <= 10; i++) {
         assert_int_equal(link_receive(&world->right, &world->delivery), 0);
-        assert_int_equal(world->delivery.frame.boottime_ns, i);
+        assert_int_equal(world->delivery.frame.resume.boottime_ns, i);
     }
     assert_int_equal(link_receive(&world->right, &world->delivery), LINK_EMPTY);
 }

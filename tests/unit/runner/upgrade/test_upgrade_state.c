@@ -88,8 +88,8 @@ static void fill(struct world *world)
                       .frame = {.kind = FRAME_STARTED,
                                 .run = {{1, 2}},
                                 .pid = 4242,
-                                .user_ms = 30,
-                                .frozen_ms = 40,
+                                .result.user_ms = 30,
+                                .result.frozen_ms = 40,
                                 .start = {.cause = FRAME_SCHEDULED, .attempt = 2}}});
 }
 

@@ -17,11 +17,12 @@ void support_attack_denied(struct support_runner *runner, const struct frame_sta
                            const char *words)
 {
     const struct frame *frame = support_runner_try(runner, start);
-    if (frame->kind != FRAME_DENIED || frame->rule != rule || !strstr(reason_text(frame->reason).text, words))
-        print_error("got frame %d, rule %d: %s\n", (int)frame->kind, frame->rule,
+    if (frame->kind != FRAME_DENIED || frame->denied.rule != rule ||
+        !strstr(reason_text(frame->reason).text, words))
+        print_error("got frame %d, rule %d: %s\n", (int)frame->kind, frame->denied.rule,
                     reason_text(frame->reason).text);
     assert_int_equal(frame->kind, FRAME_DENIED);
-    assert_int_equal(frame->rule, rule);
+    assert_int_equal(frame->denied.rule, rule);
     assert_non_null(strstr(reason_text(frame->reason).text, words));
     assert_false(support_runner_saw(runner, BIT(FRAME_STARTED) | BIT(FRAME_ENDED)));
 }

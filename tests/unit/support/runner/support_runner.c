@@ -337,9 +337,9 @@ const struct frame *support_runner_try(struct support_runner *runner, const stru
 struct run_id support_runner_run(struct support_runner *runner, const struct frame_start *start)
 {
     const struct frame *frame = support_runner_try(runner, start);
-    runner->is_unread = frame->kind == FRAME_ENDED && (frame->exit_code >= 0 || frame->signal);
+    runner->is_unread = frame->kind == FRAME_ENDED && (frame->result.exit_code >= 0 || frame->result.signal);
     if (frame->kind != FRAME_STARTED && !runner->is_unread)
-        fprintf(stderr, "expected STARTED, got frame %d: rule %d: %s\n", (int)frame->kind, frame->rule,
+        fprintf(stderr, "expected STARTED, got frame %d: rule %d: %s\n", (int)frame->kind, frame->denied.rule,
                 reason_text(frame->reason).text);
     must(frame->kind == FRAME_STARTED || runner->is_unread, "the run did not start");
     return frame->run;

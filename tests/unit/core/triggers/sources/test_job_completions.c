@@ -218,8 +218,8 @@ static void first_position_of_a_proof_is_sent_last(void **state)
     const struct attempts_key key = occurrence_after(ship, 1);
     support_core_drain(core);
     assert_true(completions_prove(&core->sources, ship, &key));
-    assert_int_equal(support_core_next_frame(core, FRAME_PROOF)->upstream_index, 1);
-    assert_int_equal(support_core_next_frame(core, FRAME_PROOF)->upstream_index, 0);
+    assert_int_equal(support_core_next_frame(core, FRAME_PROOF)->proof.upstream_index, 1);
+    assert_int_equal(support_core_next_frame(core, FRAME_PROOF)->proof.upstream_index, 0);
 }
 
 static void downstream_replicas_get_the_result(void **state)
