@@ -25,6 +25,7 @@ endforeach()
 katydid_test(unit.store_damage_slow PROGRAM ${command_store_damage})
 set_tests_properties(unit.store_damage_slow PROPERTIES ENVIRONMENT KATYDID_SLOW_CASES=1)
 target_link_options(test_remote_dispatch PRIVATE LINKER:--wrap=links_find_working)
+target_link_options(test_run_chain PRIVATE LINKER:--wrap=graph_load,--wrap=client_send,--wrap=client_next)
 target_link_options(test_store_power PRIVATE LINKER:--wrap=pwrite64 LINKER:--wrap=fdatasync)
 
 add_subdirectory(fuzz)

@@ -7,6 +7,7 @@
 #include "node/cli/output/result.h"
 #include "node/io/json/reply_json.h"
 #include "node/ledger/occurrence_id.h"
+#include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
@@ -85,7 +86,8 @@ static void print_run(const struct control_run *row)
 // Returns false for a run that had ended for good before the retry at wall time `retried_ms`.
 static bool is_resumable(const struct control_run *row, int64_t retried_ms)
 {
-    return row->status == LEDGER_OPEN || row->status == LEDGER_SKIPPED || row->ended_ms >= retried_ms;
+    return run_status_of_reply(row) == LEDGER_OPEN || row->status == LEDGER_SKIPPED ||
+           row->ended_ms >= retried_ms;
 }
 
 // Finds the history row of a step. The row is valid until the next request.
@@ -212,6 +214,8 @@ static void expect_downstream(struct chain *chain, const struct graph_job *upstr
 }
 
 // Looks once at each run that has not ended. Returns false if there was none.
+// CONTROL_WAIT cannot replace this: it blocks the connection for one job and cause, whereas branches end in
+// any order, and a step is also identified by its trigger or, after a retry, by its root.
 static bool poll_steps(struct chain *chain)
 {
     bool is_waiting = false;
@@ -224,7 +228,7 @@ static bool poll_steps(struct chain *chain)
         const uint32_t status = chain->client->end.exit_status;
         if (is_found && row.status == LEDGER_SKIPPED && clock_now_ms() < step->resume_ms) {
             is_waiting = true;
-        } else if (is_found && row.status != LEDGER_OPEN) {
+        } else if (is_found && run_status_of_reply(&row) != LEDGER_OPEN) {
             step->has_ended = true;
             chain->progress_ms = clock_now_ms();
             if (row.status != LEDGER_OK)
