@@ -176,6 +176,11 @@ static void line(struct wire *wire, struct frame *frame)
     wire_bool(wire, &frame->line.is_oldest);
 }
 
+static void dropped(struct wire *wire, struct frame *frame)
+{
+    WIRE_NUMBER(wire, frame->dropped.schedule_version, 8);
+}
+
 static void stamp(struct wire *wire, struct frame *frame)
 {
     WIRE_NUMBER(wire, frame->line_ack.stamp, 8);
@@ -267,7 +272,7 @@ static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, 
     [FRAME_DENIED] = {run, start, rule, reason},
     [FRAME_ENDED] = {run, start, reason, process, end, usage, values},
     [FRAME_FILE_CHANGED] = {start, name, batch},
-    [FRAME_DROPPED] = {start, reason},
+    [FRAME_DROPPED] = {start, reason, dropped},
     [FRAME_WATCH] = {start, reason},
     [FRAME_RUNNING] = {run, start, process, consumed, record},
     [FRAME_DRAINED] = {run, consumed},

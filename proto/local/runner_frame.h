@@ -273,6 +273,9 @@ struct frame {
         uint8_t rule; // number of the runner rule; 0 if the START is stale or the runner is stopping
     } denied;
     struct {
+        uint64_t schedule_version; // the last one that had the file trigger on this node, or 0 if unknown
+    } dropped;
+    struct {
         enum frame_signal action;
     } signal;
     struct {

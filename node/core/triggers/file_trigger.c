@@ -135,10 +135,9 @@ void triggers_on_dropped_files(struct schedule *schedule, const struct frame *fr
     struct job *job = jobs_find_by_definition(schedule->jobs, &frame->start.definition);
     if (!job || !schedule->self->is_ready)
         return;
-    // The trigger belonged to a replaced schedule, unless it is a stream or only the job's nodes have changed
     struct attempts_key key = cause_key(schedule->sources, job, frame->start.trigger, token);
-    if (cause_trigger_kind(schedule->sources, job, key.trigger) != DEFINITION_STREAM)
-        key.schedule_version -= key.schedule_version > 1;
+    if (frame->start.cause == FRAME_FILE) // a stream's trigger is always the current one
+        key.schedule_version = frame->dropped.schedule_version;
     const struct ledger_skip skip = {.count = 1, .status = LEDGER_MISSED, .reason = frame->reason};
     if (!find_run(job, token))
         schedule_write_skip(schedule, job, &key, 0, &skip);

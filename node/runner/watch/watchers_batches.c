@@ -66,6 +66,7 @@ static void report_dropped(struct watchers *watchers, const struct watchers_item
     const struct watch_state *state = &item->state;
     struct frame frame = frame_of(item, FRAME_DROPPED);
     frame.start.definition = item->dropped_by;
+    frame.dropped.schedule_version = item->schedule_version;
     frame.start.cause_record = watch_state_id(state);
     reason_copy(frame.reason, sizeof frame.reason,
                 reason_make(item->is_unchecked ? REASON_WATCH_DROPPED_UNCHECKED : REASON_WATCH_DROPPED,

@@ -182,6 +182,7 @@ static void bind_triggers(struct watchers *watchers, const struct definition *de
             end_last_scan(item);
         item->definition = *id;
         item->dropped_by = (struct hash){{0}};
+        item->schedule_version = definition->schedule_version;
         item->trigger = (uint16_t)i;
         item->is_enabled = false; // until the new definition has been authorized
         item->retry_ms = item->returned_ms = 0;

@@ -146,10 +146,12 @@ class FilesNotLost(fleet_case.FleetCase):
     def test_dropped_files_are_recorded_under_their_own_trigger(self):
         self.fleet.join("two", self.one)
         self.add("--every", "30d", quiet="1h")
+        self.one.run("set", "ingest", "--every", "31d")  # a second schedule
         self.write("unsettled")
         self.one.run("set", "ingest", "--node", "two")
         [missed] = fleet.wait_until(lambda: self.one.ended("ingest", "missed"), 20, "the change is recorded")
         self.assertEqual(missed["trigger"]["index"], 1)
+        self.assertIn(self.folder, missed["trigger"]["text"])
 
     def test_failed_last_scan_is_recorded_even_after_a_crash(self):
         self.add(quiet="1h", user="nobody")
