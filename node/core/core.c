@@ -122,6 +122,8 @@ static void load_row(struct core *core, const struct event_row *row)
         low_water_load_unpinned(&core->jobs, row->is.meta.value);
     else if (strcmp(row->is.meta.key, "drained") == 0)
         core->self.drained = row->is.meta.value.size > 0;
+    else if (strcmp(row->is.meta.key, API_UNCONFIRMED_META) == 0)
+        core->api.unconfirmed_stamp = reader_u64(&(struct reader){.rest = row->is.meta.value});
     else if (strcmp(row->is.meta.key, API_DRAIN_META) == 0 && row->is.meta.value.size == sizeof(uint64_t))
         core->self.drain_request = bytes_load(row->is.meta.value.data, sizeof(uint64_t));
     else if (strncmp(row->is.meta.key, "epoch/", 6) == 0)

@@ -34,6 +34,7 @@ struct api_survey {       // what reconcile/reconciler.h has last seen
     uint64_t returned_ms; // monotonic time at which a return was last noticed
     size_t departed_count;
     int64_t since_ms, until_ms; // the causes that expired in this span of wall time are being examined
+    int64_t expired_ms;         // the transient jobs that expired up to this wall time have been checked
 };
 
 struct api {
@@ -46,7 +47,10 @@ struct api {
     struct runs *runs;
     struct ingest *ingest;
     struct api_survey survey;
+    uint64_t unconfirmed_stamp; // of the latest run request that was accepted without a copy on a peer, or 0
 };
+
+#define API_UNCONFIRMED_META "unconfirmed" // stores `unconfirmed_stamp`
 
 // Sends the final error reply for an unknown job ("namespace/name"), suggesting a similar name.
 void api_no_such_job(struct api *api, uint64_t client, const char *name);

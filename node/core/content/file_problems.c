@@ -57,7 +57,8 @@ struct reason file_problems_find(const struct contents *contents, const struct n
 {
     static const enum reason_code CODES[] = {[FILE_PROBLEM_NO_SPACE] = REASON_FINDING_FILES_NO_SPACE,
                                              [FILE_PROBLEM_UNAVAILABLE] = REASON_FINDING_FILES_UNAVAILABLE,
-                                             [FILE_PROBLEM_DROPPED] = REASON_FINDING_FILES_DROPPED};
+                                             [FILE_PROBLEM_DROPPED] = REASON_FINDING_FILES_DROPPED,
+                                             [FILE_PROBLEM_EXPIRED] = REASON_FINDING_WORK_EXPIRED};
     const struct fleet *fleet = contents->jobs->fleet;
     const struct features *features = fleet_features(fleet, node);
     if (!features || !features_has_tag(features, features_problem_tag(kind)))

@@ -14,6 +14,7 @@ enum file_problem {
     FILE_PROBLEM_DROPPED,
     FILE_PROBLEM_DAMAGED,
     FILE_PROBLEM_UNREADABLE, // a query of the database has failed
+    FILE_PROBLEM_EXPIRED,    // one-off work was deleted unfinished
     FILE_PROBLEM_COUNT
 };
 

@@ -219,6 +219,7 @@ static void prune_and_trim(void *context, struct timeout *timer)
 {
     struct core *core = context;
     (void)timer;
+    reconciler_check_expired(&core->api);
     retention_trim_next(&core->ledger, &core->sources);
     prune(core);
     table_job_cache_expire(core->self.table.decoded);

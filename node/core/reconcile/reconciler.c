@@ -166,6 +166,7 @@ static void start_queries(void *context, struct timeout *timer)
 
 void reconciler_survey(struct api *api)
 {
+    reconciler_check_expired(api);
     if (!may_reconcile(api))
         return;
     if (fleet_scan_is_due(api->fleet, &api->survey.scan_ms)) {

@@ -28,6 +28,8 @@ void reconciler_init(struct api *api);
 // Looks for nodes that have departed or returned, and for causes that have expired or come late. Call once
 // per second.
 void reconciler_survey(struct api *api);
+// Reports the one-off work that has expired unfinished during an outage. Call before its history is deleted.
+void reconciler_check_expired(struct api *api);
 // Opens an inquiry for each of the job's doubts (job/open_occurrences.h), if a review is due.
 void reconciler_review(struct api *api, struct job *job);
 

@@ -166,6 +166,65 @@ static void nothing_remains_after_the_expiry(void **state)
     scenario_end(sim);
 }
 
+enum fate { FINISHED, DISMISSED, INTERRUPTED, UNSTARTED, STRANDED };
+
+// Returns the exit status of `status` after a power cut that outlasts the work.
+static uint32_t status_after_outage(size_t node_count, enum spread_kind kind, enum fate fate)
+{
+    char name[NAME_SIZE];
+    struct sim *sim = scenario_begin(6, node_count, START);
+    struct sim_job job = job_of(sim, HOURS(27), name);
+    job.spread = kind ? DEFINITION_SPREAD_ONE : DEFINITION_SPREAD_ALL;
+    job.parts = (struct spread){.kind = kind, .count = kind ? 2 : 0};
+    job.work[0] = fate == FINISHED ? "for=100" : "for=600000";
+    job.node = fate >= UNSTARTED ? "nowhere" : NULL;
+    if (fate == STRANDED)
+        sim_net_isolate(sim, 0);
+    scenario_define(sim->nodes[0], &job);
+    struct sim_record record = sim_job_run(sim, name);
+    const struct bytes bytes = buffer_view(&record.envelope);
+    sim_answer_free(
+        sim_client_request(sim, sim->nodes[0],
+                           &(struct control_request){
+                               .kind = CONTROL_PUT, .records = &bytes, .record_count = 1, .replicas = true}));
+    buffer_deinit(&record.envelope);
+    if (fate == DISMISSED)
+        scenario_cancel(sim->nodes[0], name);
+    sim_run(sim, SECONDS(40));
+    for (size_t i = 0; i < node_count; i++) {
+        sim_node_power_cut(sim->nodes[i]);
+        sim_node_set_time_source(sim->nodes[i], true); // or records would expire only gradually
+    }
+    sim_net_heal_all(sim);
+    sim_run(sim, HOURS(60));
+    for (size_t i = node_count; i-- > 0;) {
+        sim_node_switch_on(sim->nodes[i]);
+        sim_run(sim, i > 1 ? 1 : SECONDS(90));
+    }
+    assert_int_equal(sim->nodes[0]->core->jobs.count, 0);
+    struct sim_answer *answer = sim_client_request(sim, sim->nodes[node_count - 1],
+                                                   &(struct control_request){.kind = CONTROL_STATUS});
+    const uint32_t status = answer->exit_status;
+    sim_answer_free(answer);
+    scenario_end(sim);
+    return status;
+}
+
+static void work_that_expires_unfinished_in_an_outage_reaches_status(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        const enum spread_kind kind = i ? SPREAD_SHARDS : 0;
+        assert_int_equal(status_after_outage(1, kind, FINISHED), 0);
+        assert_int_equal(status_after_outage(5, kind, FINISHED), 0);
+        assert_int_equal(status_after_outage(1, kind, DISMISSED), 0);
+        assert_int_equal(status_after_outage(1, kind, INTERRUPTED), 1);
+        assert_int_equal(status_after_outage(5, kind, INTERRUPTED), 1);
+        assert_int_equal(status_after_outage(2, kind, UNSTARTED), 1);
+        assert_int_equal(status_after_outage(5, kind, STRANDED), 1);
+    }
+}
+
 static void a_hidden_job_cannot_have_a_trigger_or_last_long(void **state)
 {
     (void)state;
@@ -211,6 +270,7 @@ int main(void)
         cmocka_unit_test(requests_wait_for_days),
         cmocka_unit_test(a_request_whose_outcome_was_deleted_does_not_run_again),
         cmocka_unit_test(nothing_remains_after_the_expiry),
+        cmocka_unit_test(work_that_expires_unfinished_in_an_outage_reaches_status),
         cmocka_unit_test(a_hidden_job_cannot_have_a_trigger_or_last_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
