@@ -11,6 +11,7 @@
 #include "node/calendar/due_times.h"
 #include "node/calendar/join_window.h"
 #include "node/calendar/time_zone_tzif.h"
+#include "node/calendar/trigger_error.h"
 #include "node/core/backlog/backlog_admission.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/content/file_keeper.h"
@@ -96,15 +97,17 @@ static void compile_all(struct ingest *ingest, struct job *job)
     OWN(job, spec).is_invalid = false;
     for (size_t i = 0; i < job->trigger_count; i++)
         jobs_clear_trigger(&job->triggers[i]);
+    if (!zone && !due_needs_zone(definition))
+        zone = zone_utc();
     if (job->spec.is_quarantined) {
+        for (size_t i = 0; zone && i < job->trigger_count; i++)
+            (void)jobs_compile_join(definition, &job->triggers[i], zone, &(struct trigger_error){0});
         const char *node = fleet_node_name(ingest->fleet, &ingest->self->id);
         jobs_set_problem(job, reason_make(REASON_JOB_QUARANTINED, node, job->name).packed);
         jobs_announce_quarantine(ingest->jobs, &job->spec.definition_id);
         return;
     }
     QUARANTINE_TEST_POINT(&ingest->self->quarantine, "compile");
-    if (!zone && !due_needs_zone(definition))
-        zone = zone_utc();
     if (!zone && !has_share) {
         ingest->self->effort.calendar_steps += ingest->self->zones.count;
         OWN(job, spec).awaits_compile = false;

@@ -40,6 +40,16 @@ const struct job_health *jobs_health(const struct job *job)
     return job->health ? job->health : &none;
 }
 
+bool jobs_compile_join(const struct definition *definition, struct trigger_state *state,
+                       const struct zone *zone, struct trigger_error *error)
+{
+    const struct definition_trigger *trigger = &definition->triggers[state->trigger];
+    if (trigger->kind != DEFINITION_AFTER || !trigger->all)
+        return true;
+    OWN(state, join) = base_alloc(1, sizeof *state->join);
+    return !window_is_set(trigger) || !window_compile(definition, trigger, zone, &state->join->window, error);
+}
+
 void jobs_compile_trigger(struct job *job, const struct definition *definition, struct trigger_state *state,
                           const struct zone *zone)
 {
@@ -53,12 +63,7 @@ void jobs_compile_trigger(struct job *job, const struct definition *definition, 
     int outcome = due_open(&effective, state->trigger, zone, &OWN(state, compiled), &error);
     if (outcome == DUE_NO_CALENDAR)
         outcome = blackout_open(&effective, zone, &OWN(state, blackout), &error);
-    if (outcome != DUE_REFUSED && trigger->kind == DEFINITION_AFTER && trigger->all) {
-        OWN(state, join) = base_alloc(1, sizeof *state->join);
-        if (window_is_set(trigger) && window_compile(definition, trigger, zone, &state->join->window, &error))
-            outcome = DUE_REFUSED;
-    }
-    if (outcome == DUE_REFUSED)
+    if (outcome == DUE_REFUSED || !jobs_compile_join(definition, state, zone, &error))
         jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, state->trigger + 1u, error.text).packed);
 }
 

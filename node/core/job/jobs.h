@@ -529,6 +529,11 @@ struct jobs_pending jobs_pop_pending(struct jobs *jobs, struct job *job, size_t 
 // Compiles the calendar, blackouts and window of a cleared trigger. Sets the job's problem if one is invalid.
 void jobs_compile_trigger(struct job *job, const struct definition *definition, struct trigger_state *state,
                           const struct zone *zone);
+struct trigger_error;
+// The part of that which lets a join collect its upstream results. Returns false, and fills `error`, if its
+// window is invalid.
+bool jobs_compile_join(const struct definition *definition, struct trigger_state *state,
+                       const struct zone *zone, struct trigger_error *error);
 // Frees what jobs_compile_trigger() has made. The cursor is kept.
 void jobs_clear_trigger(struct trigger_state *state);
 // Replaces the job's trigger states with `count` empty ones.

@@ -3,9 +3,10 @@
 // The core marks the record that it works on; for any work on a job, that is the job's definition. If the
 // process dies, io/crash_log.h saves the mark, and the next process gets all saved marks when it boots.
 //
-// After 2 crashes on a job, its definition stays in the job table, but the job is neither compiled nor
-// scheduled here. The node announces that, and another one takes over. After 4 such crashes, or 2 while
-// ingesting, the record is not loaded, as if it had not arrived yet.
+// After 2 crashes on a job, its definition stays in the job table, but its calendars are not compiled
+// and nothing starts here. The node announces that, and another one takes over. If none can, the job's causes
+// wait in the backlog, as for any blocked job. After 4 such crashes, or 2 while ingesting, the record is not
+// loaded, as if it had not arrived yet.
 //
 // Only definitions, run requests and events are marked, so no revocation, pause or deletion is ever undone.
 // An edit lifts the quarantine, because the new version is another record.

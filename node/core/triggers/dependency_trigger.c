@@ -274,7 +274,9 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     if (!schedule->self->is_ready || !job->spec.has_dependencies)
         return;
     const bool is_owner = schedule_can_claim(schedule, job);
-    const bool is_replica = !job->spec.is_per_node && job->evidence.replica_ms && !job->spec.is_quarantined;
+    // No other node keeps the backlog of a per-node job, so a node that cannot run it is its own replica
+    const bool is_replica = job->spec.is_per_node ? job->suspension && backlog_is_responsible(job)
+                                                  : job->evidence.replica_ms != 0;
     uint64_t *seen = is_owner ? &OWN(job, events).upstream_serial : &OWN(job, events).copied_serial;
     for (uint16_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].join)

@@ -164,7 +164,7 @@ static void build_index(struct custom_events *events, const struct jobs *jobs)
 static void notify(struct schedule *schedule, struct job *job, const struct event_set_item *event)
 {
     JOBS_WORK_ON(schedule->jobs, job);
-    if (job && backlog_is_responsible(job) && !job->spec.is_quarantined)
+    if (job && backlog_is_responsible(job))
         list_event(schedule, job, event);
 }
 

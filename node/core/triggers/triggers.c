@@ -44,7 +44,7 @@ void triggers_init(struct schedule *schedule)
 
 static bool has_triggers(const struct schedule *schedule, const struct job *job)
 {
-    return schedule->self->is_ready && job->row && job->spec.has_event_trigger && !job->spec.is_quarantined;
+    return schedule->self->is_ready && job->row && job->spec.has_event_trigger;
 }
 
 void triggers_scan(struct schedule *schedule, struct job *job)
@@ -64,7 +64,7 @@ void triggers_scan(struct schedule *schedule, struct job *job)
 
 void triggers_list(struct schedule *schedule, struct job *job)
 {
-    if (!schedule->self->is_ready || !backlog_is_responsible(job) || job->spec.is_quarantined)
+    if (!schedule->self->is_ready || !backlog_is_responsible(job))
         return;
     backlog_rewind(&schedule->backlogs, job);
     inbox_upkeep_on_job(&schedule->sources->deliveries, job);

@@ -93,8 +93,6 @@ static void expire(void *context, struct timeout *timer)
 {
     struct trigger_sources *sources = context;
     struct join *join = CONTAINER_OF(timer, struct join, expiry);
-    JOBS_FOR_EACH (i, sources->jobs) // the triggers of a quarantined job are unknown
-        join->is_used |= sources->jobs->items[i]->spec.is_quarantined;
     if (join->is_used) {
         join->is_used = false;
         timer_start(&sources->self->timers, timer, sources->self->now_ms + LINGER_MS, expire, sources);
