@@ -240,13 +240,18 @@ static void check_runs(const struct schedule *schedule, const struct job *job,
 
 // --- offline nodes of a job that runs on every node ---
 
-bool health_is_node_offline(const struct schedule *schedule, const struct job *job,
+static bool is_current_node(const struct schedule *schedule, const struct job *job,
                             const struct directory_node *node)
 {
     const struct fleet *fleet = schedule->fleet;
-    return !node->is_revoked && fleet_is_offline(fleet, &node->id) &&
-           fleet_state_of(fleet, &node->id) != FLEET_LEFT && !fleet_is_obsolete(fleet, node) &&
-           jobs_runs_on(schedule->jobs, job, &node->id);
+    return !node->is_revoked && fleet_state_of(fleet, &node->id) != FLEET_LEFT &&
+           !fleet_is_obsolete(fleet, node) && jobs_runs_on(schedule->jobs, job, &node->id);
+}
+
+bool health_is_node_offline(const struct schedule *schedule, const struct job *job,
+                            const struct directory_node *node)
+{
+    return fleet_is_offline(schedule->fleet, &node->id) && is_current_node(schedule, job, node);
 }
 
 // Adds the failures that offline nodes cannot report themselves. Only a replica does so, because any other
@@ -282,23 +287,53 @@ static void check_offline_nodes(const struct schedule *schedule, const struct jo
                                fleet_node_name(schedule->fleet, &latest->node), job->name);
 }
 
-// Adds a run that expired while all the job's nodes were offline (reconcile/unstarted_runs.c), until one of
-// them returns and reports its own task. A worker cannot read that record, so it must succeed first.
-static void check_unstarted(const struct schedule *schedule, const struct job *job,
-                            struct health_summary *summary)
+// Returns a run that expired while all the job's nodes were offline, until one of them returns and reports
+// its own task. Otherwise returns NULL.
+static const struct job_last *find_unstarted_run(const struct schedule *schedule, const struct job *job)
 {
     const struct job_last *bad = &outcomes_of(job)->outage;
     bool is_owed = false;
-    if (!bad->due_ms || summary->state >= HEALTH_FAILED)
-        return;
-    for (const struct directory_node *node = NULL; (node = jobs_next_node(schedule->jobs, job, node));) {
+    for (const struct directory_node *node = NULL;
+         bad->due_ms && (node = jobs_next_node(schedule->jobs, job, node));) {
         const struct job_node_outcomes *own = outcomes_find_node(job, &node->id);
         if (!node->is_worker && !fleet_is_offline(schedule->fleet, &node->id))
-            return;
+            return NULL;
         is_owed |= !fleet_may_sleep(schedule->fleet, &node->id) && (!own || own->good_ms < bad->due_ms);
     }
-    if (!is_owed || !owner_is_replica(schedule->jobs, job))
+    return is_owed ? bad : NULL;
+}
+
+// Returns a missed task that its node cannot report, or NULL. A peer of 1.0 ignores what others have
+// recorded for it.
+static const struct job_last *find_unstarted_task(const struct schedule *schedule, const struct job *job)
+{
+    for (size_t i = 0; i < outcomes_of(job)->node_count; i++) {
+        const struct job_node_outcomes *each = &outcomes_of(job)->nodes[i];
+        if (each->outage.due_ms <= each->good_ms || fleet_may_sleep(schedule->fleet, &each->node))
+            continue;
+        const struct directory_node *node = directory_find(&schedule->self->directory, &each->node);
+        if (node && is_current_node(schedule, job, node) &&
+            (node->is_worker || fleet_is_old_peer(schedule->fleet, node) ||
+             fleet_is_offline(schedule->fleet, &node->id)))
+            return &each->outage;
+    }
+    return NULL;
+}
+
+// Adds what expired while its nodes were offline (reconcile/unstarted_runs.c). A worker cannot read those
+// records, so they count until it succeeds.
+static void check_unstarted(const struct schedule *schedule, const struct job *job,
+                            struct health_summary *summary)
+{
+    if (summary->state >= HEALTH_FAILED)
         return;
+    const struct job_last *bad = find_unstarted_run(schedule, job);
+    if (!bad)
+        bad = find_unstarted_task(schedule, job);
+    if (!bad || !owner_is_replica(schedule->jobs, job))
+        return;
+    if (summary->good_ms >= bad->due_ms) // this node's success does not make up for another's task
+        summary->good_ms = 0;
     summary->state = HEALTH_FAILED;
     summary->bad_ms = summary->since_ms = summary->last_ms = bad->due_ms;
     summary->status = summary->last_status = (uint8_t)bad->status;

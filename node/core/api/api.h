@@ -213,6 +213,9 @@ void api_sort_history(struct api *api, const struct answer *answer, struct histo
 // Groups the rows of per-node jobs into runs (ledger/history_node_runs.h) and sorts the history.
 void api_group_history(const struct api *api, const struct answer *answer, struct history *history,
                        const struct history_item *wanted);
+// Like api_group_history, but adds only this node's absent tasks, including those that a throttle or a quiet
+// period may have excused.
+void api_group_own_tasks(const struct api *api, struct answer *answer);
 // Fold the attempts of one row, and the tasks of one run, of a sorted history.
 struct run_task api_task_of(const struct api *api, const struct history_item *row);
 struct run_outcome api_outcome_of(const struct api *api, const struct history_item *run);

@@ -51,7 +51,11 @@ static const struct job *find_job(const struct api *api, const struct history_it
 struct firing {
     int64_t at_ms;       // wall time of the due time, event or request
     int64_t deadline_ms; // wall time after which a node that has not started its task never will
-    bool is_shared;      // the trigger fires on all nodes, unlike a boot or a file change
+    enum {
+        ON_ONE_NODE,         // like a boot or a file change
+        ON_ALL_UNLESS_PACED, // each node throttles and debounces the events that it sees
+        ON_ALL_NODES,
+    } scope;
 };
 
 static struct firing firing_of(const struct api *api, const struct history_item *row)
@@ -59,16 +63,16 @@ static struct firing firing_of(const struct api *api, const struct history_item 
     const struct job *job = find_job(api, row);
     const struct attempts_key *key = &row->key;
     const int64_t at_ms = history_time_ms(row);
-    const struct firing separate = {at_ms, at_ms + DEFAULT_WINDOW_MS, false};
+    const struct firing separate = {at_ms, at_ms + DEFAULT_WINDOW_MS, ON_ONE_NODE};
     if (!job)
         return separate;
     if (key->trigger == OCCURRENCE_RUN_REQUEST || run_kind_of_key(key) == RUN_BACKFILL) {
         const struct table_run_request *request = jobs_find_request(api->jobs, &key->cause);
         if (request)
             return (struct firing){stamp_wall_ms(request->body.stamp), request->body.not_after_ms + GRACE_MS,
-                                   true};
+                                   ON_ALL_NODES};
         // The request is deleted a day after it expires. The root still tells whether it was for all nodes.
-        return (struct firing){at_ms, separate.deadline_ms, !key->due_ms};
+        return (struct firing){at_ms, separate.deadline_ms, key->due_ms ? ON_ONE_NODE : ON_ALL_NODES};
     }
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct definition_trigger *trigger = run_version_init_trigger(&version, api->jobs, job, key);
@@ -80,27 +84,28 @@ static struct firing firing_of(const struct api *api, const struct history_item 
                                   ? INT64_MAX
                                   : stamp_wall_ms(job->spec.since) + GRACE_MS;
     if (!is_current && key->due_ms)
-        return (struct firing){at_ms, closed_ms, due_has_calendar(trigger)};
+        return (struct firing){at_ms, closed_ms, due_has_calendar(trigger) ? ON_ALL_NODES : ON_ONE_NODE};
     // A time that is not due comes from a concurrent edit that has lost, so no further node will run it
     const struct due *calendar = is_current ? job->triggers[key->trigger].compiled : NULL;
     if (key->due_ms && !(calendar && due_is(calendar, key->due_ms)))
         return separate;
     const int64_t latest_ms = is_current ? misfire_latest_ms(api->ingest->schedule, job, key) : INT64_MAX;
     if (latest_ms != INT64_MAX)
-        return (struct firing){at_ms, latest_ms, true};
+        return (struct firing){at_ms, latest_ms, ON_ALL_NODES};
     const struct event_set_item *event = event_set_find(&api->self->events, &key->cause);
-    // Each node throttles the events that it sees, so they need not start for the same ones.
     // An event that this node lacks has expired, or has yet to arrive. The root has its time.
     if (trigger->kind == DEFINITION_EVENT)
         return (struct firing){event               ? stamp_wall_ms(event->stamp)
                                : row->root.time_ms ? row->root.time_ms
                                                    : at_ms,
                                MIN_OF(event ? event->expires_ms : separate.deadline_ms, closed_ms),
-                               !trigger->throttle_ms && !trigger->quiet_ms};
+                               trigger->throttle_ms || trigger->quiet_ms ? ON_ALL_UNLESS_PACED
+                                                                         : ON_ALL_NODES};
     // A job that waits for a failure starts only on the nodes where that happened.
     return (struct firing){
         at_ms, MIN_OF(separate.deadline_ms + zone_agreement_delay_ms(api->jobs), closed_ms),
-        trigger->kind == DEFINITION_AFTER && trigger->outcome != DEFINITION_OUTCOME_NOT_OK};
+        trigger->kind == DEFINITION_AFTER && trigger->outcome != DEFINITION_OUTCOME_NOT_OK ? ON_ALL_NODES
+                                                                                           : ON_ONE_NODE};
 }
 
 int64_t api_run_deadline_ms(const struct api *api, const struct history_item *run)
@@ -111,7 +116,8 @@ int64_t api_run_deadline_ms(const struct api *api, const struct history_item *ru
 struct grouping {
     const struct api *api;
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
-    bool is_own_only;    // the history lacks the tasks of other nodes
+    bool is_own_only;    // no task is expected of other nodes
+    bool expects_paced;
 };
 
 static struct node_id *find_expected(const void *context, const struct history_item *run, size_t *ret_count)
@@ -119,7 +125,8 @@ static struct node_id *find_expected(const void *context, const struct history_i
     const struct grouping *grouping = context;
     const struct api *api = grouping->api;
     const struct firing firing = firing_of(api, run);
-    const struct job *job = firing.is_shared ? find_job(api, run) : NULL;
+    const bool is_shared = firing.scope >= (grouping->expects_paced ? ON_ALL_UNLESS_PACED : ON_ALL_NODES);
+    const struct job *job = is_shared ? find_job(api, run) : NULL;
     struct node_id *ids = NULL;
     size_t capacity = 0;
     *ret_count = 0;
@@ -179,9 +186,17 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
     // A client that asks for this node's records alone learns nothing about the tasks of the others.
     const struct grouping grouping = {api,
                                       answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
-                                      !wanted && fleet_is_worker(api->fleet, &api->self->id)};
+                                      !wanted && fleet_is_worker(api->fleet, &api->self->id), false};
     history_group_nodes(history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted});
+}
+
+void api_group_own_tasks(const struct api *api, struct answer *answer)
+{
+    const struct grouping grouping = {api, answer->local ? INT64_MAX : answer->history_end.deleted_ms,
+                                      .is_own_only = true, .expects_paced = true};
+    history_group_nodes(&answer->history,
+                        &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, NULL});
 }
 
 uint32_t api_count_offline(const struct api *api, const struct job *job)

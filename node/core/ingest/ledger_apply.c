@@ -481,12 +481,15 @@ static void note_blocked(struct ingest *ingest, const struct event_row *row)
 }
 
 // Lets the outcome of a whole run count for the health of a per-node job, which does not track that run. It
-// is a manual run from before the job ran on every node, or a run that no node started.
-static void note_whole_run(struct ingest *ingest, const struct event_row *row)
+// is a manual run from before the job ran on every node, or a run that no node started. So does this
+// node's task if another node has recorded its expiry.
+static void note_untracked(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_occurrence *subject = row_occurrence(row);
     struct job *job = jobs_find_incarnation(ingest->jobs, subject->job, subject->incarnation);
-    if (!job || run_target_of(&subject->target) != RUN_ANY_NODE || subject->due_ms)
+    const bool has_expired =
+        row->kind == EVENT_ROW_SKIP && reason_code(row->is.skip.reason) == REASON_EXPIRED_WHILE_OFFLINE;
+    if (!job || (run_target_of(&subject->target) != RUN_ANY_NODE && !has_expired) || subject->due_ms)
         return;
     if (row->kind == EVENT_ROW_RESULT)
         outcomes_add_result(ingest->jobs, job, &row->is.result);
@@ -543,7 +546,7 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
     else if (job && row->kind == EVENT_ROW_SKIP)
         apply_skip(ingest, job, row, verdict);
     else if (subject && !row_is_summary(row))
-        note_whole_run(ingest, row);
+        note_untracked(ingest, row);
 }
 
 void ledger_apply_row(struct ingest *ingest, const struct event_row *row)

@@ -1,5 +1,6 @@
 #include "node/core/job/job_outcomes.h"
 
+#include "crdt/node_directory.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
@@ -395,7 +396,10 @@ static bool is_per_node(const struct jobs *jobs, const struct job *job, const st
 void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
-    if (!node_id_equal(&of->target, &row->signer))
+    const bool is_inferred = row->kind == EVENT_ROW_SKIP && row_status(row) == LEDGER_MISSED &&
+                             reason_code(row->is.skip.reason) == REASON_EXPIRED_WHILE_OFFLINE;
+    if (!node_id_equal(&of->target, &row->signer) &&
+        !(is_inferred && directory_find(&jobs->self->directory, &of->target)))
         return;
     struct job *job = jobs_find_incarnation(jobs, of->job, of->incarnation);
     if (!job || !job->row || !is_per_node(jobs, job, of))
@@ -405,7 +409,7 @@ void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
     const int64_t due_ms = is_result ? result_time_ms(&row->is.result) : skip_time_ms(&row->is.skip);
     if (due_ms > jobs->self->wall_ms + AHEAD_MS && jobs->self->is_ready)
         return;
-    struct job_node_outcomes *node = get_node(job, &row->signer);
+    struct job_node_outcomes *node = get_node(job, &of->target);
     if (status == LEDGER_OK)
         node->good_ms = MAX_OF(node->good_ms, due_ms);
     if (!ledger_status_is(status, LEDGER_IS_PROBLEM) ||

@@ -76,7 +76,8 @@ void outcomes_reset(struct job *job);
 // Returns true if the reason says that a run did not happen because a node was offline or suspended.
 bool outcomes_is_outage(const char *reason);
 
-// Adds a result or skip record if it is about its signer's task of a job that runs, or ran, on every node.
+// Adds a result or skip record if it is about its signer's task of a job that runs, or ran, on every node,
+// or about a task that expired while its node was offline.
 // Replicas keep these outcomes to report a node's failure while that node is offline, and after an edit has
 // removed `--spread all`. The signer must be in the directory.
 void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row);

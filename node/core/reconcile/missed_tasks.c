@@ -18,6 +18,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "proto/record/definition.h"
@@ -90,12 +91,15 @@ static void note_missed(struct api *api, const struct job *job, const struct his
     inquiry_open_cause(api->self, &run, &cause, REASON_CONST(EXPIRED_WHILE_OFFLINE), 0);
 }
 
-// Returns true if the row records a run that expired while all its nodes were offline (unstarted_runs.c),
-// and lacks a task that this node owed.
+// Returns true if the row records an expired run (unstarted_runs.c) and lacks a task that this node owed, or
+// if it is such a task that another node may have recorded.
 static bool lacks_own_task(const struct api *api, const struct job *job, const struct history_item *run)
 {
+    if (reason_code(run->reason) != REASON_EXPIRED_WHILE_OFFLINE)
+        return false;
+    if (node_id_equal(&run->key.target, &api->self->id))
+        return ledger_root_is_targeted(&run->root);
     return run_target_of(&run->key.target) == RUN_ANY_NODE &&
-           reason_code(run->reason) == REASON_EXPIRED_WHILE_OFFLINE &&
            !FIND_BY(run + 1, run->task_count, key.target, &api->self->id) &&
            cause_earliest_ms(api->jobs, job) <= run->root.time_ms &&
            placement_allows(api->jobs, &run->key, &api->self->id);
@@ -120,8 +124,8 @@ static bool examine_page(struct api *api, struct answer *answer, const struct jo
         was_present |= !row->key.due_ms && node_id_equal(&row->key.target, &api->self->id) &&
                        history_time_ms(row) < returned_ms && history_time_ms(row) >= inquiry->page_ms;
     }
-    if (is_any_over) // grouping adds a row for each node and run, so it is avoided where possible
-        api_group_history(api, answer, history, NULL);
+    if (is_any_over) // grouping adds a row for each run, so it is avoided where possible
+        api_group_own_tasks(api, answer);
     for (size_t i = 0; is_any_over && i < history->count; i++) {
         const struct history_item *row = &history->items[i];
         struct history_item task = *row;
@@ -131,7 +135,8 @@ static bool examine_page(struct api *api, struct answer *answer, const struct jo
         if (is_absent && task.incarnation == job->incarnation &&
             history_time_ms(row) > answer->history_end.deleted_ms && has_expired(api, job, &task)) {
             note_missed(api, job, &task);
-            was_absent = true;
+            // Nodes whose throttles are out of step lack each other's runs on every page
+            was_absent |= !event_trigger_throttle_ms(api->jobs, job, &task.key);
         }
     }
     return was_absent || (has_caused && !was_present);

@@ -12,7 +12,7 @@
 //     retired_joins.c       an edit ended the join that waited for it
 //     open_joins.c          its join has waited for longer than history is kept (in triggers/sources)
 //     missed_tasks.c        it expired while this node was offline
-//     unstarted_runs.c      it expired while all of the job's nodes were offline
+//     unstarted_runs.c      it expired while all of the job's nodes, or one that it names, were offline
 //     unclaimed_request.c   no owner saw its run request in time (in triggers)
 //   run_summaries.c       a run on every node has ended, or only offline nodes remain
 //

@@ -2,17 +2,55 @@
 // record.
 //
 // The record is looked up by key, first on the local disk and then in the fleet. It is either the run's own,
-// or one with a count that covers the cause's time (triggers/dropped_causes.h).
+// or one with a count that covers the cause's time (triggers/dropped_causes.h). An expired event needs none
+// if its trigger would have throttled it.
 #include "node/core/ingest/ingest.h"
+#include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
 
-enum step { LOCAL_RUN, LOCAL_COUNT, FLEET_RUN, FLEET_COUNT };
+enum step { LOCAL_RUN, LOCAL_THROTTLE, LOCAL_COUNT, FLEET_RUN, FLEET_COUNT };
+
+// Runs that are searched for one that throttles an event. If it lies further back, the event counts as
+// missed.
+enum { THROTTLE_RUN_COUNT = BOUND(32, 2) };
+
+// Returns the throttle of an expired event's trigger, or 0 for any other cause.
+static int64_t throttle_ms(const struct api *api, const struct inquiry *inquiry)
+{
+    const struct ledger_occurrence *run = &inquiry->subject;
+    const struct inquiry_cause *cause = inquiry->detail;
+    const struct job *job = jobs_find_incarnation(api->jobs, run->job, run->incarnation);
+    const struct attempts_key key = attempts_key_of(run, run->due_ms);
+    return cause->origin == INQUIRY_EXPIRED && job && job->row
+               ? event_trigger_throttle_ms(api->jobs, job, &key)
+               : 0;
+}
+
+// Returns true if a run for an event at the Unix time `earlier_ms` throttles the cause.
+static bool is_throttled_by(const struct api *api, const struct inquiry *inquiry, int64_t earlier_ms)
+{
+    const struct inquiry_cause *cause = inquiry->detail;
+    return earlier_ms <= cause->at_ms && cause->at_ms - earlier_ms < throttle_ms(api, inquiry);
+}
+
+// Returns true if a missed run throttles the cause, and no success has made up for that run. A storm thus
+// costs one record per period.
+static bool is_throttled_by_miss(const struct api *api, const struct job *job, const struct inquiry *inquiry)
+{
+    const struct job_outcomes *outcomes = outcomes_of(job);
+    bool is_throttled = run_target_of(&inquiry->subject.target) == RUN_ANY_NODE &&
+                        is_throttled_by(api, inquiry, outcomes->outage.due_ms);
+    for (size_t i = 0; is_throttled && i < outcomes->node_count; i++)
+        is_throttled = outcomes->nodes[i].good_ms < outcomes->outage.due_ms;
+    return is_throttled;
+}
 
 // Returns INQUIRY_ASK if the cause needs a record, as far as memory tells. Sets `*ret_doubt` if it may have
 // run on a node that is gone.
@@ -23,7 +61,7 @@ static enum inquiry_next_step examine(struct api *api, const struct inquiry *inq
     const struct inquiry_cause *cause = inquiry->detail;
     const struct attempts_key key = attempts_key_of(run, run->due_ms);
     const struct job *job = jobs_find_incarnation(api->jobs, run->job, run->incarnation);
-    if ((job && attempts_is_handled(&job->attempts, &key)) ||
+    if ((job && (attempts_is_handled(&job->attempts, &key) || is_throttled_by_miss(api, job, inquiry))) ||
         cause->since_ms < jobs_retention(api->jobs, run->job).since_ms)
         return INQUIRY_SETTLED;
     if (cause->origin == INQUIRY_REQUESTED && (!job || !job->row)) {
@@ -55,6 +93,14 @@ static enum inquiry_next_step conclude(struct api *api, const struct inquiry *in
 static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
     const struct inquiry_cause *cause = inquiry->detail;
+    if (inquiry->step == LOCAL_THROTTLE && !throttle_ms(api, inquiry))
+        inquiry->step++;
+    if (inquiry->step == LOCAL_THROTTLE)
+        query->filter = (struct effect_query){.kind = EFFECT_QUERY_RUNS,
+                                              .job = inquiry->subject.job,
+                                              .since_ms = MAX_OF(cause->at_ms - throttle_ms(api, inquiry), 0),
+                                              .until_ms = cause->at_ms,
+                                              .limit = THROTTLE_RUN_COUNT};
     if (inquiry->step == LOCAL_COUNT || inquiry->step == FLEET_COUNT) {
         query->filter.kind = EFFECT_QUERY_DUE;
         query->filter.since_ms = query->filter.until_ms = cause->at_ms;
@@ -113,7 +159,11 @@ static enum inquiry_next_step decide(struct api *api, const struct inquiry *inqu
     bool has_other_task = false;
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *row = &answer->history.items[i];
-        if (!is_about(row, run, cause))
+        const bool throttles = row->run_count && row->incarnation == run->incarnation &&
+                               row->key.schedule_version == run->schedule_version &&
+                               row->key.trigger == run->trigger &&
+                               is_throttled_by(api, inquiry, row->root.time_ms);
+        if (!throttles && !is_about(row, run, cause))
             continue;
         if (run_target_of(&run->target) == RUN_ANY_NODE || node_id_equal(&run->target, &row->key.target))
             return INQUIRY_SETTLED;

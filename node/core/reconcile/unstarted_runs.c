@@ -2,7 +2,8 @@
 //
 // That is the case if all nodes of a job that runs on every node were offline, or if an edit has added or
 // removed `--spread all` after a run request (job/run_version.h). The job's first replica then has a skip
-// record written for each such cause that has none (unrecorded_causes.c).
+// record written for each such cause that has none (unrecorded_causes.c). A request that names its nodes
+// gets a record for each task instead, because the other nodes owe nothing.
 
 #include "crdt/directory_node.h"
 #include "crdt/event_set.h"
@@ -23,6 +24,7 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
+#include "proto/record/transient_job.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -64,6 +66,28 @@ static bool has_expiries(const struct api *api)
     return table_next_expiring(&api->self->table, api->survey.since_ms, api->survey.until_ms, NULL) != NULL;
 }
 
+// Returns true if the node was offline when the pass's causes expired, or had only just returned.
+static bool was_offline(const struct api *api, const struct node_id *id)
+{
+    const struct members_node *member = gossip_find(api->fleet->gossip, id);
+    const uint64_t ago_ms = (uint64_t)MAX_OF(api->self->wall_ms - api->survey.since_ms, 0);
+    return !node_id_equal(id, &api->self->id) &&
+           (fleet_is_offline(api->fleet, id) ||
+            (member && member->confirmed_ms + SYNC_MS + ago_ms > api->self->now_ms));
+}
+
+// Collects the tasks that the request's nodes cannot record themselves.
+static void collect_tasks(const struct api *api, const struct job *job, const struct run_request *request,
+                          struct expired task, struct expired_list *list)
+{
+    for (size_t i = 0; i < request->target_count; i++) {
+        task.key.target = request->targets[i];
+        task.is_overtaken = !jobs_runs_on(api->jobs, job, &task.key.target);
+        if (task.is_overtaken || was_offline(api, &task.key.target))
+            *APPEND(list->items, list->count, list->capacity) = task;
+    }
+}
+
 static void collect_requests(const struct api *api, const struct job *job, struct expired_list *list)
 {
     for (const struct table_run_request *row = NULL;
@@ -77,12 +101,13 @@ static void collect_requests(const struct api *api, const struct job *job, struc
         const struct expired cause = {{.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
                                       MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms),
                                       run_version_is_overtaken(api->jobs, job, request)};
-        if (cause.is_overtaken || job->spec.is_per_node)
+        if (!cause.is_overtaken && job->spec.is_per_node && request->target_count && !transient_is_job(name))
+            collect_tasks(api, job, request, cause, list);
+        else if (cause.is_overtaken || job->spec.is_per_node)
             *APPEND(list->items, list->count, list->capacity) = cause;
     }
 }
 
-// Leaves out throttled triggers, because each node decides for itself which of their events start a run.
 static void collect_events(const struct api *api, const struct job *job, struct expired_list *list)
 {
     for (size_t i = 0; job->spec.is_per_node && i < api->self->events.count; i++) {
@@ -95,22 +120,12 @@ static void collect_events(const struct api *api, const struct job *job, struct 
             const struct definition_trigger *trigger = &definition->triggers[k];
             const struct attempts_key key = {
                 .schedule_version = job->spec.schedule_version, .trigger = k, .cause = event->id.hash};
-            if (trigger->kind == DEFINITION_EVENT && !trigger->throttle_ms && !trigger->quiet_ms &&
+            if (trigger->kind == DEFINITION_EVENT &&
                 event_trigger_matches(api->self, definition, trigger, event) &&
-                !blackout_reason(job, k, at_ms))
+                !blackout_reason(job, k, at_ms) && !event_trigger_is_debounced(api->jobs, job, k, event, 0))
                 *APPEND(list->items, list->count, list->capacity) = (struct expired){key, at_ms, false};
         }
     }
-}
-
-// Returns true if the node was offline when the pass's causes expired, or had only just returned.
-static bool was_offline(const struct api *api, const struct node_id *id)
-{
-    const struct members_node *member = gossip_find(api->fleet->gossip, id);
-    const uint64_t ago_ms = (uint64_t)MAX_OF(api->self->wall_ms - api->survey.since_ms, 0);
-    return !node_id_equal(id, &api->self->id) &&
-           (fleet_is_offline(api->fleet, id) ||
-            (member && member->confirmed_ms + SYNC_MS + ago_ms > api->self->now_ms));
 }
 
 // Collects the job's causes that this node must record if they have no run. Returns true if all nodes of a
@@ -135,7 +150,7 @@ static bool collect(const struct api *api, const struct job *job, struct expired
         *APPEND(absent, count, capacity) = node->id;
     }
     for (size_t i = 0; i < list->count; i++)
-        if (count || list->items[i].is_overtaken)
+        if (count || list->items[i].is_overtaken || run_target_of(&list->items[i].key.target) == RUN_ONE_NODE)
             list->items[kept++] = list->items[i];
     if (kept)
         owner_rank(api->jobs, job, absent, count, &rank);
@@ -157,9 +172,9 @@ static void examine_job(struct api *api, const struct job *job)
                                             .condition = INQUIRY_IF_NOWHERE,
                                             .origin = INQUIRY_EXPIRED};
         inquiry_open_cause(api->self, &run, &cause,
-                           is_paused      ? job->suspension->reason
-                           : were_offline ? REASON_CONST(EXPIRED_WHILE_OFFLINE)
-                                          : REASON_CONST(VERSION_UNUSABLE),
+                           is_paused                                ? job->suspension->reason
+                           : were_offline || !expired->is_overtaken ? REASON_CONST(EXPIRED_WHILE_OFFLINE)
+                                                                    : REASON_CONST(VERSION_UNUSABLE),
                            0);
     }
 }

@@ -9,6 +9,7 @@
 #include "node/core/deliveries/delivery_runs.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/custom_events.h"
@@ -67,19 +68,29 @@ static bool matches_event(const struct schedule *schedule, const struct job *job
 
 // --- listing events ---
 
-// Returns true if another event follows within the trigger's quiet period, and so runs in place of this one.
-static bool is_debounced(const struct schedule *schedule, const struct job *job, uint16_t trigger,
-                         const struct event_set_item *event)
+bool event_trigger_is_debounced(const struct jobs *jobs, const struct job *job, uint16_t index,
+                                const struct event_set_item *event, int64_t valid_ms)
 {
-    const struct event_set *set = &schedule->self->events;
-    const int64_t quiet_ms = (int64_t)jobs_definition(schedule->jobs, job)->triggers[trigger].quiet_ms;
-    for (size_t i = set->count; quiet_ms && set->items[--i] != event;) {
-        const int64_t at_ms = stamp_wall_ms(set->items[i]->stamp);
-        if (at_ms - stamp_wall_ms(event->stamp) <= quiet_ms &&
-            matches_event(schedule, job, trigger, set->items[i]) && !blackout_reason(job, trigger, at_ms))
+    const struct event_set *set = &jobs->self->events;
+    const struct definition *definition = jobs_definition(jobs, job);
+    const struct definition_trigger *trigger = &definition->triggers[index];
+    for (size_t i = set->count; trigger->quiet_ms && set->items[--i] != event;) {
+        const struct event_set_item *later = set->items[i];
+        const int64_t at_ms = stamp_wall_ms(later->stamp);
+        if (at_ms - stamp_wall_ms(event->stamp) <= (int64_t)trigger->quiet_ms &&
+            later->expires_ms > valid_ms && event_trigger_matches(jobs->self, definition, trigger, later) &&
+            !blackout_reason(job, index, at_ms))
             return true;
     }
     return false;
+}
+
+int64_t event_trigger_throttle_ms(const struct jobs *jobs, const struct job *job,
+                                  const struct attempts_key *key)
+{
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger = run_version_init_trigger(&version, jobs, job, key);
+    return trigger ? (int64_t)trigger->throttle_ms : 0;
 }
 
 static bool is_due(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
@@ -95,7 +106,8 @@ static bool is_due(struct schedule *schedule, const struct job *job, const struc
         if (event->is_webhook && copy->is_webhook &&
             cause_is_known(schedule->sources, job, trigger, &copy->id.hash))
             return false;
-    return matches_event(schedule, job, trigger, event) && !is_debounced(schedule, job, trigger, event);
+    return matches_event(schedule, job, trigger, event) &&
+           !event_trigger_is_debounced(schedule->jobs, job, trigger, event, schedule->self->wall_ms);
 }
 
 const struct backlog_source EVENT_TRIGGER_SOURCE = {.is_paced = true, .is_due = is_due};

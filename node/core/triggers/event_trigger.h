@@ -6,16 +6,25 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct attempts_key;
 struct definition;
 struct definition_trigger;
 struct event_set_item;
 struct job;
+struct jobs;
 struct schedule;
 struct self;
 
 // Returns true if the trigger accepts the event's name and sender.
 bool event_trigger_matches(const struct self *self, const struct definition *definition,
                            const struct definition_trigger *trigger, const struct event_set_item *event);
+// Returns true if another event follows within the trigger's quiet period, and so runs in place of this one.
+// Only events that expire after the Unix time `valid_ms` count.
+bool event_trigger_is_debounced(const struct jobs *jobs, const struct job *job, uint16_t index,
+                                const struct event_set_item *event, int64_t valid_ms);
+// Returns the throttle of the run's trigger, or 0 if it has none or its version is unknown.
+int64_t event_trigger_throttle_ms(const struct jobs *jobs, const struct job *job,
+                                  const struct attempts_key *key);
 // Lists all unexpired events for one job.
 void event_trigger_list(struct schedule *schedule, struct job *job);
 // Lists the events that have arrived since the last call, for the jobs that wait for them.

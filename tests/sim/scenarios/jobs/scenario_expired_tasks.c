@@ -1,0 +1,176 @@
+// scenario_expired_tasks.c - a throttled or debounced event, or a `run --on`, expires while a node of a
+// `--spread all` job is offline.
+#include "tests/sim/scenarios/jobs/missed_work.h"
+
+static const struct definition_trigger PACED[] = {
+    {.kind = DEFINITION_EVENT, .name = "main/go", .throttle_ms = MINUTES(10)},
+    {.kind = DEFINITION_EVENT, .name = "main/go", .quiet_ms = SECONDS(5)}};
+
+static void miss_paced_burst(const char *node, size_t task_count)
+{
+    for (size_t i = 0; i < COUNT_OF(PACED); i++) {
+        struct sim_job job = EVERYWHERE;
+        job.waits = &PACED[i];
+        job.node = node;
+        struct sim *sim = begin_without_n3(3, &job);
+        for (size_t k = 0; k < 3; k++)
+            emit(sim, "go", SECONDS(20));
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(ask(sim->nodes[0], CONTROL_STATUS).is_named, node != NULL);
+        bring_back_after(sim, MINUTES(1));
+        assert_named(sim, true);
+        if (node || PACED[i].quiet_ms) // otherwise the newest row counts the throttled events
+            assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).task_count, task_count);
+        if (node)
+            assert_one_run(sim, LEDGER_MISSED, task_count);
+        scenario_end(sim);
+    }
+}
+
+static void paced_burst_is_one_missed_run(void **state)
+{
+    (void)state;
+    miss_paced_burst("n3", 1);
+}
+
+static void paced_burst_is_missed_by_one_node(void **state)
+{
+    (void)state;
+    miss_paced_burst(NULL, 3);
+}
+
+// Only n3 runs for the first event, so it owes no run for the second, whether or not the others start one.
+static void paced_event_is_not_missed_within_the_throttle(void **state)
+{
+    (void)state;
+    for (int is_alone = 0; is_alone < 2; is_alone++) {
+        struct sim_job job = EVERYWHERE;
+        job.waits = &PACED[0];
+        job.node = "n3";
+        struct sim *sim = begin(3, &job);
+        emit(sim, "go", SECONDS(5));
+        sim_run(sim, MINUTES(2));
+        job.node = NULL;
+        job.nodes_since_ms = sim_wall_ms(sim);
+        if (!is_alone)
+            scenario_define(sim->nodes[0], &job);
+        sim_node_kill(sim->nodes[2]);
+        sim_run(sim, SECONDS(15));
+        emit(sim, "go", SECONDS(5));
+        bring_back_after(sim, MINUTES(2));
+        assert_int_equal(scenario_starts(sim, "work"), is_alone ? 1 : 3);
+        assert_named(sim, false);
+        scenario_end(sim);
+    }
+}
+
+static void run_on(struct sim *sim, size_t index)
+{
+    const struct sim_record request = sim_job_run_on(sim, "work", &sim->nodes[index]->identity->id);
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], request), SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(10));
+}
+
+// Only a success on that node makes up for it.
+static void request_for_an_offline_node_is_missed(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 3; i++) {
+        struct sim *sim = begin_without_n3(i == 2 ? 6 : 3, &EVERYWHERE);
+        run_on(sim, 2);
+        sim_run(sim, MINUTES(11));
+        assert_one_run(sim, LEDGER_MISSED, 0);
+        run_on(sim, 0);
+        assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+        if (i == 1)
+            bring_back_after_hours(sim, 26);
+        else
+            bring_back_after(sim, MINUTES(10));
+        assert_named(sim, true);
+        restart_all(sim);
+        assert_named(sim, true);
+        run_on(sim, 2);
+        assert_named(sim, false);
+        scenario_end(sim);
+    }
+}
+
+static void request_for_an_offline_worker_is_missed(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(3, 2, 3, "2026-09-22 10:00:00");
+    struct sim_job job = EVERYWHERE;
+    job.workers = DEFINITION_WORKERS_YES;
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(10));
+    sim_node_kill(sim->nodes[2]);
+    run_on(sim, 2);
+    sim_run(sim, MINUTES(11));
+    assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+    bring_back_after(sim, MINUTES(10));
+    assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+    run_on(sim, 2);
+    assert_false(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+    scenario_end(sim);
+}
+
+// The run outlasts the partition.
+static void request_for_a_node_in_a_partition_is_not_missed(void **state)
+{
+    (void)state;
+    struct sim_job job = EVERYWHERE;
+    job.work[0] = "for=780000";
+    struct sim *sim = begin(3, &job);
+    scenario_partition(sim, 3, 4);
+    const struct sim_record request = sim_job_run_on(sim, "work", &sim->nodes[2]->identity->id);
+    struct sim_record copy = {.id = request.id};
+    buffer_add(&copy.envelope, request.envelope.data, request.envelope.size);
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], request), SIM_PUT_ADDED);
+    assert_int_equal(sim_client_put(sim, sim->nodes[2], copy), SIM_PUT_ADDED);
+    sim_run(sim, MINUTES(11));
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(4));
+    assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).status, LEDGER_OK);
+    assert_int_equal(scenario_starts(sim, "ship"), 1);
+    assert_named(sim, false);
+    scenario_end(sim);
+}
+
+// An edit moves the job away from its offline node. A waiting event moves with it, and `run --on` cannot.
+static void request_for_an_excluded_node_is_missed(void **state)
+{
+    (void)state;
+    for (int is_request = 0; is_request < 2; is_request++) {
+        struct sim_job job = EVERYWHERE;
+        job.node = "n3";
+        struct sim *sim = begin_without_n3(3, &job);
+        if (is_request)
+            run_on(sim, 2);
+        else
+            emit(sim, "go", MINUTES(5));
+        job.node = "n1";
+        job.nodes_since_ms = sim_wall_ms(sim);
+        scenario_define(sim->nodes[0], &job);
+        bring_back_after(sim, MINUTES(1));
+        sim_run(sim, MINUTES(9));
+        assert_int_equal(scenario_starts(sim, "work"), !is_request);
+        if (is_request)
+            assert_one_run(sim, LEDGER_MISSED, 0);
+        assert_named(sim, false);
+        scenario_end(sim);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(paced_burst_is_one_missed_run),
+        cmocka_unit_test(paced_burst_is_missed_by_one_node),
+        cmocka_unit_test(paced_event_is_not_missed_within_the_throttle),
+        cmocka_unit_test(request_for_an_offline_node_is_missed),
+        cmocka_unit_test(request_for_an_offline_worker_is_missed),
+        cmocka_unit_test(request_for_a_node_in_a_partition_is_not_missed),
+        cmocka_unit_test(request_for_an_excluded_node_is_missed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
