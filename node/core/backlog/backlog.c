@@ -226,7 +226,9 @@ void backlog_on_row(struct backlogs *backlogs, uint64_t query, struct bytes list
         lane->tail_count = reader_u64(&(struct reader){.rest = list});
     } else if (lane && backlog_row_decode(list, &row)) {
         move_edge(lane, &row);
-        get_item(backlogs, job, &row)->is_stored = true;
+        struct backlog_item *item = get_item(backlogs, job, &row);
+        item->is_stored = true;
+        item->row.last_ms = MAX_OF(item->row.last_ms, row.last_ms); // its cause may have come again, too late
     }
 }
 
@@ -283,20 +285,24 @@ static void spill(struct backlogs *backlogs, struct backlog_lane *lane, size_t c
         move_edge(lane, &lane->head[count - 1].row);
 }
 
+void backlog_rewind_lane(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane)
+{
+    if (!lane->has_set_aside)
+        return;
+    lane->query = 0;
+    spill(backlogs, lane, 0);
+    lane->edge.stamp = 0;
+    lane->tail_count = MAX_OF(lane->tail_count, UINT64_C(1));
+    lane->has_set_aside = false;
+    lane->is_rewound = true;
+    start_read(backlogs, job, lane);
+}
+
 void backlog_rewind(struct backlogs *backlogs, struct job *job)
 {
     for (size_t i = 0; job->backlog && i < job->backlog->lane_count; i++) {
-        struct backlog_lane *lane = &job->backlog->lanes[i];
         job->backlog->needs_rewind = false;
-        if (!lane->has_set_aside)
-            continue;
-        lane->query = 0;
-        spill(backlogs, lane, 0);
-        lane->edge.stamp = 0;
-        lane->tail_count = MAX_OF(lane->tail_count, UINT64_C(1));
-        lane->has_set_aside = false;
-        lane->is_rewound = true;
-        start_read(backlogs, job, lane);
+        backlog_rewind_lane(backlogs, job, &job->backlog->lanes[i]);
     }
     backlog_wake(backlogs, job, 0);
 }
@@ -337,7 +343,8 @@ static void flush_lane(struct backlogs *backlogs, struct job *job, struct backlo
         if ((lane->head[i].row.proof.size || lane->wait == REASON_WAITS_FOR_TURN) &&
             backlogs->jobs->self->now_ms >= lane->head[i].added_ms + BACKLOG_STORE_MS)
             store(backlogs, &lane->head[i]);
-    if (lane->tail_count && (!lane->count || needs_read) && backlog_is_responsible(job))
+    if (lane->tail_count && (!lane->count || needs_read) &&
+        (backlog_is_responsible(job) || lane->review.is_running))
         start_read(backlogs, job, lane);
 }
 

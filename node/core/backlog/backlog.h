@@ -46,6 +46,11 @@ struct backlog_lane {
     enum reason_code wait; // why the first row waits
     int64_t turn_ms;       // Unix time since which rows have been waiting for their turn, or 0
     size_t budget;         // starts that the rate limit allowed when the lane was last examined
+    struct {               // for backlog_review.h
+        bool is_running;   // this replica is reading the whole lane
+        uint64_t epoch;    // number of the last owner that was offered the rows, or 0
+        int64_t next_ms;   // Unix time at which a row that was set aside must have its record, or 0
+    } review;
 };
 
 struct backlog { // of one job; exists only while the job has a lane
@@ -103,6 +108,7 @@ enum backlog_exit {
 void backlog_remove(struct backlogs *backlogs, struct backlog_lane *lane, size_t at, enum backlog_exit exit);
 void backlog_drop_lane(struct backlogs *backlogs, const struct job *job,
                        struct backlog_lane *lane); // also on disk
+void backlog_rewind_lane(struct backlogs *backlogs, struct job *job, struct backlog_lane *lane);
 void backlog_set_tail_aside(struct backlog_lane *lane);
 // Writes what must be written, asks for the next pages, and frees what is empty, which may be the job's whole
 // backlog.

@@ -1,5 +1,6 @@
 #include "node/core/backlog/backlog_admission.h"
 
+#include "node/core/backlog/backlog_review.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/evidence.h"
 #include "node/core/job/jobs.h"
@@ -349,6 +350,8 @@ static void remove_row(const struct pass *pass, struct backlog_lane *lane, size_
 {
     const struct backlog_source *source = source_of(pass->schedule, &lane->edge);
     const bool is_passed_on = exit == BACKLOG_DROPPED && source->drop;
+    if (exit == BACKLOG_SET_ASIDE)
+        backlog_review_row(pass->schedule, pass->job, lane, &lane->head[at].row);
     if (is_passed_on)
         source->drop(pass->schedule, pass->job, &lane->head[at].row);
     backlog_remove(&pass->schedule->backlogs, lane, at, is_passed_on ? BACKLOG_CLAIMED : exit);
@@ -359,7 +362,7 @@ static void admit_lane(struct schedule *schedule, struct job *job, struct backlo
     const int64_t wall_ms = schedule->self->wall_ms;
     struct pass pass = begin_pass(schedule, job, lane);
     enum reason_code wait = REASON_NONE;
-    if (!backlog_is_responsible(job))
+    if (!backlog_is_responsible(job) && !lane->review.is_running)
         backlog_set_tail_aside(lane);
     // Behind a row that waits, only those need a look that are about to expire.
     for (size_t at = 0, count = backlog_count_ready(lane); count > 0; count--) {
@@ -404,9 +407,11 @@ static void admit(void *context, struct timeout *timer)
     JOBS_WORK_ON(schedule->jobs, job);
     if (backlog->needs_rewind)
         backlog_rewind(&schedule->backlogs, job);
-    for (size_t i = 0; i < backlog->lane_count; i++)
+    for (size_t i = 0; i < backlog->lane_count; i++) {
         if (!backlog->lanes[i].query)
             admit_lane(schedule, job, &backlog->lanes[i]);
+        backlog_review_lane(schedule, job, &backlog->lanes[i]);
+    }
     backlog_flush(&schedule->backlogs, job);
     jobs_wake(schedule->jobs, job);
     if (was_undecided)

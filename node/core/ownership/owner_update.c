@@ -140,6 +140,7 @@ static void update_owner(struct takeovers *takeovers, struct job *job)
         triggers_recover(takeovers->schedule, job); // recover any attempts whose executor has died
     else
         triggers_list(takeovers->schedule, job);
+    backlog_wake(&takeovers->schedule->backlogs, job, 0); // a new owner may lack rows of this replica
     // An attached worker does not know who depends on its job, and a job whose node is gone has no owner to
     // do this.
     if (rank.none_eligible ||

@@ -367,6 +367,19 @@ static void expect_rows(struct sim *sim, const char *name, size_t ok, size_t oth
     assert_false(has_lost_skip(sim->nodes[sim->node_count - 1]));
 }
 
+static void count_findings(const struct control_reply *reply, void *context)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++)
+        *(size_t *)context += reply->is.status.findings[i].topic == CONTROL_OF_JOB;
+}
+
+static size_t count_job_findings(struct sim_node *node)
+{
+    size_t count = 0;
+    scenario_request(node, &(struct control_request){.kind = CONTROL_STATUS}, count_findings, &count);
+    return count;
+}
+
 static bool shows_output(struct sim_node *node, const char *job)
 {
     bool is_found = false;
@@ -407,8 +420,7 @@ static void replace_worker(size_t peer_count, uint64_t idle_ms, uint64_t offline
     sim_node_kill_network(new);
     sim_run(sim, MINUTES(3));
     const bool has_expired = offline_ms > HOURS(1);
-    // An upstream result is passed on for an hour only (docs/reference/bounds.md)
-    for (size_t i = has_expired; i < COUNT_OF(TRIGGERED); i++)
+    for (size_t i = 0; i < COUNT_OF(TRIGGERED); i++)
         expect_rows(sim, TRIGGERED[i], offline_ms && !has_expired ? 2 : 1, has_expired);
     expect_rows(sim, "once", 1, 0);
     assert_true(shows_output(sim->nodes[0], "main/once"));
@@ -442,6 +454,88 @@ static void what_expired_before_the_replacement_gets_a_row(void **state)
 {
     (void)state;
     replace_worker(1, MINUTES(1), MINUTES(130));
+}
+
+// Has `up` end `count` times while n2 is offline. `down` is pinned to n2, and has a window of 90 minutes.
+static struct sim *begin_with_unreceived_results(size_t count)
+{
+    struct sim *sim = begin_with_late_worker(9, 1, "n2");
+    define_up(sim);
+    define(sim, (struct sim_job){.name = "down",
+                                 .waits = &AFTER_UP,
+                                 .node = "n2",
+                                 .busy = DEFINITION_BUSY_QUEUE,
+                                 .catch_up_within_ms = MINUTES(90)});
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(sim->nodes[1]);
+    sim_run(sim, MINUTES(5));
+    for (size_t i = 0; i < count; i++) {
+        scenario_run_now(sim->nodes[0], "up");
+        sim_run(sim, SECONDS(2));
+    }
+    return sim;
+}
+
+static void old_results_reach_the_replacement(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_with_unreceived_results(BACKLOG_HEAD_COUNT + 2);
+    sim_run(sim, MINUTES(65));
+    scenario_expel(sim->nodes[0], sim->nodes[1]);
+    join_late_worker(sim);
+    sim_run(sim, MINUTES(5));
+    expect_rows(sim, "down", BACKLOG_HEAD_COUNT + 2, 0);
+    scenario_end(sim);
+}
+
+static void old_results_reach_a_returning_worker(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_with_unreceived_results(2);
+    sim_run(sim, MINUTES(65));
+    sim_node_kill_network(sim->nodes[0]);
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "down"), 2);
+    scenario_end(sim);
+}
+
+static void old_results_that_have_run_are_not_repeated(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_with_late_worker(9, 3, "n4");
+    define_up(sim);
+    define(sim, (struct sim_job){.name = "down",
+                                 .waits = &AFTER_UP,
+                                 .node = "n4",
+                                 .work = {"for=10000"},
+                                 .busy = DEFINITION_BUSY_QUEUE,
+                                 .catch_up = DEFINITION_CATCH_UP_ALL});
+    for (size_t i = 0; i < 4; i++) {
+        sim_run(sim, SECONDS(40));
+        if (i == 2)
+            sim_node_power_cut(sim->nodes[3]);
+        scenario_run_now(sim->nodes[0], "up");
+    }
+    sim_run(sim, MINUTES(65));
+    scenario_expel(sim->nodes[0], sim->nodes[3]);
+    join_late_worker(sim);
+    sim_run(sim, MINUTES(3));
+    expect_rows(sim, "down", 4, 0);
+    scenario_end(sim);
+}
+
+static void old_results_that_expire_in_the_handover_get_a_row(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_with_unreceived_results(1);
+    sim_run(sim, MINUTES(90) - SECONDS(20));
+    scenario_expel(sim->nodes[0], sim->nodes[1]);
+    join_late_worker(sim);
+    sim_run(sim, HOURS(22));
+    expect_rows(sim, "down", 0, 1);
+    assert_int_equal(count_job_findings(sim->nodes[0]), 1);
+    scenario_end(sim);
 }
 
 static void newly_pinned_worker_repeats_nothing(void **state)
@@ -526,6 +620,10 @@ int main(void)
         cmocka_unit_test(replacement_repeats_nothing_after_a_while),
         cmocka_unit_test(replacement_runs_what_was_left),
         cmocka_unit_test(what_expired_before_the_replacement_gets_a_row),
+        cmocka_unit_test(old_results_reach_the_replacement),
+        cmocka_unit_test(old_results_reach_a_returning_worker),
+        cmocka_unit_test(old_results_that_have_run_are_not_repeated),
+        cmocka_unit_test(old_results_that_expire_in_the_handover_get_a_row),
         cmocka_unit_test(newly_pinned_worker_repeats_nothing),
         cmocka_unit_test(joining_creates_no_past),
         cmocka_unit_test(idle_fleet_sends_nothing_over_links),
