@@ -22,8 +22,11 @@
 
 enum {
     RECONNECT_COUNT_MAX = 50,
-    DROP_COUNT_MAX = 3, // an agent of another version that drops a request this often does not know it
+    DROP_COUNT_MAX = 3,        // an agent of another version that drops a request this often does not know it
+    OLD_RUN_COUNT_MAX = 10000, // the most runs that an agent of 1.0 lists
 };
+
+static struct print_text agent_version; // from the last status that this process has received, or ""
 
 // What this process knows about its requests through a tunnel, on all of its connections
 static struct {
@@ -309,24 +312,50 @@ static bool wait_for_bytes(struct client *client)
     }
 }
 
-// Asks for the agent's version on a second connection. If it is not this program's, sets `client->refusal`.
-static bool is_other_version(struct client *client)
+// Updates `agent_version` on a second connection. Returns false if the agent does not answer.
+static bool fetch_version(const struct client *client, uint64_t timeout_ms)
 {
     CLEANUP(client_close) struct client probe = {0};
-    uint64_t end_ms = clock_now_ms() + CLIENT_NOTICE_MS;
+    uint64_t end_ms = clock_now_ms() + timeout_ms;
     struct control_reply reply;
     if (!client_open_until(client, &end_ms, &probe))
         return false;
     client_send(&probe, &(struct control_request){.kind = CONTROL_STATUS, .local = true, .overview = true});
     probe.reconnect_count = RECONNECT_COUNT_MAX;
-    if (!client_next(&probe, CONTROL_REPLY_STATUS, &reply) ||
-        strcmp(reply.is.status.version, KATYDID_VERSION) == 0)
-        return false;
+    return client_next(&probe, CONTROL_REPLY_STATUS, &reply);
+}
+
+static bool fail_too_old(struct client *client)
+{
     client->refusal =
         print_new("the agent has version %s and does not know this request of version " KATYDID_VERSION
                   "; upgrade it by running `katydid restart` on its machine, with the new program",
-                  reply.is.status.version);
-    return true;
+                  agent_version.text);
+    return fail_request(client, client->refusal);
+}
+
+// Returns true if the response is wrong in case it comes from version 1.0, which skips the fields that it
+// does not know. It answers a search with the newest runs. Commands pick theirs from those, which works
+// unless the list was cut off.
+static bool relies_on_new_fields(const struct client *client)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct control_request sent;
+    if (client->change ||
+        control_request_decode(bytes_of(client->request.data + 4, client->request.size - 4), &arena, &sent))
+        return false;
+    const bool is_search = sent.root_ms || sent.root_end_ms || sent.active_ms || !hash_is_zero(&sent.cause);
+    if (sent.kind == CONTROL_RUNS)
+        return is_search && client->reply_count > MIN_OF(sent.limit, (uint32_t)OLD_RUN_COUNT_MAX);
+    return sent.submission || sent.last_task || (sent.kind == CONTROL_SIGNED && sent.chunks);
+}
+
+static bool was_misunderstood(const struct client *client)
+{
+    if (strcmp(agent_version.text, KATYDID_VERSION) == 0 || !relies_on_new_fields(client))
+        return false;
+    (void)fetch_version(client, CLIENT_TIMEOUT_MS);
+    return text_starts_with(agent_version.text, "1.0.");
 }
 
 // Reconnects and resends the request after the agent closed the connection. Requests are idempotent, so this
@@ -339,8 +368,9 @@ static bool reconnect(struct client *client)
     if (client->reconnect_count++ >= RECONNECT_COUNT_MAX)
         return fail_request(client, "the agent keeps closing the connection, perhaps because too many "
                                     "clients are connected; see its log");
-    if (client->reconnect_count % DROP_COUNT_MAX == 0 && is_other_version(client))
-        return fail_request(client, client->refusal);
+    if (client->reconnect_count % DROP_COUNT_MAX == 0 && fetch_version(client, CLIENT_NOTICE_MS) &&
+        strcmp(agent_version.text, KATYDID_VERSION) != 0)
+        return fail_too_old(client);
     poll(NULL, 0, 100);
     close(client->socket);
     client->socket = -1;
@@ -413,6 +443,10 @@ static bool next(struct client *client, struct control_reply *ret_reply)
         if (client->is_ended || !read_reply(client, &reply))
             return false;
     } while (reply.kind == CONTROL_REPLY_END && !reply.last); // a report of progress
+    if (reply.kind == CONTROL_REPLY_STATUS)
+        agent_version = print_format("%s", reply.is.status.version);
+    if (reply.last && was_misunderstood(client))
+        return fail_too_old(client);
     if (reply.last) {
         arena_deinit(&client->end_arena);
         client->end_arena = client->arena;

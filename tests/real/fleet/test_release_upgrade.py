@@ -253,6 +253,20 @@ class SmallFleets(fleet_case.FleetCase):
         for command in ("history",), ("add", "job", *fleet.USER, "--attach", __file__, "--", "true"):
             self.assertRegex(node.run(*command, status=fleet.FAILED).stderr, "version 1.0.0 .* upgrade it")
 
+    def test_no_command_uses_a_selection_that_an_old_agent_ignored(self):
+        node = self.fleet.first_node(binary=self.old)
+        node.run("submit", *fleet.USER, "--batch", "batch", "--each-line", "-", "--wait", "--shell", "echo task $1; exit $1",
+                 stdin="0\n1\n2\n", status=None)
+        node.binary = None
+        for command in ("wait", "batch:1"), ("logs", "batch:1"), ("retry", "batch:2", "--failed"):
+            with self.subTest(command):
+                answer = node.run(*command, status=fleet.FAILED)
+                self.assertRegex(answer.stderr, "version 1.0.0 .* upgrade it")
+                self.assertEqual(answer.stdout, "")
+        node.run("timeline", "--since", "1h")  # a search that the agent has not cut off
+        node.run("restart")
+        node.run("wait", "batch:1")
+
     def test_unseen_old_node_does_not_run_without_input(self):
         new = self.fleet.first_node("new")
         old = self.fleet.join("old", new, binary=self.old, start=False)
