@@ -487,8 +487,7 @@ static void note_untracked(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_occurrence *subject = row_occurrence(row);
     struct job *job = jobs_find_incarnation(ingest->jobs, subject->job, subject->incarnation);
-    const bool has_expired =
-        row->kind == EVENT_ROW_SKIP && reason_code(row->is.skip.reason) == REASON_EXPIRED_WHILE_OFFLINE;
+    const bool has_expired = outcomes_is_expired_task(ingest->jobs, row);
     if (!job || (run_target_of(&subject->target) != RUN_ANY_NODE && !has_expired) || subject->due_ms)
         return;
     if (row->kind == EVENT_ROW_RESULT)

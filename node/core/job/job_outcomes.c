@@ -393,13 +393,20 @@ static bool is_per_node(const struct jobs *jobs, const struct job *job, const st
                : !jobs_is_task(job, &task->target);
 }
 
+bool outcomes_is_expired_task(const struct jobs *jobs, const struct event_row *row)
+{
+    if (row->kind != EVENT_ROW_SKIP || row_status(row) != LEDGER_MISSED ||
+        reason_code(row->is.skip.reason) != REASON_EXPIRED_WHILE_OFFLINE)
+        return false;
+    const struct directory_node *signer = directory_find(&jobs->self->directory, &row->signer);
+    return signer && !signer->is_worker &&
+           directory_find(&jobs->self->directory, &row_occurrence(row)->target);
+}
+
 void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
-    const bool is_inferred = row->kind == EVENT_ROW_SKIP && row_status(row) == LEDGER_MISSED &&
-                             reason_code(row->is.skip.reason) == REASON_EXPIRED_WHILE_OFFLINE;
-    if (!node_id_equal(&of->target, &row->signer) &&
-        !(is_inferred && directory_find(&jobs->self->directory, &of->target)))
+    if (!node_id_equal(&of->target, &row->signer) && !outcomes_is_expired_task(jobs, row))
         return;
     struct job *job = jobs_find_incarnation(jobs, of->job, of->incarnation);
     if (!job || !job->row || !is_per_node(jobs, job, of))

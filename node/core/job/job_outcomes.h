@@ -76,6 +76,8 @@ void outcomes_reset(struct job *job);
 // Returns true if the reason says that a run did not happen because a node was offline or suspended.
 bool outcomes_is_outage(const char *reason);
 
+// Returns true if a peer records in the row that a task expired while its node was offline.
+bool outcomes_is_expired_task(const struct jobs *jobs, const struct event_row *row);
 // Adds a result or skip record if it is about its signer's task of a job that runs, or ran, on every node,
 // or about a task that expired while its node was offline.
 // Replicas keep these outcomes to report a node's failure while that node is offline, and after an edit has

@@ -34,6 +34,7 @@ enum {
     GRACE_MS = 20 * 1000,
     SYNC_MS = 15 * 1000,   // time for events and requests to reach a node after its return
     CLOSE_MS = 300 * 1000, // causes that expired longer ago, for example before a restart, are not examined
+    INQUIRY_COUNT_MAX = BOUND(256, 2), // with more, one worker's record stands for all that missed a run
 };
 
 struct expired {
@@ -108,6 +109,27 @@ static void collect_requests(const struct api *api, const struct job *job, struc
     }
 }
 
+// Collects the tasks of a run that offline workers have missed. Unlike a peer, a worker cannot learn that
+// from the other nodes' tasks when it returns. `runs` derives such tasks anyway, so a record is needed only
+// where it changes the job's health.
+static void collect_worker_tasks(const struct api *api, const struct job *job, struct expired task,
+                                 struct expired_list *list)
+{
+    const size_t open_count = api->self->inquiries.queues[INQUIRY_CAUSE].count;
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(api->jobs, job, node));) {
+        if (!node->is_worker || fleet_may_sleep(api->fleet, &node->id) || !was_offline(api, &node->id) ||
+            directory_node_joined_ms(node) > task.at_ms)
+            continue;
+        const struct job_node_outcomes *own = outcomes_find_node(job, &node->id);
+        if (own && (own->good_ms >= task.at_ms || own->outage.due_ms > own->good_ms))
+            continue;
+        task.key.target = node->id;
+        *APPEND(list->items, list->count, list->capacity) = task;
+        if (open_count + list->count >= INQUIRY_COUNT_MAX)
+            return;
+    }
+}
+
 static void collect_events(const struct api *api, const struct job *job, struct expired_list *list)
 {
     for (size_t i = 0; job->spec.is_per_node && i < api->self->events.count; i++) {
@@ -149,6 +171,10 @@ static bool collect(const struct api *api, const struct job *job, struct expired
         }
         *APPEND(absent, count, capacity) = node->id;
     }
+    const bool has_run_elsewhere = !count && !job->spec.is_paused && !transient_is_job(job->name);
+    for (size_t i = has_run_elsewhere ? list->count : 0; i-- > 0;)
+        if (!list->items[i].is_overtaken && run_target_of(&list->items[i].key.target) == RUN_ANY_NODE)
+            collect_worker_tasks(api, job, list->items[i], list);
     for (size_t i = 0; i < list->count; i++)
         if (count || list->items[i].is_overtaken || run_target_of(&list->items[i].key.target) == RUN_ONE_NODE)
             list->items[kept++] = list->items[i];

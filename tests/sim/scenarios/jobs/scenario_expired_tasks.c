@@ -114,6 +114,32 @@ static void request_for_an_offline_worker_is_missed(void **state)
     scenario_end(sim);
 }
 
+// The other nodes run it. A worker that went offline after its task, or that may sleep, owes nothing.
+static void event_for_an_offline_worker_is_missed(void **state)
+{
+    (void)state;
+    enum { MISSES, HAS_RUN, MAY_SLEEP };
+    for (int fate = MISSES; fate <= MAY_SLEEP; fate++) {
+        struct sim *sim = scenario_begin_with_workers(3, 2, 3, "2026-09-22 10:00:00");
+        struct sim_job job = EVERYWHERE;
+        job.workers = DEFINITION_WORKERS_YES;
+        scenario_define(sim->nodes[0], &job);
+        if (fate == MAY_SLEEP)
+            scenario_relabel(sim->nodes[0], sim->nodes[2], true, (struct label){"may-sleep", "yes"});
+        sim_run(sim, SECONDS(10));
+        if (fate == HAS_RUN)
+            emit(sim, "go", MINUTES(2));
+        sim_node_kill(sim->nodes[2]);
+        if (fate != HAS_RUN)
+            emit(sim, "go", MINUTES(2));
+        bring_back_after(sim, MINUTES(4));
+        assert_int_equal(ask(sim->nodes[0], CONTROL_STATUS).is_named, fate == MISSES);
+        emit(sim, "go", MINUTES(2));
+        assert_false(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+        scenario_end(sim);
+    }
+}
+
 // The run outlasts the partition.
 static void request_for_a_node_in_a_partition_is_not_missed(void **state)
 {
@@ -169,6 +195,7 @@ int main(void)
         cmocka_unit_test(paced_event_is_not_missed_within_the_throttle),
         cmocka_unit_test(request_for_an_offline_node_is_missed),
         cmocka_unit_test(request_for_an_offline_worker_is_missed),
+        cmocka_unit_test(event_for_an_offline_worker_is_missed),
         cmocka_unit_test(request_for_a_node_in_a_partition_is_not_missed),
         cmocka_unit_test(request_for_an_excluded_node_is_missed),
     };
