@@ -53,7 +53,7 @@ bool features_allow_user(const struct features *features, uint32_t user_tag);
 bool features_has_tag(const struct features *features, uint32_t tag);
 // Adds or removes a tag. Returns false if nothing has changed, as when the list is full.
 bool features_set_tag(struct features *features, uint32_t tag, bool is_set);
-uint32_t features_problem_tag(unsigned kind); // see node/core/content/file_problems.h
+uint32_t features_problem_tag(unsigned kind); // see node/core/content/data_problems.h
 
 // The binary of `katydid upgrade` that a node takes. It is announced as one more even tag.
 enum features_platform {

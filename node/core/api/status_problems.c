@@ -9,7 +9,7 @@
 #include "node/core/api/api.h"
 #include "node/core/api/job_problems.h"
 #include "node/core/clock/clock_trust.h"
-#include "node/core/content/file_problems.h"
+#include "node/core/content/data_problems.h"
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
@@ -292,14 +292,14 @@ static void find_degraded(const struct api *api, struct problem_list *found)
     }
 }
 
-static void find_file_problems(const struct api *api, struct problem_list *found)
+static void find_data_problems(const struct api *api, struct problem_list *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     for (size_t i = 0; i < members->all_count; i++)
-        for (enum file_problem kind = 0; kind < FILE_PROBLEM_COUNT && members_is_live(members->all[i]);
+        for (enum data_problem kind = 0; kind < DATA_PROBLEM_COUNT && members_is_live(members->all[i]);
              kind++) {
             const struct reason finding =
-                file_problems_find(&api->ledger->contents, &members->all[i]->id, kind);
+                data_problems_find(&api->ledger->contents, &members->all[i]->id, kind);
             if (finding.packed[0])
                 problem_add(found, problem_about_node(api, &members->all[i]->id), finding);
         }
@@ -612,7 +612,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     find_unfetched_changes(api, &found);
     find_refused_workers(api, &found);
     find_full_shares(api, &found);
-    find_file_problems(api, &found);
+    find_data_problems(api, &found);
     find_key_problems(api, &found);
     compare_zone_data(api, &found);
     compare_names(api, &found);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/core/content/file_problems.h"
+#include "node/core/content/data_problems.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
@@ -228,7 +228,7 @@ static void verify(struct contents *contents, struct chunk_lookup *lookup, const
     }
     if (packed.size) {
         lookup->is_damaged |= is_local;
-        file_problems_note_damage(contents, lookup->request->job, node);
+        data_problems_note_damage(contents, lookup->request->job, node);
     }
     ask_next(contents, lookup);
 }

@@ -6,7 +6,7 @@
 
 #include "node/core/content/chunk_lookup.h"
 #include "node/core/content/chunk_server.h"
-#include "node/core/content/file_problems.h"
+#include "node/core/content/data_problems.h"
 #include "node/core/job/jobs.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
@@ -57,7 +57,7 @@ void content_deinit(struct contents *contents)
     free(contents->storing.items);
     free(contents->queries);
     free(contents->handover);
-    file_problems_deinit(contents);
+    data_problems_deinit(contents);
 }
 
 // --- writing ---

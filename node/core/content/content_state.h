@@ -59,7 +59,7 @@ struct contents {
     size_t session_count, session_capacity;
     struct keeper *keeper;          // see file_keeper.h; NULL until a job has files
     struct handover *handover;      // see file_handover.h, or NULL
-    struct file_problems *problems; // see file_problems.h, or NULL
+    struct data_problems *problems; // see data_problems.h, or NULL
 };
 
 // `row` is valid during the call, and NULL if the query has failed.

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/core/content/file_problems.h"
+#include "node/core/content/data_problems.h"
 #include "node/core/content/swarm.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
@@ -270,8 +270,8 @@ static void on_read(struct contents *contents, void *context, const struct bytes
         keep_attachment(contents, kept, &files);
         keep_collected(contents, kept, &files);
         const int64_t left_ms =
-            files.dropped_ms ? FILE_PROBLEM_LOSS_MS - llabs(self->wall_ms - files.dropped_ms) : 0;
-        file_problems_set(contents, FILE_PROBLEM_DROPPED, files.dropped_job,
+            files.dropped_ms ? DATA_PROBLEM_LOSS_MS - llabs(self->wall_ms - files.dropped_ms) : 0;
+        data_problems_set(contents, DATA_PROBLEM_DROPPED, files.dropped_job,
                           left_ms > 0 ? self->now_ms + (uint64_t)left_ms : 0);
     }
     size_t at;
@@ -324,19 +324,19 @@ static uint64_t retry_if_due(const struct contents *contents, struct kept_job *k
 // Collected files that stay unavailable are lost, and nothing that an operator does would end the report.
 static void report(struct contents *contents)
 {
-    const char *jobs[] = {[FILE_PROBLEM_NO_SPACE] = "", [FILE_PROBLEM_UNAVAILABLE] = ""};
+    const char *jobs[] = {[DATA_PROBLEM_NO_SPACE] = "", [DATA_PROBLEM_UNAVAILABLE] = ""};
     for (size_t i = 0; i < 2 * contents->keeper->count; i++) {
         const struct kept_job *kept = contents->keeper->jobs[i / 2];
         const struct lane *lane = i % 2 ? &kept->collected : &kept->attachment;
         const uint64_t age_ms = contents->self->now_ms - lane->failing_ms;
-        const bool is_lost = i % 2 && lane->problem == CONTENT_MISSING && age_ms > FILE_PROBLEM_LOSS_MS;
+        const bool is_lost = i % 2 && lane->problem == CONTENT_MISSING && age_ms > DATA_PROBLEM_LOSS_MS;
         if (lane->problem == CONTENT_NO_SPACE)
-            jobs[FILE_PROBLEM_NO_SPACE] = kept->name;
+            jobs[DATA_PROBLEM_NO_SPACE] = kept->name;
         else if (lane->problem && age_ms >= KEEPER_PATIENCE_MS && !is_lost)
-            jobs[FILE_PROBLEM_UNAVAILABLE] = kept->name;
+            jobs[DATA_PROBLEM_UNAVAILABLE] = kept->name;
     }
-    for (enum file_problem kind = 0; kind < COUNT_OF(jobs); kind++)
-        file_problems_set(contents, kind, jobs[kind], jobs[kind][0] ? UINT64_MAX : 0);
+    for (enum data_problem kind = 0; kind < COUNT_OF(jobs); kind++)
+        data_problems_set(contents, kind, jobs[kind], jobs[kind][0] ? UINT64_MAX : 0);
 }
 
 // Starts the reviews that are due. The first job changes each time, so that jobs take turns at the free

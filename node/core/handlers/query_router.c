@@ -1,7 +1,7 @@
 #include "node/core/handlers/query_router.h"
 
 #include "node/core/alerts/health_report.h"
-#include "node/core/content/file_problems.h"
+#include "node/core/content/data_problems.h"
 #include "node/core/core_state.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/event_log.h"
@@ -102,12 +102,12 @@ static bool handle_failure(struct core *core, uint64_t query)
     const enum query_owner owner = query_id_owner(query);
     if (owner == QUERY_API || owner == QUERY_PEER) // the requester marks its result as incomplete
         return false;
-    if (!features_has_tag(&self->features, features_problem_tag(FILE_PROBLEM_UNREADABLE)))
+    if (!features_has_tag(&self->features, features_problem_tag(DATA_PROBLEM_UNREADABLE)))
         event_log_announce(
             self, EFFECT_ERROR, NULL, NULL,
             reason_make(REASON_FINDING_READ_FAILED, fleet_node_name(&core->fleet, &self->id)).packed);
-    file_problems_set(&core->ledger.contents, FILE_PROBLEM_UNREADABLE, "",
-                      self->now_ms + FILE_PROBLEM_LOSS_MS);
+    data_problems_set(&core->ledger.contents, DATA_PROBLEM_UNREADABLE, "",
+                      self->now_ms + DATA_PROBLEM_LOSS_MS);
     // These read pages, of which no row may arrive twice. They start over by themselves.
     const bool starts_over = owner == QUERY_DELIVERIES || owner == QUERY_AUDIT || owner == QUERY_BACKLOG;
     if (starts_over || outbox_fail_query(&self->outbox, query) > REPEAT_COUNT_MAX)

@@ -6,7 +6,7 @@
 // deleting it, and reports in `status` and the event log.
 #include "crdt/job_table.h"
 #include "node/core/clock/clock_trust.h"
-#include "node/core/content/file_problems.h"
+#include "node/core/content/data_problems.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
@@ -24,8 +24,8 @@ static void report(struct api *api, const char *job)
     const struct reason finding = reason_make(
         REASON_FINDING_WORK_EXPIRED, fleet_node_name(api->fleet, &api->self->id), name_short_job(job));
     event_log_announce(api->self, EFFECT_WARNING, NULL, NULL, finding.packed);
-    file_problems_set(&api->ledger->contents, FILE_PROBLEM_EXPIRED, job,
-                      api->self->now_ms + FILE_PROBLEM_LOSS_MS);
+    data_problems_set(&api->ledger->contents, DATA_PROBLEM_EXPIRED, job,
+                      api->self->now_ms + DATA_PROBLEM_LOSS_MS);
 }
 
 // Returns true if the run or task had no outcome at the expiry. This node may have given it up since.
