@@ -113,7 +113,7 @@ int commands_cp(const struct command_line *line)
         words[3] = to.path;
         return exec_run(&exec, NULL, NULL, NULL);
     }
-    const bool may_be_many = !is_many && strpbrk(words[3], "?[");
+    const bool may_be_many = !is_many && target.patterns && strpbrk(words[3], "?[");
     struct copying copying = {
         .destination = {.path = to.path,
                         .literal = may_be_many ? target.patterns[target.pattern_count - 1] : NULL,
