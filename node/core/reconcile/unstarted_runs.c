@@ -18,6 +18,7 @@
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/scheduler/failover_recovery.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/run_cause.h"
@@ -109,6 +110,28 @@ static void collect_requests(const struct api *api, const struct job *job, struc
     }
 }
 
+// Returns the outcome of a cause that has expired in this pass.
+static enum ledger_status status_of(const struct api *api, const struct job *job, const struct expired *cause)
+{
+    if (recovery_cancels_cause(api->ingest->schedule, job, stamp_of_wall_ms(cause->at_ms)))
+        return LEDGER_CANCELLED;
+    const bool is_paused = job->spec.is_paused && job->suspension;
+    return is_paused && job->suspension->from_ms <= api->survey.until_ms ? LEDGER_SKIPPED : LEDGER_MISSED;
+}
+
+// Returns true if every node that the job selects now had to run the cause.
+static bool was_due_everywhere(const struct api *api, const struct job *job, const struct expired *cause)
+{
+    if (cause->is_overtaken || run_target_of(&cause->key.target) != RUN_ANY_NODE ||
+        transient_is_job(job->name))
+        return false;
+    const struct table_record *pause =
+        table_job_find_ended_pause(job->row, cause->at_ms, api->self->wall_ms, &(int64_t){0});
+    return status_of(api, job, cause) == LEDGER_MISSED &&
+           (!pause || stamp_wall_ms(pause->stamp) > cause->at_ms) &&
+           stamp_wall_ms(jobs_definition(api->jobs, job)->nodes_since) <= cause->at_ms;
+}
+
 // Collects the tasks of a run that offline workers have missed. Unlike a peer, a worker cannot learn that
 // from the other nodes' tasks when it returns. `runs` derives such tasks anyway, so a record is needed only
 // where it changes the job's health.
@@ -118,7 +141,8 @@ static void collect_worker_tasks(const struct api *api, const struct job *job, s
     const size_t open_count = api->self->inquiries.queues[INQUIRY_CAUSE].count;
     for (const struct directory_node *node = NULL; (node = jobs_next_node(api->jobs, job, node));) {
         if (!node->is_worker || fleet_may_sleep(api->fleet, &node->id) || !was_offline(api, &node->id) ||
-            directory_node_joined_ms(node) > task.at_ms)
+            MAX_OF(directory_node_joined_ms(node),
+                   directory_node_labelled_ms(node, &jobs_definition(api->jobs, job)->where)) > task.at_ms)
             continue;
         const struct job_node_outcomes *own = outcomes_find_node(job, &node->id);
         if (own && (own->good_ms >= task.at_ms || own->outage.due_ms > own->good_ms))
@@ -150,6 +174,17 @@ static void collect_events(const struct api *api, const struct job *job, struct 
     }
 }
 
+// Returns true if this node is the first replica, apart from those of version 1.0, which record no tasks.
+static bool is_recorder(const struct api *api, const struct owner_rank *rank)
+{
+    for (size_t i = 0; i < rank->count; i++) {
+        const struct directory_node *node = directory_find(&api->self->directory, &rank->nodes[i]);
+        if (!node || !fleet_is_old_peer(api->fleet, node))
+            return node_id_equal(&rank->nodes[i], &api->self->id);
+    }
+    return false;
+}
+
 // Collects the job's causes that this node must record if they have no run. Returns true if all nodes of a
 // per-node job were offline. Those nodes are not ranked then, because one that has just returned lacks the
 // causes.
@@ -171,34 +206,34 @@ static bool collect(const struct api *api, const struct job *job, struct expired
         }
         *APPEND(absent, count, capacity) = node->id;
     }
-    const bool has_run_elsewhere = !count && !job->spec.is_paused && !transient_is_job(job->name);
-    for (size_t i = has_run_elsewhere ? list->count : 0; i-- > 0;)
-        if (!list->items[i].is_overtaken && run_target_of(&list->items[i].key.target) == RUN_ANY_NODE)
+    for (size_t i = list->count; i-- > 0;)
+        if (was_due_everywhere(api, job, &list->items[i]))
             collect_worker_tasks(api, job, list->items[i], list);
     for (size_t i = 0; i < list->count; i++)
         if (count || list->items[i].is_overtaken || run_target_of(&list->items[i].key.target) == RUN_ONE_NODE)
             list->items[kept++] = list->items[i];
     if (kept)
         owner_rank(api->jobs, job, absent, count, &rank);
-    list->count = rank.count && node_id_equal(&rank.nodes[0], &api->self->id) ? kept : 0;
+    list->count = is_recorder(api, &rank) ? kept : 0;
     return count > 0;
 }
 
 static void examine_job(struct api *api, const struct job *job)
 {
     CLEANUP(expired_list_deinit) struct expired_list list = {0};
-    const bool were_offline = collect(api, job, &list), is_paused = job->spec.is_paused && job->suspension;
+    const bool were_offline = collect(api, job, &list);
     for (size_t i = 0; i < list.count; i++) {
         const struct expired *expired = &list.items[i];
         const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
         const struct inquiry_cause cause = {.root = cause_root(api->ingest->sources, job, &expired->key),
                                             .at_ms = expired->at_ms,
                                             .since_ms = expired->at_ms,
-                                            .status = is_paused ? LEDGER_SKIPPED : LEDGER_MISSED,
+                                            .status = status_of(api, job, expired),
                                             .condition = INQUIRY_IF_NOWHERE,
                                             .origin = INQUIRY_EXPIRED};
         inquiry_open_cause(api->self, &run, &cause,
-                           is_paused                                ? job->suspension->reason
+                           cause.status == LEDGER_CANCELLED         ? REASON_CONST(CANCELLED_BEFORE_START)
+                           : cause.status == LEDGER_SKIPPED         ? job->suspension->reason
                            : were_offline || !expired->is_overtaken ? REASON_CONST(EXPIRED_WHILE_OFFLINE)
                                                                     : REASON_CONST(VERSION_UNUSABLE),
                            0);

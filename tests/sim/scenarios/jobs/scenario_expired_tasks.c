@@ -114,28 +114,45 @@ static void request_for_an_offline_worker_is_missed(void **state)
     scenario_end(sim);
 }
 
-// The other nodes run it. A worker that went offline after its task, or that may sleep, owes nothing.
+// Of the job's two workers, n3 goes offline and n4 runs the event. Only the first three fates are a miss.
 static void event_for_an_offline_worker_is_missed(void **state)
 {
     (void)state;
-    enum { MISSES, HAS_RUN, MAY_SLEEP };
-    for (int fate = MISSES; fate <= MAY_SLEEP; fate++) {
-        struct sim *sim = scenario_begin_with_workers(3, 2, 3, "2026-09-22 10:00:00");
+    enum { PLAIN, BOTH_GO_OFFLINE, PAUSED_LATER, HAS_RUN, MAY_SLEEP, SELECTED_LATER, PAUSED, CANCELLED };
+    const struct label edge = {"edge", "yes"}, sleeper = {"may-sleep", "yes"};
+    for (int fate = PLAIN; fate <= CANCELLED; fate++) {
+        struct sim *sim = scenario_begin_with_workers(3, 2, 2, "2026-09-22 10:00:00");
+        struct sim_node *peer = sim->nodes[0];
         struct sim_job job = EVERYWHERE;
+        const struct label label = fate == MAY_SLEEP ? sleeper : edge;
         job.workers = DEFINITION_WORKERS_YES;
-        scenario_define(sim->nodes[0], &job);
-        if (fate == MAY_SLEEP)
-            scenario_relabel(sim->nodes[0], sim->nodes[2], true, (struct label){"may-sleep", "yes"});
+        job.where = (struct labels){.items = &label, .count = 1};
+        for (size_t i = fate == SELECTED_LATER ? 3 : 2; i < 4; i++)
+            scenario_relabel(peer, sim->nodes[i], true, label);
+        scenario_define(peer, &job);
+        if (fate == PAUSED)
+            scenario_pause(peer, "work");
         sim_run(sim, SECONDS(10));
-        if (fate == HAS_RUN)
-            emit(sim, "go", MINUTES(2));
-        sim_node_kill(sim->nodes[2]);
         if (fate != HAS_RUN)
-            emit(sim, "go", MINUTES(2));
-        bring_back_after(sim, MINUTES(4));
-        assert_int_equal(ask(sim->nodes[0], CONTROL_STATUS).is_named, fate == MISSES);
+            sim_node_kill(sim->nodes[2]);
         emit(sim, "go", MINUTES(2));
-        assert_false(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+        if (fate == HAS_RUN || fate == BOTH_GO_OFFLINE)
+            sim_node_kill(sim->nodes[fate == HAS_RUN ? 2 : 3]);
+        if (fate == CANCELLED)
+            scenario_cancel(peer, "work");
+        sim_run(sim, MINUTES(2));
+        if (fate == SELECTED_LATER)
+            scenario_relabel(peer, sim->nodes[2], true, label);
+        if (fate == PAUSED_LATER) {
+            scenario_pause(peer, "work");
+            sim_run(sim, MINUTES(1));
+        }
+        if (fate == PAUSED || fate == PAUSED_LATER)
+            scenario_resume(peer, "work");
+        bring_back_after(sim, MINUTES(2));
+        assert_int_equal(ask(peer, CONTROL_STATUS).is_named, fate <= PAUSED_LATER);
+        emit(sim, "go", MINUTES(2));
+        assert_false(ask(peer, CONTROL_STATUS).is_named);
         scenario_end(sim);
     }
 }
