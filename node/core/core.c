@@ -6,6 +6,7 @@
 #include "node/core/clone/clone_detection.h"
 #include "node/core/clone/clone_state.h"
 #include "node/core/content/content_clients.h"
+#include "node/core/content/data_problems.h"
 #include "node/core/content/file_keeper.h"
 #include "node/core/core_state.h"
 #include "node/core/deliveries/delivery_runs.h"
@@ -123,7 +124,11 @@ static void load_row(struct core *core, const struct event_row *row)
     else if (strcmp(row->is.meta.key, "drained") == 0)
         core->self.drained = row->is.meta.value.size > 0;
     else if (strcmp(row->is.meta.key, API_UNCONFIRMED_META) == 0)
-        core->api.unconfirmed_stamp = reader_u64(&(struct reader){.rest = row->is.meta.value});
+        core->api.unconfirmed.stamp = reader_u64(&(struct reader){.rest = row->is.meta.value});
+    else if (strcmp(row->is.meta.key, DATA_PROBLEM_EXPIRY_META) == 0)
+        data_problems_load_expiry(&core->ledger.contents, row->is.meta.value);
+    else if (strncmp(row->is.meta.key, WITNESS_META_PREFIX, strlen(WITNESS_META_PREFIX)) == 0)
+        witness_load(&core->jobs, row->is.meta.key);
     else if (strcmp(row->is.meta.key, API_DRAIN_META) == 0 && row->is.meta.value.size == sizeof(uint64_t))
         core->self.drain_request = bytes_load(row->is.meta.value.data, sizeof(uint64_t));
     else if (strncmp(row->is.meta.key, "epoch/", 6) == 0)

@@ -237,8 +237,8 @@
         "a read from the database failed on {node}, so runs may be late, repeat or be reported wrongly; " \
         "check that node's memory and disk, then run `katydid restart` there") \
     ROW(FINDING_WORK_EXPIRED, OTHER, \
-        "{node} was offline when one-off work[ {job}] expired, which was unfinished as far as it knows; " \
-        "its log names all such work, which you may need to submit again") \
+        "{node} was offline when an event or one-off work[ ({job})] expired, unfinished as far as it " \
+        "knows; its log names each; send them again unless other nodes have done the work") \
     ROW(FINDING_CHANGES_NOT_FETCHED, OTHER, \
         "this node cannot fetch the history of changes from {node}, so `katydid history` may be incomplete; " \
         "run `katydid doctor` on both") \

@@ -33,8 +33,8 @@ struct api_survey {       // what reconcile/reconciler.h has last seen
     uint64_t scan_ms;     // monotonic time of the next look at all nodes
     uint64_t returned_ms; // monotonic time at which a return was last noticed
     size_t departed_count;
-    int64_t since_ms, until_ms; // the causes that expired in this span of wall time are being examined
-    int64_t expired_ms;         // the transient jobs that expired up to this wall time have been checked
+    int64_t expired_ms;    // the transient jobs that expired up to this wall time have been checked
+    size_t checking_count; // of those, the jobs whose history is still being read
 };
 
 struct api {
@@ -47,10 +47,13 @@ struct api {
     struct runs *runs;
     struct ingest *ingest;
     struct api_survey survey;
-    uint64_t unconfirmed_stamp; // of the latest run request that was accepted without a copy on a peer, or 0
+    struct {               // the events and run requests that this node has accepted without a copy on a peer
+        uint64_t stamp;    // of the earliest, or 0
+        uint64_t noted_ms; // monotonic time of the latest
+    } unconfirmed;
 };
 
-#define API_UNCONFIRMED_META "unconfirmed" // stores `unconfirmed_stamp`
+#define API_UNCONFIRMED_META "unconfirmed" // stores `unconfirmed.stamp`
 
 // Sends the final error reply for an unknown job ("namespace/name"), suggesting a similar name.
 void api_no_such_job(struct api *api, uint64_t client, const char *name);
@@ -216,6 +219,9 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
 // Like api_group_history, but adds only this node's absent tasks, including those that a throttle or a quiet
 // period may have excused.
 void api_group_own_tasks(const struct api *api, struct answer *answer);
+// Returns the nodes that owe a task in a run on every node, unless a throttle or a quiet period excuses them.
+// The caller frees the array.
+struct node_id *api_find_expected(const struct api *api, const struct history_item *run, size_t *ret_count);
 // Fold the attempts of one row, and the tasks of one run, of a sorted history.
 struct run_task api_task_of(const struct api *api, const struct history_item *row);
 struct run_outcome api_outcome_of(const struct api *api, const struct history_item *run);

@@ -163,6 +163,11 @@ static struct node_id *find_expected(const void *context, const struct history_i
     return ids;
 }
 
+struct node_id *api_find_expected(const struct api *api, const struct history_item *run, size_t *ret_count)
+{
+    return find_expected(&(struct grouping){api, .expects_paced = true}, run, ret_count);
+}
+
 static bool is_per_node(const void *context, const struct history_item *row)
 {
     const struct jobs *jobs = ((const struct grouping *)context)->api->jobs;

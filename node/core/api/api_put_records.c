@@ -13,6 +13,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/query/query_window.h"
+#include "node/core/reconcile/reconciler.h"
 #include "node/core/state/ingest_outcome.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
@@ -289,18 +290,6 @@ void api_put(struct api *api, uint64_t client, const struct control_request *req
                      "it because its disk has failed; check on another node");
 }
 
-// Notes that this node may have the only copy of the answer's run requests (reconcile/expired_work.c).
-static void note_unconfirmed(struct api *api, const struct answer *answer)
-{
-    CLEANUP(buffer_deinit) struct buffer value = {0};
-    for (size_t i = 0; i < answer->put_count; i++) {
-        const struct table_run_request *request = jobs_find_request(api->jobs, &answer->puts[i].record);
-        api->unconfirmed_stamp = MAX_OF(api->unconfirmed_stamp, request ? request->body.stamp : 0);
-    }
-    buffer_add_u64(&value, api->unconfirmed_stamp);
-    outbox_write_meta(&api->self->outbox, API_UNCONFIRMED_META, buffer_view(&value));
-}
-
 void api_put_done(struct api *api, struct answer *answer)
 {
     size_t refused = 0;
@@ -314,9 +303,9 @@ void api_put_done(struct api *api, struct answer *answer)
         struct control_reply reply = {.kind = CONTROL_REPLY_PUT, .is.put = answer->puts[i]};
         refused += answer->puts[i].outcome == CONTROL_PUT_REFUSED;
         answer_reply(api->answers, answer->client, &reply);
+        if (answer->is_unsynced || answer->follow) // only the last part of a series is confirmed
+            reconciler_note_unconfirmed(api, &answer->puts[i].record);
     }
-    if (answer->is_unsynced && answer->kind == CONTROL_PUT)
-        note_unconfirmed(api, answer);
     answer_close(api->answers, answer, refused ? 1 : 0, "%s",
                  answer->is_unsynced
                      ? "no peer has confirmed a copy, so this may be stored only on this node; "

@@ -80,7 +80,7 @@ static void inquire(struct schedule *schedule, const struct job *job, const stru
                                         .since_ms = stamp_wall_ms(row->stamp),
                                         .status = LEDGER_MISSED,
                                         .condition = INQUIRY_IF_NOWHERE,
-                                        .origin = INQUIRY_REQUESTED};
+                                        .origin = INQUIRY_UNCLAIMED};
     inquiry_open_cause(schedule->self, &run, &cause, row->expired, 0);
 }
 

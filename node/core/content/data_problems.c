@@ -2,10 +2,14 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
+
+enum { REPEAT_MS = 600 * 1000 }; // a series of expired events of one name is logged this often
 
 struct data_problems {
     struct {
@@ -50,6 +54,35 @@ void data_problems_note_damage(struct contents *contents, const char *job, const
     outbox_notice(&self->outbox, EFFECT_WARNING,
                   "stored data of job %s is damaged on %s, so another node's copy is needed; check that disk",
                   job, fleet_node_name(contents->jobs->fleet, holder));
+}
+
+void data_problems_note_expiry(struct contents *contents, const char *name)
+{
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    struct self *self = contents->self;
+    const struct data_problems *known = contents->problems;
+    const uint64_t until_ms = self->now_ms + DATA_PROBLEM_LOSS_MS;
+    if (known && strcmp(known->kinds[DATA_PROBLEM_EXPIRED].job, name) == 0 &&
+        until_ms < known->kinds[DATA_PROBLEM_EXPIRED].until_ms + REPEAT_MS)
+        return;
+    const struct reason finding = reason_make(
+        REASON_FINDING_WORK_EXPIRED, fleet_node_name(contents->jobs->fleet, &self->id), name_short_job(name));
+    event_log_announce(self, EFFECT_WARNING, NULL, NULL, finding.packed);
+    data_problems_set(contents, DATA_PROBLEM_EXPIRED, name, until_ms);
+    buffer_add_u64(&value, (uint64_t)self->wall_ms + DATA_PROBLEM_LOSS_MS);
+    buffer_add(&value, name, strlen(name));
+    outbox_write_meta(&self->outbox, DATA_PROBLEM_EXPIRY_META, buffer_view(&value));
+}
+
+void data_problems_load_expiry(struct contents *contents, struct bytes value)
+{
+    char name[NAME_JOB_SIZE] = "";
+    struct reader reader = reader_of(value);
+    const uint64_t left_ms =
+        reader_u64(&reader) - (uint64_t)contents->self->wall_ms; // huge once it has passed
+    reader_copy(&reader, name, MIN_OF(reader.rest.size, sizeof name - 1));
+    if (left_ms <= 2 * DATA_PROBLEM_LOSS_MS) // the clock may be behind after a boot
+        data_problems_set(contents, DATA_PROBLEM_EXPIRED, name, contents->self->now_ms + left_ms);
 }
 
 struct reason data_problems_find(const struct contents *contents, const struct node_id *node,

@@ -219,9 +219,10 @@ static void prune_and_trim(void *context, struct timeout *timer)
 {
     struct core *core = context;
     (void)timer;
-    reconciler_check_expired(&core->api);
-    retention_trim_next(&core->ledger, &core->sources);
-    prune(core);
+    if (reconciler_may_prune(&core->api)) {
+        retention_trim_next(&core->ledger, &core->sources);
+        prune(core);
+    }
     table_job_cache_expire(core->self.table.decoded);
     housekeeping_plan_pruning(core);
 }

@@ -468,16 +468,24 @@ static enum signer_verdict judge_signer(const struct ingest *ingest, const struc
                                                                                         : verdict;
 }
 
-// Lets a bystander's record of a blocked run count for the job's health. The run's cause may have expired
-// before this node saw it, so its age cannot be checked, and the record never keeps the run from starting.
-static void note_blocked(struct ingest *ingest, const struct event_row *row)
+// Lets a bystander's record of a blocked or expired run count for the job's health. The run's cause may have
+// expired before this node saw it, so its age cannot be checked, and the record never keeps the run from
+// starting.
+static void note_unstarted(struct ingest *ingest, const struct event_row *row)
 {
     const struct ledger_skip *skip = &row->is.skip;
-    if (row->kind != EVENT_ROW_SKIP || skip->status != LEDGER_BLOCKED || skip->occurrence.due_ms)
+    if (row->kind != EVENT_ROW_SKIP || skip->occurrence.due_ms)
         return;
-    struct job *job = job_of(ingest, &skip->occurrence, &row->signer);
-    if (job)
-        outcomes_add_skip(ingest->jobs, job, skip);
+    const bool has_expired =
+        reason_code(skip->reason) == REASON_EXPIRED_WHILE_OFFLINE && skip->status == LEDGER_MISSED;
+    struct job *job =
+        has_expired || skip->status == LEDGER_BLOCKED
+            ? jobs_find_incarnation(ingest->jobs, skip->occurrence.job, skip->occurrence.incarnation)
+            : NULL;
+    if (!job || !(has_expired || is_tracked(ingest, job, &skip->occurrence, &row->signer)))
+        return;
+    outcomes_add_skip(ingest->jobs, job, skip);
+    jobs_wake(ingest->jobs, job);
 }
 
 // Lets the outcome of a whole run count for the health of a per-node job, which does not track that run. It
@@ -511,7 +519,7 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         held_add(&ingest->held, ingest->jobs, row, verdict);
         ledger_apply_recheck(ingest);
         if (is_member && verdict == SIGNER_NOT_YET)
-            note_blocked(ingest, row);
+            note_unstarted(ingest, row);
         return;
     }
     retired_apply_cursor(ingest, row);

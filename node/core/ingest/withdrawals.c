@@ -157,7 +157,10 @@ static void withdraw(struct ingest *ingest, const struct record_id *id)
     const struct table_record *record = table_find_record(&self->table, id);
     struct table_job *row = record && record->job && !record->job->is_secret ? record->job : NULL;
     if (!record) {
-        event_set_withdraw(&self->events, &id->hash);
+        const struct event_set_item *event = event_set_find(&self->events, &id->hash);
+        // The peer may lack an event that has just expired, which reconcile/unstarted_runs.c must see first
+        if (event && (event->expires_ms > self->wall_ms || event->expires_ms <= self->inquiries.surveyed_ms))
+            event_set_withdraw(&self->events, &id->hash);
     } else if (!row) {
         table_forget(&self->table, id);
     } else if (record->kind == TABLE_RECORD_OUTLINE) {

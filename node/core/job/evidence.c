@@ -34,6 +34,7 @@ void evidence_on_ranked(struct jobs *jobs, struct job *job)
                       jobs_definition(jobs, job)->version == 1;
         OWN(job, evidence).replica_ms = is_new ? 1 : jobs->self->now_ms;
     }
+    witness_on_ranked(jobs, job);
 }
 
 // --- this node's own knowledge ---

@@ -172,6 +172,7 @@ struct job *jobs_get(struct jobs *jobs, const char *name)
     struct job *job = base_alloc(1, sizeof *job + name_size);
     OWN(job, name) = memcpy(job + 1, name, name_size);
     OWN(job, index) = alloc_index(jobs, job);
+    witness_init(jobs, job);
     *place = job;
     return job;
 }

@@ -14,6 +14,7 @@
 #include "crdt/permission_check.h"
 #include "node/core/job/attempt_state.h"
 #include "node/core/job/evidence.h"
+#include "node/core/job/expiry_witness.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/outliers.h"
 #include "node/core/job/owner_ranking.h"
@@ -266,6 +267,7 @@ struct job {
     WRITTEN_BY(job_compile, struct job_spec, spec);
     WRITTEN_BY(jobs, struct trigger_state *, triggers); // owned, in the order of the definition
     WRITTEN_BY(jobs, uint32_t, trigger_count);
+    WRITTEN_BY(expiry_witness, enum witness_state, witness);
     struct timeout fill_in_timer; // see triggers/interval_fill_in.h
     WRITTEN_BY(triggers, struct job_events, events);
     // Owned by backlog/backlog.h; NULL if no run waits for its claim

@@ -7,70 +7,75 @@
 #include "crdt/job_table.h"
 #include "node/core/clock/clock_trust.h"
 #include "node/core/content/data_problems.h"
-#include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
-#include "node/core/reconcile/reconciler.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/base/hash_index.h"
 #include "proto/base/time_units.h"
 #include "proto/record/transient_job.h"
 
-static void report(struct api *api, const char *job)
-{
-    const struct reason finding = reason_make(
-        REASON_FINDING_WORK_EXPIRED, fleet_node_name(api->fleet, &api->self->id), name_short_job(job));
-    event_log_announce(api->self, EFFECT_WARNING, NULL, NULL, finding.packed);
-    data_problems_set(&api->ledger->contents, DATA_PROBLEM_EXPIRED, job,
-                      api->self->now_ms + DATA_PROBLEM_LOSS_MS);
-}
+enum { RUN_COUNT_MAX = 1024 }; // of one job: an `exec` has one for each 256 listed nodes, and for each retry
 
 // Returns true if the run or task had no outcome at the expiry. This node may have given it up since.
-static bool was_unfinished(const struct history_item *row)
+static bool was_unfinished(const struct definition *definition, const struct history_item *row)
 {
     const int64_t expires_ms = transient_expires_ms(row->job);
     const struct history_run *run = history_deciding_run(row);
-    const enum ledger_status status = run_task_of_history(NULL, row, expires_ms).status;
+    const int64_t last_ms =
+        run ? row->runs[row->run_count - 1].ended_ms : 0; // a retry may have been due then
+    const enum ledger_status status = run_task_of_history(definition, row, last_ms).status;
     return status == LEDGER_OPEN || status == LEDGER_LOST ||
            (run && run->ended_ms ? run->ended_ms : row->at_ms) >= expires_ms;
 }
 
-// Other nodes' attempts do not count, because their claims can reach this node without their results.
-static void on_partial_history(void *context, struct answer *answer)
+// Returns true if the row shows unfinished work. Unless this node is a witness (job/expiry_witness.h), other
+// nodes' claims can reach it without their results.
+static bool shows_loss(const struct api *api, const struct job *job, bool is_witness,
+                       const struct history_item *row)
 {
-    struct api *api = context;
-    bool is_unfinished = false;
+    const struct history_run *run = history_deciding_run(row);
+    if (!is_witness)
+        return run && node_id_equal(&run->executor, &api->self->id) && was_unfinished(NULL, row);
+    // A derived task is that of an offline node
+    return row->is_derived ? row->is_task : was_unfinished(jobs_definition(api->jobs, job), row);
+}
+
+static bool is_unfinished(const struct api *api, const struct job *job, struct answer *answer)
+{
+    CLEANUP(hash_index_deinit) struct hash_index seen = {0};
+    const struct table_run_request *latest = jobs_find_uncancelled(api->jobs, job);
+    if (!latest)
+        return false;
+    const bool is_witness =
+        job->witness == WITNESS_YES || inquiry_may_be_undelivered(api, latest->body.stamp);
+    bool has_begun = !is_witness || answer->history_end.deleted_ms > 0;
+    answer->local = false; // for a witness, its own disk stands for the fleet
+    api_group_history(api, answer, &answer->history, NULL);
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *row = &answer->history.items[i];
-        const struct history_run *run = history_deciding_run(row);
-        is_unfinished |= run && node_id_equal(&run->executor, &api->self->id) && was_unfinished(row);
+        const uint64_t task = short_hash(row->key.target.b, bytes_of_text(""));
+        has_begun |= hash_equal(&row->key.cause, &latest->record->id.hash);
+        if (!hash_index_get(&seen, task) &&
+            shows_loss(api, job, is_witness, row)) // a retry replaces the earlier task
+            return true;
+        hash_index_put(&seen, task, 1);
     }
-    if (is_unfinished)
-        report(api, answer->job);
+    return !has_begun;
 }
 
-static void on_whole_history(void *api, struct answer *answer)
+static void on_history(void *context, struct answer *answer)
 {
-    bool is_unfinished = !answer->history.count; // it never started
-    for (size_t i = 0; i < answer->history.count; i++)
-        is_unfinished |= was_unfinished(&answer->history.items[i]);
-    if (is_unfinished)
-        report(api, answer->job);
+    struct api *api = context;
+    const struct job *job = jobs_find(api->jobs, answer->job);
+    api->survey.checking_count--;
+    if (job && job->row && is_unfinished(api, job, answer))
+        data_problems_note_expiry(&api->ledger->contents, job->name);
 }
 
-// Returns true if this node is a replica of every job, or may be the only one that has the request.
-static bool has_whole_history(const struct api *api, const struct run_request *request)
-{
-    size_t peer_count = 0;
-    for (const struct directory_node *node = NULL; (node = directory_next_peer(&api->self->directory, node));)
-        peer_count += !node->is_revoked;
-    return peer_count <= OWNER_REPLICA_COUNT || request->stamp <= api->unconfirmed_stamp;
-}
-
-void reconciler_check_expired(struct api *api)
+void expired_work_survey(struct api *api)
 {
     const struct self *self = api->self;
     const int64_t returned_ms = self->wall_ms - (int64_t)(self->now_ms - api->fleet->returned_ms),
@@ -83,16 +88,12 @@ void reconciler_check_expired(struct api *api)
     JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
         const int64_t expires_ms = transient_expires_ms(job->name);
-        const struct table_run_request *request = job->row && after_ms < expires_ms && expires_ms <= until_ms
-                                                      ? jobs_find_uncancelled(api->jobs, job)
-                                                      : NULL;
-        if (request)
-            query_start(api->ingest,
-                        (struct effect_query){.kind = EFFECT_QUERY_CAUSE,
-                                              .job = job->name,
-                                              .cause = request->record->id.hash,
-                                              .limit = 1},
-                        QUERY_LOCAL,
-                        has_whole_history(api, &request->body) ? on_whole_history : on_partial_history, api);
+        if (!job->row || expires_ms <= after_ms || expires_ms > until_ms)
+            continue;
+        api->survey.checking_count++;
+        query_start(
+            api->ingest,
+            (struct effect_query){.kind = EFFECT_QUERY_RUNS, .job = job->name, .limit = RUN_COUNT_MAX},
+            QUERY_LOCAL, on_history, api);
     }
 }

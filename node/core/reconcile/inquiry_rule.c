@@ -1,8 +1,17 @@
 #include "node/core/reconcile/inquiry_rule.h"
+#include "crdt/hlc_stamp.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/evidence.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/scheduler/failover_recovery.h"
+#include "node/core/state/self.h"
 #include "node/ledger/history_page.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 enum { PAGE_RUN_COUNT = BOUND(64, 4), PAGE_DOUBLING_MAX = 4, PAGE_ROW_COUNT = 1000 };
 
@@ -57,4 +66,52 @@ bool inquiry_may_close(const struct jobs *jobs, const struct job *job, int64_t a
     if (state == EVIDENCE_ABANDONED)
         *ret_doubt = evidence_why_unknown(jobs, job);
     return state != EVIDENCE_AWAITED;
+}
+
+bool inquiry_awaits_replica(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    const struct self *self = jobs->self;
+    for (const struct directory_node *node = NULL;
+         job->spec.is_per_node && (node = directory_next_peer(&self->directory, node));) {
+        if (node->is_revoked || !fleet_is_offline(jobs->fleet, &node->id) ||
+            fleet_state_of(jobs->fleet, &node->id) == FLEET_LEFT)
+            continue;
+        const int64_t absent_ms =
+            (int64_t)self->now_ms - contact_history_get(jobs->fleet, &node->id).until_ms;
+        if (absent_ms < MIN_OF(self->wall_ms - at_ms, (int64_t)EVIDENCE_WAIT_MS) &&
+            owner_may_store(jobs, job, &node->id))
+            return true;
+    }
+    return false;
+}
+
+bool inquiry_was_offline(const struct api *api, const struct node_id *node, int64_t at_ms)
+{
+    const struct members_node *member = gossip_find(api->fleet->gossip, node);
+    const uint64_t ago_ms = (uint64_t)MAX_OF(api->self->wall_ms - at_ms, 0) + INQUIRY_SYNC_MS;
+    if ((uint64_t)api->fleet->contacts.awake_ms + ago_ms > api->self->now_ms) // this node cannot tell
+        return true;
+    return !node_id_equal(node, &api->self->id) &&
+           (fleet_is_offline(api->fleet, node) ||
+            (member && member->confirmed_ms + ago_ms > api->self->now_ms));
+}
+
+enum ledger_status inquiry_expiry_status(const struct api *api, const struct job *job,
+                                         const struct inquiry_cause *cause)
+{
+    if (recovery_cancels_cause(api->ingest->schedule, job, stamp_of_wall_ms(cause->at_ms)))
+        return LEDGER_CANCELLED;
+    const bool is_paused = job->spec.is_paused && job->suspension;
+    return is_paused && job->suspension->from_ms <= cause->expires_ms ? LEDGER_SKIPPED : LEDGER_MISSED;
+}
+
+struct node_id *inquiry_find_expected(const struct api *api, const struct ledger_occurrence *run,
+                                      const struct inquiry_cause *cause, size_t *ret_count)
+{
+    struct history_item row = {.incarnation = run->incarnation,
+                               .key = attempts_key_of(run, 0),
+                               .root = cause->root,
+                               .at_ms = cause->at_ms};
+    memcpy(row.job, run->job, sizeof row.job);
+    return api_find_expected(api, &row, ret_count);
 }

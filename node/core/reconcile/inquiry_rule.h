@@ -6,6 +6,8 @@
 #include "node/core/query/history_query.h"
 #include "node/core/state/inquiries.h"
 
+enum { INQUIRY_SYNC_MS = 15 * 1000 }; // time for events and requests to reach a node after its return
+
 enum inquiry_next_step {
     INQUIRY_SETTLED,
     INQUIRY_ASK,  // send a query, or a further one
@@ -40,13 +42,30 @@ bool inquiry_turn_page(struct inquiry *inquiry, struct history *history);
 // `*ret_doubt` if that will never be known.
 bool inquiry_may_close(const struct jobs *jobs, const struct job *job, int64_t at_ms,
                        struct reason *ret_doubt);
+// Returns true while an offline peer may hold a per-node job's tasks from wall time `at_ms`.
+bool inquiry_awaits_replica(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+// Returns true if the node is offline, or if it or this node had at best only just returned at wall time
+// `at_ms`.
+bool inquiry_was_offline(const struct api *api, const struct node_id *node, int64_t at_ms);
+// Returns true if this node may have the only copy of an event or run request with this stamp.
+bool inquiry_may_be_undelivered(const struct api *api, uint64_t stamp);
+// Returns the outcome of a cause that has expired without a run: missed, cancelled, or skipped by the job's
+// present pause.
+enum ledger_status inquiry_expiry_status(const struct api *api, const struct job *job,
+                                         const struct inquiry_cause *cause);
+// Returns the nodes that owed a task in a run on every node. The caller frees the array.
+struct node_id *inquiry_find_expected(const struct api *api, const struct ledger_occurrence *run,
+                                      const struct inquiry_cause *cause, size_t *ret_count);
 
 extern const struct inquiry_rule DOUBT_RULE, CAUSE_RULE, JOB_CLAIMS_RULE, CLAIM_RULE, OWN_TASKS_RULE,
-    SCHEDULE_RULE, LOST_TASKS_RULE, ENDED_JOIN_RULE, SUMMARY_RULE, SUMMARY_SEARCH_RULE;
+    SCHEDULE_RULE, LOST_TASKS_RULE, ENDED_JOIN_RULE, SUMMARY_RULE, SUMMARY_SEARCH_RULE, WORKER_TASKS_RULE;
 
 // These open the inquiries that follow from the passing of time. Called by reconciler_survey().
 void departed_claims_survey(struct api *api);
 void missed_tasks_survey(struct api *api);
-void unstarted_runs_survey(struct api *api);
+void expired_work_survey(struct api *api);
+// These two look at what has expired in the span (`since_ms`, `until_ms`] of wall time.
+void unstarted_runs_survey(struct api *api, int64_t since_ms, int64_t until_ms);
+void undelivered_causes_survey(struct api *api, int64_t since_ms, int64_t until_ms);
 
 #endif

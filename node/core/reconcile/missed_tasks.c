@@ -25,7 +25,6 @@
 #include "proto/record/transient_job.h"
 
 enum {
-    SYNC_MS = 15 * 1000,  // time for unexpired events and requests to arrive after a return
     RETRY_MS = 60 * 1000, // least delay before a pass is repeated because a replica did not answer
     // A pass begins once one in this many peers has come back into contact. In a large fleet, the return of
     // one node thus costs its own queries only.
@@ -58,7 +57,7 @@ void missed_tasks_survey(struct api *api)
         if (!is_own(api, api->jobs->items[i]))
             continue;
         const struct ledger_occurrence subject = inquiry_about(api->jobs->items[i]->name);
-        inquiry_open(api->self, INQUIRY_OWN_TASKS, &subject, SYNC_MS, 0);
+        inquiry_open(api->self, INQUIRY_OWN_TASKS, &subject, INQUIRY_SYNC_MS, 0);
     }
 }
 
@@ -111,7 +110,7 @@ static bool examine_page(struct api *api, struct answer *answer, const struct jo
                          const struct inquiry *inquiry)
 {
     const int64_t returned_ms =
-        api->self->wall_ms - (int64_t)(api->self->now_ms - inquiry->woken_ms) - SYNC_MS;
+        api->self->wall_ms - (int64_t)(api->self->now_ms - inquiry->woken_ms) - INQUIRY_SYNC_MS;
     struct history *history = &answer->history;
     bool is_any_over = false, has_caused = false, was_present = false, was_absent = false;
     for (size_t i = 0; i < history->count; i++) {

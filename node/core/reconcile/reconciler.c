@@ -1,14 +1,18 @@
 #include "node/core/reconcile/reconciler.h"
 
+#include "node/core/clock/clock_trust.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/state/self.h"
 #include "proto/base/backoff.h"
+#include "proto/base/time_units.h"
 
 enum {
     STEP_COUNT = BOUND(32, 2), // inquiries of one kind that are examined in one step
     NOT_READY_MS = 1000,
+    // Time after an expiry in which a last claim arrives, and a node that has just failed is declared dead
+    GRACE_MS = 20 * 1000,
     REST_ROW_COUNT = 64,
     REST_MS = 50, // a large answer is followed by a pause for each of this many rows
 };
@@ -16,11 +20,17 @@ enum {
 static const struct backoff UNANSWERED = {1000, 3600 * 1000};
 
 static const struct inquiry_rule *const RULES[INQUIRY_KIND_COUNT] = {
-    [INQUIRY_DOUBT] = &DOUBT_RULE,           [INQUIRY_CAUSE] = &CAUSE_RULE,
-    [INQUIRY_JOB_CLAIMS] = &JOB_CLAIMS_RULE, [INQUIRY_CLAIM] = &CLAIM_RULE,
-    [INQUIRY_OWN_TASKS] = &OWN_TASKS_RULE,   [INQUIRY_SCHEDULE] = &SCHEDULE_RULE,
-    [INQUIRY_LOST_TASKS] = &LOST_TASKS_RULE, [INQUIRY_ENDED_JOIN] = &ENDED_JOIN_RULE,
-    [INQUIRY_SUMMARY] = &SUMMARY_RULE,       [INQUIRY_SUMMARY_SEARCH] = &SUMMARY_SEARCH_RULE,
+    [INQUIRY_DOUBT] = &DOUBT_RULE,
+    [INQUIRY_CAUSE] = &CAUSE_RULE,
+    [INQUIRY_JOB_CLAIMS] = &JOB_CLAIMS_RULE,
+    [INQUIRY_CLAIM] = &CLAIM_RULE,
+    [INQUIRY_OWN_TASKS] = &OWN_TASKS_RULE,
+    [INQUIRY_SCHEDULE] = &SCHEDULE_RULE,
+    [INQUIRY_LOST_TASKS] = &LOST_TASKS_RULE,
+    [INQUIRY_ENDED_JOIN] = &ENDED_JOIN_RULE,
+    [INQUIRY_SUMMARY] = &SUMMARY_RULE,
+    [INQUIRY_SUMMARY_SEARCH] = &SUMMARY_SEARCH_RULE,
+    [INQUIRY_WORKER_TASKS] = &WORKER_TASKS_RULE,
 };
 
 static timer_callback start_queries;
@@ -164,16 +174,39 @@ static void start_queries(void *context, struct timeout *timer)
         serve_queue(api, &api->self->inquiries.queues[kind], RULES[kind]);
 }
 
+// Examines the events and run requests that have expired since the last call. After a start, those are all
+// expired ones on the disk.
+static void survey_expiries(struct api *api)
+{
+    struct self *self = api->self;
+    const int64_t since_ms = self->inquiries.surveyed_ms, until_ms = self->wall_ms - GRACE_MS;
+    if (may_reconcile(api) && clock_is_known(self)) {
+        unstarted_runs_survey(api, since_ms, until_ms);
+        undelivered_causes_survey(api, since_ms, until_ms);
+        self->inquiries.surveyed_ms = until_ms;
+    } else if (fleet_is_out(api->fleet) || self->storage == EVENT_STORAGE_FAILED) {
+        self->inquiries.surveyed_ms = until_ms; // this node can record nothing, and must go on pruning
+    }
+}
+
+bool reconciler_may_prune(struct api *api)
+{
+    const struct self *self = api->self;
+    expired_work_survey(api);
+    return !api->survey.checking_count && !table_next_expiring(&self->table, self->inquiries.surveyed_ms,
+                                                               clock_aging_ms(self) - DAY_MS, NULL);
+}
+
 void reconciler_survey(struct api *api)
 {
-    reconciler_check_expired(api);
+    expired_work_survey(api);
+    survey_expiries(api);
     if (!may_reconcile(api))
         return;
     if (fleet_scan_is_due(api->fleet, &api->survey.scan_ms)) {
         departed_claims_survey(api);
         missed_tasks_survey(api);
     }
-    unstarted_runs_survey(api);
     retired_wake(api->ingest, api->self->inquiries.oldest_cause_ms);
     api->self->inquiries.oldest_cause_ms = INT64_MAX;
 }

@@ -12,24 +12,33 @@
 //     retired_joins.c       an edit ended the join that waited for it
 //     open_joins.c          its join has waited for longer than history is kept (in triggers/sources)
 //     missed_tasks.c        it expired while this node was offline
-//     unstarted_runs.c      it expired while all of the job's nodes, or one that it names, were offline
+//     unstarted_runs.c      it expired while all nodes that knew it or could run it were offline
+//     worker_tasks.c        it expired while a worker was offline
 //     unclaimed_request.c   no owner saw its run request in time (in triggers)
 //   run_summaries.c       a run on every node has ended, or only offline nodes remain
+//
+// Where no record can be written, expired_work.c and undelivered_causes.c report the loss in `status`.
 //
 // Those files hold the rules (inquiry_rule.h). The reconciler decides when to ask, how many queries run at
 // once, whether an answer is complete, and when to ask again.
 #ifndef NODE_CORE_RECONCILE_RECONCILER_H
 #define NODE_CORE_RECONCILE_RECONCILER_H
 
+#include <stdbool.h>
+
 struct api;
+struct hash;
 struct job;
 
 void reconciler_init(struct api *api);
 // Looks for nodes that have departed or returned, and for causes that have expired or come late. Call once
 // per second.
 void reconciler_survey(struct api *api);
-// Reports the one-off work that has expired unfinished during an outage. Call before its history is deleted.
-void reconciler_check_expired(struct api *api);
+// Returns false while work that has expired during an outage is being examined, so that its records must
+// stay.
+bool reconciler_may_prune(struct api *api);
+// Notes that this node has accepted the record from a client, and no peer has confirmed a copy.
+void reconciler_note_unconfirmed(struct api *api, const struct hash *record);
 // Opens an inquiry for each of the job's doubts (job/open_occurrences.h), if a review is due.
 void reconciler_review(struct api *api, struct job *job);
 

@@ -34,6 +34,10 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 
+enum {
+    EXPIRED_MS = 120 * 1000
+}; // a webhook's event that expired longer ago is kept only for its delivery id
+
 struct collection { // one trigger whose causes are being collected
     struct ingest *ingest;
     struct retired_item *item;
@@ -120,6 +124,7 @@ static void collect_events(const struct collection *of)
         const struct event_set_item *event = set->items[i];
         if (event->stamp <= of->former->former->since || stamp_wall_ms(event->stamp) < of->item->since_ms ||
             stamp_wall_ms(event->stamp) > of->item->until_ms || is_of_successor(of, event) ||
+            (event->is_webhook && event->expires_ms <= of->ingest->self->wall_ms - EXPIRED_MS) ||
             !event_trigger_matches(of->ingest->self, of->former->former, of->trigger, event))
             continue;
         const struct attempts_key key =
@@ -295,7 +300,7 @@ static void collect_requests(struct ingest *ingest, const struct retired_view *v
                                             .status = LEDGER_CANCELLED,
                                             .condition =
                                                 item->is_per_node ? INQUIRY_IF_NOT_HERE : INQUIRY_IF_NOWHERE,
-                                            .origin = INQUIRY_REQUESTED};
+                                            .origin = INQUIRY_UNCLAIMED};
         hash_index_put(&item->asked, hash, 1);
         inquiry_open_cause(ingest->self, &run, &cause, REASON_CONST(JOB_DELETED), delay_ms);
     }

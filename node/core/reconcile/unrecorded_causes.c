@@ -3,41 +3,70 @@
 //
 // The record is looked up by key, first on the local disk and then in the fleet. It is either the run's own,
 // or one with a count that covers the cause's time (triggers/dropped_causes.h). An expired event needs none
-// if its trigger would have throttled it.
+// if its trigger would have throttled or debounced it.
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"
-#include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
+#include "proto/record/definition.h"
 
-enum step { LOCAL_RUN, LOCAL_THROTTLE, LOCAL_COUNT, FLEET_RUN, FLEET_COUNT };
+#include <stdlib.h>
+
+enum step { LOCAL_RUN, LOCAL_COUNT, PACING, FLEET_RUN, FLEET_COUNT };
 
 // Runs that are searched for one that throttles an event. If it lies further back, the event counts as
 // missed.
 enum { THROTTLE_RUN_COUNT = BOUND(32, 2) };
 
-// Returns the throttle of an expired event's trigger, or 0 for any other cause.
-static int64_t throttle_ms(const struct api *api, const struct inquiry *inquiry)
+// Returns true if no trigger has examined the cause before it expired.
+static bool has_expired(const struct inquiry_cause *cause)
 {
+    return cause->origin == INQUIRY_EXPIRED || cause->origin == INQUIRY_UNSEEN;
+}
+
+struct pacing {
+    int64_t throttle_ms;
+    bool may_be_debounced; // by an event that this node has not seen
+};
+
+// Returns the pacing of an expired event's trigger, or none for any other cause.
+static struct pacing pacing_of(const struct api *api, const struct inquiry *inquiry)
+{
+    CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct ledger_occurrence *run = &inquiry->subject;
     const struct inquiry_cause *cause = inquiry->detail;
     const struct job *job = jobs_find_incarnation(api->jobs, run->job, run->incarnation);
     const struct attempts_key key = attempts_key_of(run, run->due_ms);
-    return cause->origin == INQUIRY_EXPIRED && job && job->row
-               ? event_trigger_throttle_ms(api->jobs, job, &key)
-               : 0;
+    if (!job || !job->row || !has_expired(cause))
+        return (struct pacing){0};
+    const struct definition_trigger *trigger = run_version_init_trigger(&version, api->jobs, job, &key);
+    return trigger ? (struct pacing){(int64_t)trigger->throttle_ms,
+                                     trigger->quiet_ms && cause->origin == INQUIRY_UNSEEN}
+                   : (struct pacing){0};
+}
+
+static bool is_paced(struct pacing pacing)
+{
+    return pacing.throttle_ms || pacing.may_be_debounced;
+}
+
+// Returns true if other nodes may have run the cause, and have dropped it long ago.
+static bool is_late(const struct inquiry_cause *cause)
+{
+    return cause->origin == INQUIRY_UNCLAIMED || cause->origin == INQUIRY_UNSEEN;
 }
 
 // Returns true if a run for an event at the Unix time `earlier_ms` throttles the cause.
 static bool is_throttled_by(const struct api *api, const struct inquiry *inquiry, int64_t earlier_ms)
 {
     const struct inquiry_cause *cause = inquiry->detail;
-    return earlier_ms <= cause->at_ms && cause->at_ms - earlier_ms < throttle_ms(api, inquiry);
+    return earlier_ms <= cause->at_ms && cause->at_ms - earlier_ms < pacing_of(api, inquiry).throttle_ms;
 }
 
 // Returns true if a missed run throttles the cause, and no success has made up for that run. A storm thus
@@ -52,6 +81,30 @@ static bool is_throttled_by_miss(const struct api *api, const struct job *job, c
     return is_throttled;
 }
 
+// Returns false if the job runs on every node, and selected none at the time.
+static bool was_owed(const struct api *api, const struct job *job, const struct inquiry *inquiry)
+{
+    const struct inquiry_cause *cause = inquiry->detail;
+    size_t count = 1;
+    if (job->spec.is_per_node && run_target_of(&inquiry->subject.target) == RUN_ANY_NODE &&
+        reason_code(inquiry->list) == REASON_EXPIRED_WHILE_OFFLINE)
+        free(inquiry_find_expected(api, &inquiry->subject, cause, &count));
+    return count > 0;
+}
+
+// Most such causes have run, so the online nodes are asked before the offline ones are awaited.
+static enum inquiry_next_step examine_unseen(const struct api *api, const struct job *job,
+                                             const struct inquiry *inquiry, struct reason *ret_doubt)
+{
+    const struct inquiry_cause *cause = inquiry->detail;
+    if (!cause->is_unrecorded || cause->condition == INQUIRY_IF_NOT_HERE)
+        return INQUIRY_ASK;
+    if (inquiry_awaits_replica(api->jobs, job, cause->at_ms) ||
+        !inquiry_may_close(api->jobs, job, cause->at_ms, ret_doubt))
+        return INQUIRY_WAIT;
+    return was_owed(api, job, inquiry) ? INQUIRY_ASK : INQUIRY_SETTLED;
+}
+
 // Returns INQUIRY_ASK if the cause needs a record, as far as memory tells. Sets `*ret_doubt` if it may have
 // run on a node that is gone.
 static enum inquiry_next_step examine(struct api *api, const struct inquiry *inquiry,
@@ -64,11 +117,15 @@ static enum inquiry_next_step examine(struct api *api, const struct inquiry *inq
     if ((job && (attempts_is_handled(&job->attempts, &key) || is_throttled_by_miss(api, job, inquiry))) ||
         cause->since_ms < jobs_retention(api->jobs, run->job).since_ms)
         return INQUIRY_SETTLED;
-    if (cause->origin == INQUIRY_REQUESTED && (!job || !job->row)) {
+    if (cause->expires_ms > api->self->wall_ms) // the clock was ahead; the next expiry is surveyed again
+        return INQUIRY_SETTLED;
+    if (is_late(cause) && (!job || !job->row)) {
         const struct table_job *row = jobs_row(api->jobs, run->job);
         return row && row->incarnation > run->incarnation ? INQUIRY_ASK : INQUIRY_SETTLED; // it was deleted
     }
-    if (cause->origin == INQUIRY_REQUESTED)
+    if (cause->origin == INQUIRY_UNSEEN)
+        return examine_unseen(api, job, inquiry, ret_doubt);
+    if (cause->origin == INQUIRY_UNCLAIMED)
         return inquiry_may_close(api->jobs, job, cause->at_ms, ret_doubt) ? INQUIRY_ASK : INQUIRY_WAIT;
     if (cause->origin != INQUIRY_RETIRED)
         return INQUIRY_ASK;
@@ -93,19 +150,25 @@ static enum inquiry_next_step conclude(struct api *api, const struct inquiry *in
 static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
     const struct inquiry_cause *cause = inquiry->detail;
-    if (inquiry->step == LOCAL_THROTTLE && !throttle_ms(api, inquiry))
+    const struct pacing pacing = pacing_of(api, inquiry);
+    if (has_expired(cause)) // the run may have thousands of other tasks
+        query->filter.target = inquiry->subject.target;
+    if (inquiry->step == PACING && !is_paced(pacing))
         inquiry->step++;
-    if (inquiry->step == LOCAL_THROTTLE)
-        query->filter = (struct effect_query){.kind = EFFECT_QUERY_RUNS,
-                                              .job = inquiry->subject.job,
-                                              .since_ms = MAX_OF(cause->at_ms - throttle_ms(api, inquiry), 0),
-                                              .until_ms = cause->at_ms,
-                                              .limit = THROTTLE_RUN_COUNT};
+    if (inquiry->step == PACING)
+        query->filter = (struct effect_query){
+            .kind = node_id_is_zero(&query->filter.target) ? EFFECT_QUERY_RUNS : EFFECT_QUERY_DUE,
+            .job = inquiry->subject.job,
+            .target = query->filter.target,
+            .since_ms = MAX_OF(cause->at_ms - pacing.throttle_ms, 0),
+            .until_ms = pacing.may_be_debounced ? api->self->wall_ms : cause->at_ms,
+            .limit = THROTTLE_RUN_COUNT};
     if (inquiry->step == LOCAL_COUNT || inquiry->step == FLEET_COUNT) {
         query->filter.kind = EFFECT_QUERY_DUE;
         query->filter.since_ms = query->filter.until_ms = cause->at_ms;
     }
-    query->reach = inquiry->step < FLEET_RUN ? QUERY_LOCAL : QUERY_FLEET;
+    query->reach =
+        inquiry->step < PACING || cause->condition == INQUIRY_IF_NOT_HERE ? QUERY_LOCAL : QUERY_FLEET;
     return inquiry->step ? INQUIRY_ASK : conclude(api, inquiry, examine(api, inquiry, &(struct reason){0}));
 }
 
@@ -128,26 +191,51 @@ static bool is_about(const struct history_item *row, const struct ledger_occurre
     return hash_equal(&row->key.cause, &run->cause);
 }
 
+// Returns true if the row is an earlier run that throttles the cause, or that of a later event which may have
+// debounced it while this node was offline.
+static bool is_paced_by(const struct api *api, const struct inquiry *inquiry, const struct history_item *row)
+{
+    const struct ledger_occurrence *run = &inquiry->subject;
+    const struct inquiry_cause *cause = inquiry->detail;
+    if (row->incarnation != run->incarnation || row->key.schedule_version != run->schedule_version ||
+        row->key.trigger != run->trigger)
+        return false;
+    if (row->root.time_ms <= cause->at_ms)
+        return row->run_count && is_throttled_by(api, inquiry, row->root.time_ms);
+    return pacing_of(api, inquiry).may_be_debounced &&
+           reason_code(row->reason) != REASON_EXPIRED_WHILE_OFFLINE &&
+           inquiry_was_offline(api, &api->self->id, row->root.time_ms);
+}
+
 static enum inquiry_next_step write_skip(struct api *api, const struct inquiry *inquiry)
 {
-    const struct inquiry_cause *cause = inquiry->detail;
+    struct inquiry_cause *cause = inquiry->detail;
+    struct job *job = jobs_find_incarnation(api->jobs, inquiry->subject.job, inquiry->subject.incarnation);
     const struct attempts_key key = attempts_key_of(&inquiry->subject, inquiry->subject.due_ms);
     struct reason doubt = {0};
+    cause->is_unrecorded = true;
     const enum inquiry_next_step next = examine(api, inquiry, &doubt);
     if (next != INQUIRY_ASK)
         return next;
     const bool is_lost = doubt.packed[0] && reason_class(inquiry->list) != REASON_CLASS_BLACKOUT;
-    const struct ledger_skip skip = {.occurrence = inquiry->subject,
-                                     .root = cause->root,
-                                     .cause_record = cause_find_record(api->ingest->sources, &key),
-                                     .triggered_ms = cause->at_ms,
-                                     .last_due_ms = key.due_ms,
-                                     .count = 1,
-                                     .status = is_lost ? LEDGER_LOST : cause->status,
-                                     .reason = is_lost ? doubt.packed : inquiry->list};
-    skip_write(api->runs,
-               jobs_find_incarnation(api->jobs, inquiry->subject.job, inquiry->subject.incarnation), skip,
-               (struct skip_options){.is_inferred = cause->origin == INQUIRY_EXPIRED});
+    const enum ledger_status excuse =
+        cause->expires_ms && job && job->row ? inquiry_expiry_status(api, job, cause) : LEDGER_MISSED;
+    struct ledger_skip skip = {.occurrence = inquiry->subject,
+                               .root = cause->root,
+                               .cause_record = cause_find_record(api->ingest->sources, &key),
+                               .triggered_ms = cause->at_ms,
+                               .last_due_ms = key.due_ms,
+                               .count = 1,
+                               .status = is_lost ? LEDGER_LOST : cause->status,
+                               .reason = is_lost ? doubt.packed : inquiry->list};
+    if (!is_lost && excuse != LEDGER_MISSED) {
+        skip.status = excuse;
+        skip.reason =
+            excuse == LEDGER_CANCELLED ? REASON_CONST(CANCELLED_BEFORE_START) : job->suspension->reason;
+    }
+    const bool is_inferred =
+        cause->origin == INQUIRY_EXPIRED || (cause->origin == INQUIRY_UNSEEN && job && job->spec.is_per_node);
+    skip_write(api->runs, job, skip, (struct skip_options){.is_inferred = is_inferred});
     return INQUIRY_SETTLED;
 }
 
@@ -156,14 +244,11 @@ static enum inquiry_next_step decide(struct api *api, const struct inquiry *inqu
 {
     const struct ledger_occurrence *run = &inquiry->subject;
     const struct inquiry_cause *cause = inquiry->detail;
+    const struct pacing pacing = pacing_of(api, inquiry);
     bool has_other_task = false;
     for (size_t i = 0; i < answer->history.count; i++) {
         const struct history_item *row = &answer->history.items[i];
-        const bool throttles = row->run_count && row->incarnation == run->incarnation &&
-                               row->key.schedule_version == run->schedule_version &&
-                               row->key.trigger == run->trigger &&
-                               is_throttled_by(api, inquiry, row->root.time_ms);
-        if (!throttles && !is_about(row, run, cause))
+        if (!is_paced_by(api, inquiry, row) && !is_about(row, run, cause))
             continue;
         if (run_target_of(&run->target) == RUN_ANY_NODE || node_id_equal(&run->target, &row->key.target))
             return INQUIRY_SETTLED;
@@ -172,14 +257,15 @@ static enum inquiry_next_step decide(struct api *api, const struct inquiry *inqu
     if (inquiry->step == FLEET_RUN && cause->condition == INQUIRY_IF_ELSEWHERE && !has_other_task)
         return INQUIRY_SETTLED;
     // The record may have been deleted, unless its event or request is still stored (job/low_water_mark.h).
-    // Other nodes may have dropped a request that expired long ago.
+    // Other nodes may have dropped one that expired long ago.
     const struct attempts_key key = attempts_key_of(run, run->due_ms);
     if (cause->since_ms <= answer->history_end.deleted_ms &&
-        (cause->origin == INQUIRY_REQUESTED || !cause_find_record(api->ingest->sources, &key).size))
+        (is_late(cause) || !cause_find_record(api->ingest->sources, &key).size))
         return INQUIRY_SETTLED;
-    return inquiry->step < (cause->condition == INQUIRY_IF_NOT_HERE ? LOCAL_COUNT : FLEET_COUNT)
-               ? INQUIRY_ASK
-               : write_skip(api, inquiry);
+    const enum step last = cause->condition != INQUIRY_IF_NOT_HERE ? FLEET_COUNT
+                           : is_paced(pacing)                      ? PACING
+                                                                   : LOCAL_COUNT;
+    return inquiry->step < last ? INQUIRY_ASK : write_skip(api, inquiry);
 }
 
 static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)

@@ -4,6 +4,9 @@
 // removed `--spread all` after a run request (job/run_version.h). The job's first replica then has a skip
 // record written for each such cause that has none (unrecorded_causes.c). A request that names its nodes
 // gets a record for each task instead, because the other nodes owe nothing.
+//
+// A cause that expired while this node was offline may be known nowhere else, whatever the kind of job. So
+// every node asks about those when it returns.
 
 #include "crdt/directory_node.h"
 #include "crdt/event_set.h"
@@ -31,147 +34,92 @@
 #include <string.h>
 
 enum {
-    // Time after the expiry in which a last claim arrives, and a node that has just failed is declared dead
-    GRACE_MS = 20 * 1000,
-    SYNC_MS = 15 * 1000,   // time for events and requests to reach a node after its return
-    CLOSE_MS = 300 * 1000, // causes that expired longer ago, for example before a restart, are not examined
-    INQUIRY_COUNT_MAX = BOUND(256, 2), // with more, one worker's record stands for all that missed a run
+    LATE_MS =
+        120 * 1000, // a cause that is examined this long after its expiry has been dropped by other nodes
+    TURN_MS = 10,   // per peer and query; all returning peers together send 100 queries a second
+};
+
+struct pass {
+    struct api *api;
+    int64_t since_ms, until_ms; // the span of wall time whose expiries are examined
+    uint64_t turn_ms;           // delay of the next query that this node cannot answer itself
 };
 
 struct expired {
     struct attempts_key key;
-    int64_t at_ms;     // wall time of the event or request
-    bool is_overtaken; // by an edit of the placement
+    int64_t at_ms, expires_ms; // wall times of the event or request
+    bool is_overtaken;         // by an edit of the placement
 };
 
-struct expired_list {
-    struct expired *items; // owned
-    size_t count, capacity;
-};
-
-static void expired_list_deinit(struct expired_list *list)
+static bool is_in_pass(const struct pass *pass, const struct event_set_item *event)
 {
-    free(list->items);
+    return pass->since_ms < event->expires_ms && event->expires_ms <= pass->until_ms;
 }
 
-static bool is_in_pass(const struct api *api, int64_t expires_ms)
+// Returns true if any event has expired within the pass. Most passes end with this test.
+static bool has_expiries(const struct pass *pass)
 {
-    return api->survey.since_ms < expires_ms && expires_ms <= api->survey.until_ms;
-}
-
-// Returns true if any event or request has expired within the pass. Most passes end with this test.
-static bool has_expiries(const struct api *api)
-{
-    for (size_t i = 0; i < api->self->events.count; i++)
-        if (is_in_pass(api, api->self->events.items[i]->expires_ms))
+    const struct self *self = pass->api->self;
+    for (size_t i = 0; i < self->events.count; i++)
+        if (is_in_pass(pass, self->events.items[i]))
             return true;
-    return table_next_expiring(&api->self->table, api->survey.since_ms, api->survey.until_ms, NULL) != NULL;
+    return false;
 }
 
-// Returns true if the node was offline when the pass's causes expired, or had only just returned.
-static bool was_offline(const struct api *api, const struct node_id *id)
+// Returns true if this node did not see the wall time `expires_ms` pass.
+static bool is_unseen(const struct api *api, int64_t expires_ms)
 {
-    const struct members_node *member = gossip_find(api->fleet->gossip, id);
-    const uint64_t ago_ms = (uint64_t)MAX_OF(api->self->wall_ms - api->survey.since_ms, 0);
-    return !node_id_equal(id, &api->self->id) &&
-           (fleet_is_offline(api->fleet, id) ||
-            (member && member->confirmed_ms + SYNC_MS + ago_ms > api->self->now_ms));
+    return expires_ms < api->self->wall_ms - LATE_MS || inquiry_was_offline(api, &api->self->id, expires_ms);
 }
 
-// Collects the tasks that the request's nodes cannot record themselves.
-static void collect_tasks(const struct api *api, const struct job *job, const struct run_request *request,
-                          struct expired task, struct expired_list *list)
+static struct inquiry_cause describe(const struct api *api, const struct job *job,
+                                     const struct expired *cause)
 {
-    for (size_t i = 0; i < request->target_count; i++) {
-        task.key.target = request->targets[i];
-        task.is_overtaken = !jobs_runs_on(api->jobs, job, &task.key.target);
-        if (task.is_overtaken || was_offline(api, &task.key.target))
-            *APPEND(list->items, list->count, list->capacity) = task;
-    }
+    return (struct inquiry_cause){.root = cause_root(api->ingest->sources, job, &cause->key),
+                                  .at_ms = cause->at_ms,
+                                  .since_ms = cause->at_ms,
+                                  .expires_ms = cause->expires_ms,
+                                  .status = LEDGER_MISSED,
+                                  .condition = INQUIRY_IF_NOWHERE,
+                                  .origin =
+                                      is_unseen(api, cause->expires_ms) ? INQUIRY_UNSEEN : INQUIRY_EXPIRED};
 }
 
-static void collect_requests(const struct api *api, const struct job *job, struct expired_list *list)
+// Returns the delay of an inquiry. After an outage, edits and records have yet to arrive.
+static uint64_t take_turn(struct pass *pass, const struct job *job, const struct inquiry_cause *cause)
 {
-    for (const struct table_run_request *row = NULL;
-         (row = table_next_expiring(&api->self->table, api->survey.since_ms, api->survey.until_ms, row));) {
-        char name[NAME_JOB_SIZE];
-        const struct run_request *request = &row->body;
-        name_join_job(request->namespace_name, request->name, name);
-        if (strcmp(name, job->name) != 0 || request->action != RUN_REQUEST_RUN ||
-            request->incarnation != job->incarnation || table_run_request_is_denied(row))
-            continue;
-        const struct expired cause = {{.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
-                                      MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms),
-                                      run_version_is_overtaken(api->jobs, job, request)};
-        if (!cause.is_overtaken && job->spec.is_per_node && request->target_count && !transient_is_job(name))
-            collect_tasks(api, job, request, cause, list);
-        else if (cause.is_overtaken || job->spec.is_per_node)
-            *APPEND(list->items, list->count, list->capacity) = cause;
-    }
+    if (cause->origin != INQUIRY_UNSEEN)
+        return 0;
+    if (job->evidence.replica_ms)
+        return EVIDENCE_SYNC_MS;
+    pass->turn_ms += TURN_MS * gossip_members(pass->api->fleet->gossip)->count;
+    return EVIDENCE_SYNC_MS + pass->turn_ms;
 }
 
-// Returns the outcome of a cause that has expired in this pass.
-static enum ledger_status status_of(const struct api *api, const struct job *job, const struct expired *cause)
+static void inquire(struct pass *pass, const struct job *job, const struct expired *expired)
 {
-    if (recovery_cancels_cause(api->ingest->schedule, job, stamp_of_wall_ms(cause->at_ms)))
-        return LEDGER_CANCELLED;
-    const bool is_paused = job->spec.is_paused && job->suspension;
-    return is_paused && job->suspension->from_ms <= api->survey.until_ms ? LEDGER_SKIPPED : LEDGER_MISSED;
+    struct api *api = pass->api;
+    const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
+    struct inquiry_cause cause = describe(api, job, expired);
+    if (attempts_is_handled(&job->attempts, &expired->key))
+        return;
+    if (fleet_is_worker(api->fleet, &api->self->id))
+        cause.condition = INQUIRY_IF_NOT_HERE;
+    inquiry_open_cause(api->self, &run, &cause,
+                       expired->is_overtaken ? REASON_CONST(VERSION_UNUSABLE)
+                                             : REASON_CONST(EXPIRED_WHILE_OFFLINE),
+                       take_turn(pass, job, &cause));
 }
 
-// Returns true if every node that the job selects now had to run the cause.
-static bool was_due_everywhere(const struct api *api, const struct job *job, const struct expired *cause)
+// Has the tasks of offline workers recorded (worker_tasks.c).
+static void inquire_workers(struct pass *pass, const struct job *job, const struct expired *expired)
 {
-    if (cause->is_overtaken || run_target_of(&cause->key.target) != RUN_ANY_NODE ||
-        transient_is_job(job->name))
-        return false;
-    const struct table_record *pause =
-        table_job_find_ended_pause(job->row, cause->at_ms, api->self->wall_ms, &(int64_t){0});
-    return status_of(api, job, cause) == LEDGER_MISSED &&
-           (!pause || stamp_wall_ms(pause->stamp) > cause->at_ms) &&
-           stamp_wall_ms(jobs_definition(api->jobs, job)->nodes_since) <= cause->at_ms;
-}
-
-// Collects the tasks of a run that offline workers have missed. Unlike a peer, a worker cannot learn that
-// from the other nodes' tasks when it returns. `runs` derives such tasks anyway, so a record is needed only
-// where it changes the job's health.
-static void collect_worker_tasks(const struct api *api, const struct job *job, struct expired task,
-                                 struct expired_list *list)
-{
-    const size_t open_count = api->self->inquiries.queues[INQUIRY_CAUSE].count;
-    for (const struct directory_node *node = NULL; (node = jobs_next_node(api->jobs, job, node));) {
-        if (!node->is_worker || fleet_may_sleep(api->fleet, &node->id) || !was_offline(api, &node->id) ||
-            MAX_OF(directory_node_joined_ms(node),
-                   directory_node_labelled_ms(node, &jobs_definition(api->jobs, job)->where)) > task.at_ms)
-            continue;
-        const struct job_node_outcomes *own = outcomes_find_node(job, &node->id);
-        if (own && (own->good_ms >= task.at_ms || own->outage.due_ms > own->good_ms))
-            continue;
-        task.key.target = node->id;
-        *APPEND(list->items, list->count, list->capacity) = task;
-        if (open_count + list->count >= INQUIRY_COUNT_MAX)
-            return;
-    }
-}
-
-static void collect_events(const struct api *api, const struct job *job, struct expired_list *list)
-{
-    for (size_t i = 0; job->spec.is_per_node && i < api->self->events.count; i++) {
-        const struct event_set_item *event = api->self->events.items[i];
-        const int64_t at_ms = stamp_wall_ms(event->stamp);
-        if (!is_in_pass(api, event->expires_ms) || event->stamp <= job->spec.since)
-            continue;
-        for (uint16_t k = 0; k < job->trigger_count; k++) {
-            const struct definition *definition = jobs_definition(api->jobs, job);
-            const struct definition_trigger *trigger = &definition->triggers[k];
-            const struct attempts_key key = {
-                .schedule_version = job->spec.schedule_version, .trigger = k, .cause = event->id.hash};
-            if (trigger->kind == DEFINITION_EVENT &&
-                event_trigger_matches(api->self, definition, trigger, event) &&
-                !blackout_reason(job, k, at_ms) && !event_trigger_is_debounced(api->jobs, job, k, event, 0))
-                *APPEND(list->items, list->count, list->capacity) = (struct expired){key, at_ms, false};
-        }
-    }
+    struct api *api = pass->api;
+    const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
+    const struct inquiry_cause cause = describe(api, job, expired);
+    struct inquiry *inquiry =
+        inquiry_open(api->self, INQUIRY_WORKER_TASKS, &run, take_turn(pass, job, &cause), sizeof cause);
+    memcpy(inquiry->detail, &cause, sizeof cause);
 }
 
 // Returns true if this node is the first replica, apart from those of version 1.0, which record no tasks.
@@ -185,66 +133,117 @@ static bool is_recorder(const struct api *api, const struct owner_rank *rank)
     return false;
 }
 
-// Collects the job's causes that this node must record if they have no run. Returns true if all nodes of a
-// per-node job were offline. Those nodes are not ranked then, because one that has just returned lacks the
-// causes.
-static bool collect(const struct api *api, const struct job *job, struct expired_list *list)
+// Opens the inquiries for which this peer is responsible. If all nodes of a per-node job were offline, they
+// are not ranked, because one that has just returned lacks the cause.
+static void examine(struct pass *pass, const struct job *job, struct expired cause)
 {
+    const struct api *api = pass->api;
     AUTO_FREE struct node_id *absent = NULL;
-    size_t count = 0, capacity = 0, kept = 0;
+    size_t count = 0, capacity = 0;
     struct owner_rank rank = {0};
-    if (!job || !job->row)
-        return false;
-    if (table_next_request_of(&api->self->table, job->name, RUN_REQUEST_RUN, NULL))
-        collect_requests(api, job, list);
-    collect_events(api, job, list);
+    const bool is_late = is_unseen(api, cause.expires_ms);
+    const bool is_shared = !cause.is_overtaken && run_target_of(&cause.key.target) == RUN_ANY_NODE;
     for (const struct directory_node *node = NULL;
-         list->count && job->spec.is_per_node && (node = jobs_next_node(api->jobs, job, node));) {
-        if (!was_offline(api, &node->id)) {
+         !is_late && job->spec.is_per_node && (node = jobs_next_node(api->jobs, job, node));) {
+        if (!inquiry_was_offline(api, &node->id, cause.expires_ms)) {
             count = 0;
             break;
         }
         *APPEND(absent, count, capacity) = node->id;
     }
-    for (size_t i = list->count; i-- > 0;)
-        if (was_due_everywhere(api, job, &list->items[i]))
-            collect_worker_tasks(api, job, list->items[i], list);
-    for (size_t i = 0; i < list->count; i++)
-        if (count || list->items[i].is_overtaken || run_target_of(&list->items[i].key.target) == RUN_ONE_NODE)
-            list->items[kept++] = list->items[i];
-    if (kept)
+    if (!is_late)
         owner_rank(api->jobs, job, absent, count, &rank);
-    list->count = is_recorder(api, &rank) ? kept : 0;
-    return count > 0;
+    if (!is_late && !is_recorder(api, &rank))
+        return;
+    cause.is_overtaken &= !count; // the outage is the better explanation
+    if (is_late || count || !is_shared)
+        inquire(pass, job, &cause);
+    if (is_shared && job->spec.is_per_node && !transient_is_job(job->name))
+        inquire_workers(pass, job, &cause);
 }
 
-static void examine_job(struct api *api, const struct job *job)
+// Examines the tasks that the request's nodes cannot record themselves.
+static void examine_tasks(struct pass *pass, const struct job *job, const struct run_request *request,
+                          struct expired task)
 {
-    CLEANUP(expired_list_deinit) struct expired_list list = {0};
-    const bool were_offline = collect(api, job, &list);
-    for (size_t i = 0; i < list.count; i++) {
-        const struct expired *expired = &list.items[i];
-        const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
-        const struct inquiry_cause cause = {.root = cause_root(api->ingest->sources, job, &expired->key),
-                                            .at_ms = expired->at_ms,
-                                            .since_ms = expired->at_ms,
-                                            .status = status_of(api, job, expired),
-                                            .condition = INQUIRY_IF_NOWHERE,
-                                            .origin = INQUIRY_EXPIRED};
-        inquiry_open_cause(api->self, &run, &cause,
-                           cause.status == LEDGER_CANCELLED         ? REASON_CONST(CANCELLED_BEFORE_START)
-                           : cause.status == LEDGER_SKIPPED         ? job->suspension->reason
-                           : were_offline || !expired->is_overtaken ? REASON_CONST(EXPIRED_WHILE_OFFLINE)
-                                                                    : REASON_CONST(VERSION_UNUSABLE),
-                           0);
+    for (size_t i = 0; i < request->target_count; i++) {
+        task.key.target = request->targets[i];
+        task.is_overtaken = !jobs_runs_on(pass->api->jobs, job, &task.key.target);
+        if (task.is_overtaken || inquiry_was_offline(pass->api, &task.key.target, task.expires_ms))
+            examine(pass, job, task);
     }
 }
 
-void unstarted_runs_survey(struct api *api)
+static void examine_request(struct pass *pass, const struct table_run_request *row)
 {
-    api->survey.since_ms = MAX_OF(api->survey.until_ms, api->self->wall_ms - CLOSE_MS);
-    api->survey.until_ms = api->self->wall_ms - GRACE_MS;
-    if (has_expiries(api))
+    const struct api *api = pass->api;
+    const struct run_request *request = &row->body;
+    char name[NAME_JOB_SIZE];
+    recovery_request_job(request, name);
+    const struct job *job = jobs_find_incarnation(api->jobs, name, request->incarnation);
+    if (!job || !job->row || request->action != RUN_REQUEST_RUN || table_run_request_is_denied(row))
+        return;
+    JOBS_WORK_ON(api->jobs, job);
+    const struct expired cause = {{.trigger = OCCURRENCE_RUN_REQUEST, .cause = row->record->id.hash},
+                                  MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms),
+                                  request->not_after_ms,
+                                  run_version_is_overtaken(api->jobs, job, request)};
+    if (transient_is_job(name) && is_unseen(api, cause.expires_ms)) // `status` lists it without a record
+        return;
+    if (!cause.is_overtaken && job->spec.is_per_node && request->target_count && !transient_is_job(name))
+        examine_tasks(pass, job, request, cause);
+    else if (cause.is_overtaken || job->spec.is_per_node)
+        examine(pass, job, cause);
+}
+
+static bool is_due(const struct api *api, const struct job *job, uint16_t index,
+                   const struct event_set_item *event)
+{
+    const struct definition *definition = jobs_definition(api->jobs, job);
+    const struct definition_trigger *trigger = &definition->triggers[index];
+    return trigger->kind == DEFINITION_EVENT && event->stamp > job->spec.since &&
+           event_trigger_matches(api->self, definition, trigger, event) &&
+           !blackout_reason(job, index, stamp_wall_ms(event->stamp)) &&
+           !event_trigger_is_debounced(api->jobs, job, index, event, 0);
+}
+
+// A worker can record only its own runs.
+static void examine_own(struct pass *pass, const struct job *job, struct expired cause)
+{
+    const struct api *api = pass->api;
+    const int64_t since_ms = MAX_OF(cause_earliest_ms(api->jobs, job),
+                                    stamp_wall_ms(jobs_definition(api->jobs, job)->nodes_since));
+    cause.key.target = jobs_target(api->jobs, job);
+    if (is_unseen(api, cause.expires_ms) && jobs_may_own(api->jobs, job, &api->self->id) &&
+        cause.at_ms >= since_ms)
+        inquire(pass, job, &cause);
+}
+
+static void examine_events(struct pass *pass, const struct job *job, bool is_worker)
+{
+    const struct api *api = pass->api;
+    for (size_t i = 0; job->row && job->spec.has_event_trigger && i < api->self->events.count; i++) {
+        const struct event_set_item *event = api->self->events.items[i];
+        if (!is_in_pass(pass, event) || !(job->spec.is_per_node || is_unseen(api, event->expires_ms)))
+            continue;
+        struct expired cause = {{.schedule_version = job->spec.schedule_version, .cause = event->id.hash},
+                                stamp_wall_ms(event->stamp),
+                                event->expires_ms,
+                                false};
+        for (; cause.key.trigger < job->trigger_count; cause.key.trigger++)
+            if (is_due(api, job, cause.key.trigger, event))
+                (is_worker ? examine_own : examine)(pass, job, cause);
+    }
+}
+
+void unstarted_runs_survey(struct api *api, int64_t since_ms, int64_t until_ms)
+{
+    struct pass pass = {api, since_ms, until_ms, 0};
+    const bool is_worker = fleet_is_worker(api->fleet, &api->self->id);
+    for (const struct table_run_request *row = NULL;
+         !is_worker && (row = table_next_expiring(&api->self->table, since_ms, until_ms, row));)
+        examine_request(&pass, row);
+    if (has_expiries(&pass))
         JOBS_FOR_EACH (i, api->jobs)
-            examine_job(api, api->jobs->items[i]);
+            examine_events(&pass, api->jobs->items[i], is_worker);
 }

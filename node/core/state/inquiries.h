@@ -18,6 +18,7 @@ enum inquiry_kind {
     INQUIRY_JOB_CLAIMS,     // has a departed node left claims of this job that no owner looks after?
     INQUIRY_CLAIM,          // does any node know the outcome of such a claim?
     INQUIRY_OWN_TASKS,      // which runs on every node has this node missed?
+    INQUIRY_WORKER_TASKS,   // which workers have missed this run on every node?
     INQUIRY_SCHEDULE,       // has everything that was due under a replaced schedule got its record?
     INQUIRY_LOST_TASKS,     // which dependent runs of that schedule has this node missed?
     INQUIRY_ENDED_JOIN,     // what was a join of that schedule still waiting for?
@@ -62,11 +63,14 @@ struct inquiries {
     struct timeout timer; // for the next queries
     timer_callback *on_due;
     void *context;
+    // Events and run requests that expired up to this wall time have their inquiries. Later ones must not be
+    // pruned.
+    int64_t surveyed_ms;
     int64_t
         oldest_cause_ms; // wall time of the oldest cause that has arrived since the last survey, or INT64_MAX
 };
 
-// The detail of INQUIRY_CAUSE: the skip record to write if the run has no record.
+// The detail of INQUIRY_CAUSE and INQUIRY_WORKER_TASKS: the skip record to write if the run has no record.
 struct inquiry_cause {
     struct ledger_root root;
     int64_t at_ms;    // wall time at which the cause arose
@@ -82,8 +86,11 @@ struct inquiry_cause {
         INQUIRY_EXPIRED,   // the run still starts if its cause turns up
         INQUIRY_RETIRED,   // its schedule was replaced or deleted
         INQUIRY_GIVEN_UP,  // a join has stopped waiting
-        INQUIRY_REQUESTED, // a run request has expired, and no owner has recorded that
+        INQUIRY_UNCLAIMED, // a run request or upstream result has expired, and no owner has recorded that
+        INQUIRY_UNSEEN,    // it expired while this node was offline, and perhaps all others that knew it
     } origin;
+    bool is_unrecorded; // the online nodes have been asked, and had no record
+    int64_t expires_ms; // wall time of its expiry, or 0. If set, a cancellation or pause overrides `status`.
     uint64_t request_stamp; // nonzero if the run request is only on disk, and is to be deleted afterwards
 };
 

@@ -27,10 +27,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    EXPIRED_MS = 120 * 1000, // an event that expired longer ago than this is kept only for its delivery id
-};
-
 // --- matching events to a trigger ---
 
 // Returns true if a gateway accepted the same delivery earlier. Two gateways both accept one if neither has
@@ -52,8 +48,7 @@ bool event_trigger_matches(const struct self *self, const struct definition *def
                            const struct definition_trigger *trigger, const struct event_set_item *event)
 {
     return event_fires(&self->directory, definition, trigger, event) &&
-           (!event->is_webhook || (event->expires_ms > self->wall_ms - EXPIRED_MS &&
-                                   !is_repetition(self, definition, trigger, event)));
+           !(event->is_webhook && is_repetition(self, definition, trigger, event));
 }
 
 static bool matches_event(const struct schedule *schedule, const struct job *job, uint16_t index,

@@ -25,7 +25,7 @@ static void inquire(struct schedule *schedule, const struct job *job, const stru
                                         .since_ms = stamp_wall_ms(request->stamp),
                                         .status = is_cancelled ? LEDGER_CANCELLED : LEDGER_MISSED,
                                         .condition = INQUIRY_IF_NOWHERE,
-                                        .origin = INQUIRY_REQUESTED};
+                                        .origin = INQUIRY_UNCLAIMED};
     inquiry_open_cause(schedule->self, &run, &cause,
                        is_cancelled ? REASON_CONST(CANCELLED_BEFORE_START) : reason,
                        (uint64_t)MAX_OF(request->not_after_ms - schedule->self->wall_ms, 0));

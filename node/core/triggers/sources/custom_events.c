@@ -110,8 +110,20 @@ void custom_events_recheck(struct trigger_sources *sources)
     drop_from_disk(sources);
 }
 
-// Expired events are kept this long, so that those without a run can be recorded (reconcile/unstarted_runs.c)
-enum { KEEP_MS = 40 * 1000 };
+enum {
+    KEEP_MS = 40 * 1000, // after an event's expiry; normally enough for reconcile/unstarted_runs.c to see it
+    SURVEY_WAIT_MS = 1000,
+};
+
+// Keeps the events that may still need a skip record, so that a restart opens their inquiries again.
+static void keep_inquired(struct self *self)
+{
+    for (const struct inquiry *inquiry = tree_find_first(&self->inquiries.all); inquiry;
+         inquiry = tree_find_after(&self->inquiries.all, inquiry))
+        if ((inquiry->kind == INQUIRY_CAUSE || inquiry->kind == INQUIRY_WORKER_TASKS) &&
+            event_set_find(&self->events, &inquiry->subject.cause))
+            event_set_keep(&self->events, &inquiry->subject.cause);
+}
 
 // Keeps the events of the job's unfinished runs, because the runner must see one for each retry and task.
 static void keep_needed(struct trigger_sources *sources, const struct job *job)
@@ -147,6 +159,11 @@ static void prune(void *context, struct timeout *timer)
     struct trigger_sources *sources = context;
     struct self *self = sources->self;
     const int64_t until_ms = clock_aging_ms(self) - KEEP_MS;
+    if (until_ms > self->inquiries.surveyed_ms && self->events.count) {
+        timer_start_lazy(&self->timers, timer, self->now_ms + SURVEY_WAIT_MS, prune, sources);
+        return;
+    }
+    keep_inquired(self);
     for (size_t i = 0; self->events.by_id.count && i < sources->jobs->count; i++)
         if (sources->jobs->items[i]->spec.has_event_trigger)
             keep_needed(sources, sources->jobs->items[i]);

@@ -2,6 +2,8 @@
 // `--spread all` job is offline.
 #include "tests/sim/scenarios/jobs/missed_work.h"
 
+#include "node/core/core_state.h"
+
 static const struct definition_trigger PACED[] = {
     {.kind = DEFINITION_EVENT, .name = "main/go", .throttle_ms = MINUTES(10)},
     {.kind = DEFINITION_EVENT, .name = "main/go", .quiet_ms = SECONDS(5)}};
@@ -114,11 +116,21 @@ static void request_for_an_offline_worker_is_missed(void **state)
     scenario_end(sim);
 }
 
-// Of the job's two workers, n3 goes offline and n4 runs the event. Only the first three fates are a miss.
+// Of the job's two workers, n3 goes offline and n4 runs the event. Only the first four fates are a miss.
 static void event_for_an_offline_worker_is_missed(void **state)
 {
     (void)state;
-    enum { PLAIN, BOTH_GO_OFFLINE, PAUSED_LATER, HAS_RUN, MAY_SLEEP, SELECTED_LATER, PAUSED, CANCELLED };
+    enum {
+        PLAIN,
+        BOTH_GO_OFFLINE,
+        EDITED,
+        PAUSED_LATER,
+        HAS_RUN,
+        MAY_SLEEP,
+        SELECTED_LATER,
+        PAUSED,
+        CANCELLED
+    };
     const struct label edge = {"edge", "yes"}, sleeper = {"may-sleep", "yes"};
     for (int fate = PLAIN; fate <= CANCELLED; fate++) {
         struct sim *sim = scenario_begin_with_workers(3, 2, 2, "2026-09-22 10:00:00");
@@ -138,6 +150,11 @@ static void event_for_an_offline_worker_is_missed(void **state)
         emit(sim, "go", MINUTES(2));
         if (fate == HAS_RUN || fate == BOTH_GO_OFFLINE)
             sim_node_kill(sim->nodes[fate == HAS_RUN ? 2 : 3]);
+        if (fate == EDITED) {
+            job.not_node = "n4";
+            job.nodes_since_ms = sim_wall_ms(sim);
+            scenario_define(peer, &job);
+        }
         if (fate == CANCELLED)
             scenario_cancel(peer, "work");
         sim_run(sim, MINUTES(2));
@@ -155,6 +172,25 @@ static void event_for_an_offline_worker_is_missed(void **state)
         assert_false(ask(peer, CONTROL_STATUS).is_named);
         scenario_end(sim);
     }
+}
+
+static void each_of_many_offline_workers_gets_a_record(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(3, 1, 270, "2026-09-22 10:00:00");
+    struct sim_job job = EVERYWHERE;
+    job.workers = DEFINITION_WORKERS_YES;
+    for (size_t i = 1; i < sim->node_count; i++)
+        sim_node_kill(sim->nodes[i]);
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, MINUTES(2));
+    for (size_t i = 0; i < 3; i++)
+        emit(sim, "go", MINUTES(1));
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(*metrics_outcome(&sim->nodes[0]->core->self.metrics, LEDGER_MISSED,
+                                      REASON_CONST(EXPIRED_WHILE_OFFLINE)),
+                     270);
+    scenario_end(sim);
 }
 
 // The run outlasts the partition.
@@ -213,6 +249,7 @@ int main(void)
         cmocka_unit_test(request_for_an_offline_node_is_missed),
         cmocka_unit_test(request_for_an_offline_worker_is_missed),
         cmocka_unit_test(event_for_an_offline_worker_is_missed),
+        cmocka_unit_test(each_of_many_offline_workers_gets_a_record),
         cmocka_unit_test(request_for_a_node_in_a_partition_is_not_missed),
         cmocka_unit_test(request_for_an_excluded_node_is_missed),
     };

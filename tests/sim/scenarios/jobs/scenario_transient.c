@@ -166,7 +166,7 @@ static void nothing_remains_after_the_expiry(void **state)
     scenario_end(sim);
 }
 
-enum fate { FINISHED, DISMISSED, INTERRUPTED, UNSTARTED, STRANDED };
+enum fate { FINISHED, AWAITS_NODE, AWAITS_RETRY, DISMISSED, INTERRUPTED, UNSTARTED, STRANDED };
 
 // Returns the exit status of `status` after a power cut that outlasts the work.
 static uint32_t status_after_outage(size_t node_count, enum spread_kind kind, enum fate fate)
@@ -176,7 +176,14 @@ static uint32_t status_after_outage(size_t node_count, enum spread_kind kind, en
     struct sim_job job = job_of(sim, HOURS(27), name);
     job.spread = kind ? DEFINITION_SPREAD_ONE : DEFINITION_SPREAD_ALL;
     job.parts = (struct spread){.kind = kind, .count = kind ? 2 : 0};
-    job.work[0] = fate == FINISHED ? "for=100" : "for=600000";
+    job.work[0] = fate < DISMISSED ? "for=100" : "for=600000";
+    if (fate == AWAITS_RETRY) {
+        job.work[1] = "exit=1";
+        job.retry_times = 1;
+        job.retry_delay_ms = MINUTES(10);
+    }
+    if (fate == AWAITS_NODE)
+        sim_node_kill(sim->nodes[1]);
     job.node = fate >= UNSTARTED ? "nowhere" : NULL;
     if (fate == STRANDED)
         sim_net_isolate(sim, 0);
@@ -202,6 +209,12 @@ static uint32_t status_after_outage(size_t node_count, enum spread_kind kind, en
         sim_run(sim, i > 1 ? 1 : SECONDS(90));
     }
     assert_int_equal(sim->nodes[0]->core->jobs.count, 0);
+    for (size_t i = 0; i < node_count; i++) { // the report outlasts a restart
+        sim_node_kill(sim->nodes[i]);
+        assert_int_equal(count(sim->nodes[i], "SELECT count(*) FROM meta WHERE key LIKE 'witness/%'"), 0);
+        sim_node_start(sim->nodes[i]);
+    }
+    sim_run(sim, SECONDS(30));
     struct sim_answer *answer = sim_client_request(sim, sim->nodes[node_count - 1],
                                                    &(struct control_request){.kind = CONTROL_STATUS});
     const uint32_t status = answer->exit_status;
@@ -222,7 +235,10 @@ static void work_that_expires_unfinished_in_an_outage_reaches_status(void **stat
         assert_int_equal(status_after_outage(5, kind, INTERRUPTED), 1);
         assert_int_equal(status_after_outage(2, kind, UNSTARTED), 1);
         assert_int_equal(status_after_outage(5, kind, STRANDED), 1);
+        assert_int_equal(status_after_outage(7, kind, UNSTARTED), 1);
+        assert_int_equal(status_after_outage(2, kind, AWAITS_RETRY), 1);
     }
+    assert_int_equal(status_after_outage(5, 0, AWAITS_NODE), 1);
 }
 
 static void a_hidden_job_cannot_have_a_trigger_or_last_long(void **state)

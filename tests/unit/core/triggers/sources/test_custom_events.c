@@ -104,6 +104,7 @@ static void expired_events_are_deleted_from_the_store(void **state)
     assert_int_equal(ingest(1, &note), 0);
     text = reason_text(custom_events_explain(&core->sources, &note.id.hash).packed);
     assert_string_equal(text.text, "event main/usb from operator-2");
+    core->self.inquiries.surveyed_ms = INT64_MAX; // the reconciler does not run here
     custom_events_start_pruning(&core->sources);
     support_core_advance(core, 600000);
     support_core_run_timers(core);

@@ -1,0 +1,99 @@
+// undelivered_causes.c - reports the events and run requests that expire on a worker before a peer has them.
+//
+// A worker neither knows all jobs that wait for an event, nor may it record their runs. So it reports the
+// expiry in its event log and in `status`. A peer only notes what may be undelivered, for expired_work.c.
+#include "crdt/event_set.h"
+#include "crdt/job_table.h"
+#include "gossip/gossip.h"
+#include "node/core/content/data_problems.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/reconcile/reconciler.h"
+#include "node/core/replication/ledger.h"
+#include "node/core/scheduler/failover_recovery.h"
+#include "node/core/state/self.h"
+
+enum {
+    DIGEST_MS = 2000,     // time for a new record to reach this node's digest
+    SYNC_MS = 120 * 1000, // table sync delivers everything over a link that works for this long
+};
+
+static void store(struct api *api, uint64_t stamp)
+{
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    api->unconfirmed.stamp = stamp;
+    if (stamp)
+        buffer_add_u64(&value, stamp);
+    outbox_write_meta(&api->self->outbox, API_UNCONFIRMED_META, buffer_view(&value));
+}
+
+bool inquiry_may_be_undelivered(const struct api *api, uint64_t stamp)
+{
+    return api->unconfirmed.stamp && stamp >= api->unconfirmed.stamp;
+}
+
+void reconciler_note_unconfirmed(struct api *api, const struct hash *record)
+{
+    const struct table_run_request *request = jobs_find_request(api->jobs, record);
+    const struct event_set_item *event = event_set_find(&api->self->events, record);
+    if (!request && !event)
+        return;
+    const uint64_t stamp = request ? request->body.stamp : event->stamp;
+    api->unconfirmed.noted_ms = api->self->now_ms;
+    if (!inquiry_may_be_undelivered(api, stamp))
+        store(api, stamp);
+}
+
+// Returns true if a peer has this node's records. The digests of a busy node may never be equal.
+static bool is_delivered(const struct api *api)
+{
+    const int64_t noted_ms = MAX_OF((int64_t)api->unconfirmed.noted_ms, api->fleet->contacts.awake_ms);
+    for (const struct directory_node *node = NULL;
+         (node = directory_next_peer(&api->self->directory, node));) {
+        const struct contact_span span = contact_history_get(api->fleet, &node->id);
+        if (span.is_alive && span.message_ms > MAX_OF(span.since_ms, noted_ms) + SYNC_MS)
+            return true;
+    }
+    return (int64_t)api->self->now_ms > noted_ms + DIGEST_MS && gossip_is_shared(api->fleet->gossip);
+}
+
+// Returns true if the request concerns no other node, so that this worker records its outcome.
+static bool is_local(const struct api *api, const struct job *job, const struct run_request *request)
+{
+    return jobs_may_own(api->jobs, job, &api->self->id) &&
+           recovery_targets_self(api->ingest->schedule, request) &&
+           (!job->spec.is_per_node || request->target_count == 1);
+}
+
+static void report_expired(struct api *api, int64_t since_ms, int64_t until_ms)
+{
+    const struct self *self = api->self;
+    for (size_t i = 0; i < self->events.count; i++) {
+        const struct event_set_item *event = self->events.items[i];
+        if (since_ms < event->expires_ms && event->expires_ms <= until_ms &&
+            inquiry_may_be_undelivered(api, event->stamp))
+            data_problems_note_expiry(&api->ledger->contents, event->name);
+    }
+    for (const struct table_run_request *row = NULL;
+         (row = table_next_expiring(&self->table, since_ms, until_ms, row));) {
+        char name[NAME_JOB_SIZE];
+        const struct run_request *request = &row->body;
+        recovery_request_job(request, name);
+        const struct job *job = jobs_find(api->jobs, name);
+        if (request->action == RUN_REQUEST_RUN && inquiry_may_be_undelivered(api, request->stamp) &&
+            !(job && job->row && is_local(api, job, request)))
+            data_problems_note_expiry(&api->ledger->contents, name);
+    }
+}
+
+void undelivered_causes_survey(struct api *api, int64_t since_ms, int64_t until_ms)
+{
+    if (!api->unconfirmed.stamp)
+        return;
+    if (fleet_is_worker(api->fleet, &api->self->id))
+        report_expired(api, since_ms, until_ms);
+    if (!api->survey.checking_count && is_delivered(api))
+        store(api, 0);
+}
