@@ -237,8 +237,8 @@
         "a read from the database failed on {node}, so runs may be late, repeat or be reported wrongly; " \
         "check that node's memory and disk, then run `katydid restart` there") \
     ROW(FINDING_WORK_EXPIRED, OTHER, \
-        "{node} was offline when an event or one-off work[ ({job})] expired, unfinished as far as it " \
-        "knows; its log names each; send them again unless other nodes have done the work") \
+        "{node} was offline or cut off when an event or one-off work[ ({job})] expired, so some of its runs " \
+        "may be missing; its log names each; check what has run before you send them again") \
     ROW(FINDING_CHANGES_NOT_FETCHED, OTHER, \
         "this node cannot fetch the history of changes from {node}, so `katydid history` may be incomplete; " \
         "run `katydid doctor` on both") \

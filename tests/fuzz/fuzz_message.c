@@ -1,5 +1,6 @@
 // fuzz_message.c - passes the same input to the decoder of every peer message.
 #include "proto/peer/live_run_message.h"
+#include "proto/peer/member_change_message.h"
 #include "proto/peer/message.h"
 #include "proto/peer/permit_list_message.h"
 #include "proto/peer/roster_message.h"
@@ -47,6 +48,16 @@ static void try_live_run(struct bytes input)
     if (!live_run_message_decode(input, &message))
         return;
     live_run_message_encode(&message, &again);
+    assert(is_prefix(&again, input));
+}
+
+static void try_member_change(struct bytes input)
+{
+    struct member_change_message message;
+    CLEANUP(buffer_deinit) struct buffer again = {0};
+    if (!member_change_message_decode(input, &message))
+        return;
+    member_change_message_encode(&message, &again);
     assert(is_prefix(&again, input));
 }
 
@@ -130,6 +141,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     try_healths(input);
     try_permits(input);
     try_live_run(input);
+    try_member_change(input);
     try_roster(input);
     try_dispatch(input);
     buffer_deinit(&again);

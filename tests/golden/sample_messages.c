@@ -5,6 +5,7 @@
 #include "proto/peer/chunk_message.h"
 #include "proto/peer/inbox_message.h"
 #include "proto/peer/live_run_message.h"
+#include "proto/peer/member_change_message.h"
 #include "proto/peer/permit_list_message.h"
 #include "proto/peer/roster_message.h"
 #include "proto/peer/view_message.h"
@@ -225,6 +226,9 @@ static void encode_since_1_1(enum message_type type, struct buffer *out)
     case MESSAGE_LIVE_RUN:
         live_run_message_encode(&live_run, out);
         break;
+    case MESSAGE_MEMBER_CHANGE:
+        member_change_message_encode(&(struct member_change_message){"main/job", {{1}}, {2}, 3}, out);
+        break;
     case MESSAGE_VIEW:
         view_message_encode(&view, out);
         break;
@@ -323,6 +327,8 @@ static bool decode_since_1_1(enum message_type type, struct bytes body)
     switch (type) {
     case MESSAGE_LIVE_RUN:
         return live_run_message_decode(body, &(struct live_run_message){0});
+    case MESSAGE_MEMBER_CHANGE:
+        return member_change_message_decode(body, &(struct member_change_message){0});
     case MESSAGE_VIEW:
         return view_message_decode(body, &(struct view_message){0});
     case MESSAGE_ROSTER:

@@ -96,6 +96,19 @@ katydid_test(sim.crossings_local_join NICE PROGRAM sim_seeds --crossings --seed 
 katydid_test(sim.crossings_hung_task NICE PROGRAM sim_seeds --crossings --seed 1799200689 --count 1)
 # The retry of a file run falls due during another run, with --busy skip.
 katydid_test(sim.crossings_busy_retry NICE PROGRAM sim_seeds --crossings --seed 2000000129 --count 1)
+# With `--busy replace`, the rerun of a lost run meets the run of a later due time.
+katydid_test(sim.crossings_rerun_replaces NICE PROGRAM sim_seeds --crossings --seed 652077 --count 1)
+# The retry of a shard falls into a pause.
+katydid_test(sim.bursts_paused_shard NICE PROGRAM sim_seeds --bursts --seed 653490 --count 1)
+# A pause skips a queued task that other nodes have run, so its downstream task must be closed.
+katydid_test(sim.crossings_paused_queue NICE PROGRAM sim_seeds --crossings --seed 653534 --count 1)
+katydid_test(sim.crossings_paused_step NICE PROGRAM sim_seeds --crossings --seed 654163 --count 1)
+# A shutdown interrupts a long task, whose grace must not begin again.
+katydid_test(sim.crossings_shutdown_task NICE PROGRAM sim_seeds --crossings --seed 653547 --count 1)
+# A job moves to a node that has not seen a waiting member change.
+katydid_test(sim.bursts_member_handover NICE PROGRAM sim_seeds --bursts --seed 652300 --count 1)
+# A cancellation from within a boot trigger's delay arrives after the claim.
+katydid_test(sim.bursts_cancelled_boot NICE PROGRAM sim_seeds --bursts --seed 653069 --count 1)
 # An event expires while a node of its job is offline: a job on all nodes, and a pinned one.
 katydid_test(sim.crossings_expired_task NICE PROGRAM sim_seeds --crossings --seed 266 --count 1)
 katydid_test(sim.crossings_queued_across_takeover NICE PROGRAM sim_seeds --crossings --seed 9400035 --count 1)
@@ -108,6 +121,7 @@ katydid_test(sim.bursts_unseen_member NICE PROGRAM sim_seeds --bursts --seed 132
 katydid_test(sim.bursts_stale_join NICE PROGRAM sim_seeds --bursts --seed 100 --count 1)
 # A request reaches a node that has just returned, while older ones are in doubt or on their way.
 katydid_test(sim.bursts_order_in_doubt NICE PROGRAM sim_seeds --bursts --seed 149 --count 1)
+katydid_test(sim.bursts_order_before_return NICE PROGRAM sim_seeds --bursts --seed 653282 --count 1)
 katydid_test(sim.bursts_order_before_sync NICE PROGRAM sim_seeds --bursts --seed 1725 --count 1)
 katydid_test(sim.bursts_order_after_partition NICE PROGRAM sim_seeds --bursts --seed 3121 --count 1)
 # A cancellation arrives after a partition: it stops an earlier file's run, and spares later lines.

@@ -322,7 +322,8 @@ static void find_open_join_of_workers(struct search *search)
 }
 
 // Finds a node that cannot report on its own tasks, because it has been offline for longer than the grace. A
-// run that has ended here since then shows that it owes one, unless each node has its own cause.
+// run that has ended here since then shows that it owes one, unless each node has its own cause. The grace of
+// an interrupted task counts from its due time.
 static void find_offline_task(struct search *search)
 {
     const struct fleet *fleet = search->schedule->fleet;
@@ -333,7 +334,9 @@ static void find_offline_task(struct search *search)
         const struct node_id *id = &members->all[i]->id;
         if (fleet_state_of(fleet, id) != FLEET_DEAD || fleet_may_sleep(fleet, id))
             continue;
-        const int64_t since_ms = search->wall_ms - (int64_t)fleet_silent_ms(fleet, id);
+        const struct job_node_outcomes *own = job->evidence.replica_ms ? outcomes_find_node(job, id) : NULL;
+        const int64_t since_ms =
+            own && own->retried_ms ? own->retried_ms : search->wall_ms - (int64_t)fleet_silent_ms(fleet, id);
         if (outcomes_of(job)->served_ms < since_ms || !is_late(search, since_ms) ||
             !jobs_runs_on(jobs, job, id))
             continue;

@@ -139,7 +139,8 @@ static void store(struct backlogs *backlogs, struct backlog_item *item)
 static bool may_be_on_disk_only(const struct self *self, const struct job *job, const struct backlog_row *row)
 {
     const int64_t at_ms = stamp_wall_ms(row->stamp), up_ms = (int64_t)(self->now_ms - self->booted_ms);
-    if (row->kind == BACKLOG_UPSTREAM && at_ms < self->wall_ms - up_ms - CLOCK_LOADED_MS)
+    if ((row->kind == BACKLOG_UPSTREAM || row->kind == BACKLOG_MEMBER) &&
+        at_ms < self->wall_ms - up_ms - CLOCK_LOADED_MS)
         return true;
     return finished_may_lack(job->attempts.finished, at_ms);
 }

@@ -15,7 +15,7 @@ struct backlog_source {
     // True if the runs are subject to the rate limit, and are claimed only when their turn is near. Others
     // are claimed at once, because an operator or the runner already bounds their number.
     bool is_paced;
-    // True if a paced run is claimed before its turn, because only its claim reaches the next owner.
+    // True if a paced run is claimed before its turn, because only its claim outlives its owner.
     bool claims_early;
     bool is_local;       // no other node can have handled the cause
     bool may_cross_edit; // the cause may have run under the previous schedule (cause_ran_before_edit())

@@ -1,6 +1,7 @@
 #include "node/core/backlog/backlog_review.h"
 
 #include "crdt/hlc_stamp.h"
+#include "node/core/backlog/backlog_admission.h"
 #include "node/core/event.h"
 #include "node/core/job/evidence.h"
 #include "node/core/job/jobs.h"
@@ -9,8 +10,12 @@
 #include "node/core/replication/replication.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
+#include "node/core/transport/links.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "proto/peer/member_change_message.h"
+
+#include <stdio.h>
 
 enum {
     RECHECK_MS = 10 * 1000,
@@ -21,11 +26,14 @@ enum {
 static bool is_reviewer(const struct schedule *schedule, const struct job *job,
                         const struct backlog_lane *lane)
 {
-    if (!job->row || job->spec.is_per_node || backlog_is_responsible(job) || !job->evidence.replica_ms)
+    if (!job->row || job->spec.is_per_node || backlog_is_responsible(job) ||
+        lane->edge.key.schedule_version != job->spec.schedule_version ||
+        fleet_is_worker(schedule->fleet, &schedule->self->id))
         return false;
-    return lane->edge.kind == BACKLOG_UPSTREAM &&
-           lane->edge.key.schedule_version == job->spec.schedule_version &&
-           !fleet_is_worker(schedule->fleet, &schedule->self->id);
+    // What a bystander has seen, for example from its side of a partition, starts nothing
+    return lane->edge.kind == BACKLOG_MEMBER
+               ? jobs_may_own(schedule->jobs, job, &schedule->self->id)
+               : lane->edge.kind == BACKLOG_UPSTREAM && job->evidence.replica_ms;
 }
 
 // Returns the number of the owner's epoch, or 0 unless the owner is another node that is online.
@@ -50,7 +58,8 @@ void backlog_review_lane(struct schedule *schedule, struct job *job, struct back
         if (lane->review.next_ms)
             backlog_wake(&schedule->backlogs, job, (uint64_t)left_ms);
     } else if (catch_up_is_running(schedule->ledger) ||
-               !evidence_has_records(schedule->jobs, job, &job->ownership.promised.node)) {
+               (lane->edge.kind == BACKLOG_UPSTREAM &&
+                !evidence_has_records(schedule->jobs, job, &job->ownership.promised.node))) {
         backlog_wake(&schedule->backlogs, job, RECHECK_MS); // outcomes of the rows may be on their way
     } else {
         lane->review.is_running = true;
@@ -60,7 +69,18 @@ void backlog_review_lane(struct schedule *schedule, struct job *job, struct back
     }
 }
 
-static void offer(struct schedule *schedule, const struct node_id *owner, struct bytes proof)
+static void offer_change(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    struct member_change_message message = {.cause = row->key.cause,
+                                            .at_ms = (uint64_t)stamp_wall_ms(row->stamp)};
+    snprintf(message.job, sizeof message.job, "%s", job->name);
+    reader_copy(&(struct reader){.rest = row->proof}, message.change, sizeof message.change);
+    member_change_message_encode(&message, &body);
+    (void)links_send(schedule->net, &job->ownership.promised.node, MESSAGE_MEMBER_CHANGE, buffer_view(&body));
+}
+
+static void offer_results(struct schedule *schedule, const struct node_id *owner, struct bytes proof)
 {
     for (struct reader reader = reader_of(proof); reader.rest.size;) {
         struct event_row result = {0};
@@ -73,7 +93,7 @@ static void offer(struct schedule *schedule, const struct node_id *owner, struct
 
 static void inquire(struct schedule *schedule, const struct job *job, const struct backlog_row *row)
 {
-    completions_restore(schedule->sources, row->proof);
+    schedule->backlog_sources[row->kind]->restore(schedule, job, row);
     const struct ledger_occurrence run = jobs_occurrence(job, &row->key);
     const struct inquiry_cause cause = {.root = cause_root(schedule->sources, job, &row->key),
                                         .at_ms = stamp_wall_ms(row->stamp),
@@ -95,8 +115,10 @@ void backlog_review_row(struct schedule *schedule, const struct job *job, struct
         inquire(schedule, job, row);
         return;
     }
-    if (is_reviewed && wall_ms - stamp_wall_ms(row->stamp) > OFFER_AGE_MS)
-        offer(schedule, &job->ownership.promised.node, row->proof);
+    if (is_reviewed && row->kind == BACKLOG_MEMBER)
+        offer_change(schedule, job, row);
+    else if (is_reviewed && wall_ms - stamp_wall_ms(row->stamp) > OFFER_AGE_MS)
+        offer_results(schedule, &job->ownership.promised.node, row->proof);
     const int64_t next_ms = MAX_OF(overdue_ms, wall_ms + GRACE_MS);
     if (!lane->review.next_ms || next_ms < lane->review.next_ms)
         lane->review.next_ms = next_ms;

@@ -3,6 +3,8 @@
 // The upstream job offers a result for only COMPLETIONS_WINDOW_MS, but its run may wait much longer. An owner
 // that is new or was offline therefore gets the older ones from the replicas. If a row has no outcome when no
 // owner can claim it any more, the replica asks the fleet and records the run as missed.
+//
+// A former owner does the same for its waiting member changes, which its successor need not have seen.
 #ifndef NODE_CORE_BACKLOG_BACKLOG_REVIEW_H
 #define NODE_CORE_BACKLOG_BACKLOG_REVIEW_H
 

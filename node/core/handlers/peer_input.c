@@ -37,6 +37,7 @@
 #include "node/core/transport/links.h"
 #include "node/core/transport/relayed_links.h"
 #include "node/core/transport/table_sync.h"
+#include "node/core/triggers/triggers.h"
 #include "node/core/workers/roster_sync.h"
 #include "proto/peer/link_hello.h"
 
@@ -202,6 +203,8 @@ static bool route_query(struct core *core, const struct node_id *from, uint8_t t
         return audit_log_on_entries(&core->ledger.audit, from, body);
     case MESSAGE_CHUNK_MAP:
         return swarm_on_map(&core->ledger.contents, from, body);
+    case MESSAGE_ECHO:
+        return stall_detection_on_echo(core, from, body);
     case MESSAGE_QUERY_COUNTS:
         return run_counter_on_query(&core->api, from, body);
     default:
@@ -263,10 +266,10 @@ static bool route_message(struct core *core, const struct node_id *from, uint8_t
         return executor_receive(&core->takeovers, from, body);
     case MESSAGE_INBOX:
         return inbox_upkeep_receive(&core->sources.deliveries, from, body);
+    case MESSAGE_MEMBER_CHANGE:
+        return triggers_receive_member(&core->schedule, from, body);
     case MESSAGE_LIVE_RUN:
         return live_reports_receive(&core->schedule, from, body);
-    case MESSAGE_ECHO:
-        return stall_detection_on_echo(core, from, body);
     case MESSAGE_PERMITS:
     case MESSAGE_PERMITTED:
         return groups_received(&core->groups, from, (enum message_type)type, body);

@@ -419,8 +419,12 @@ void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
     struct job_node_outcomes *node = get_node(job, &of->target);
     if (status == LEDGER_OK)
         node->good_ms = MAX_OF(node->good_ms, due_ms);
-    if (!ledger_status_is(status, LEDGER_IS_PROBLEM) ||
-        (is_result && !run_result_is_final(jobs_definition(jobs, job), &row->is.result)))
+    const bool is_problem = ledger_status_is(status, LEDGER_IS_PROBLEM);
+    const bool is_retried =
+        is_problem && is_result && !run_result_is_final(jobs_definition(jobs, job), &row->is.result);
+    if (due_ms >= node->retried_ms)
+        node->retried_ms = is_retried && due_ms > node->good_ms ? due_ms : 0;
+    if (!is_problem || is_retried)
         return;
     const char *reason = is_result ? row->is.result.reason : row->is.skip.reason;
     update_failure(is_of_outage(status, reason) ? &node->outage : &node->failure, status, due_ms);

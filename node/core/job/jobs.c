@@ -338,6 +338,15 @@ bool jobs_pause_holds(const struct job *job, int64_t caused_ms)
            !job->spec.is_service && !job->spec.has_alert_trigger;
 }
 
+bool jobs_pause_holds_shard(const struct job *job, const struct attempts_key *key)
+{
+    if (!job->spec.is_paused || job->spec.fanout_kind != SPREAD_SHARDS ||
+        run_kind_of_key(key) == RUN_CALENDAR || !jobs_is_task(job, &key->target))
+        return false;
+    const struct attempts_row *task = attempts_find(&job->attempts, key);
+    return task && jobs_pause_holds(job, task->earliest_claim_ms);
+}
+
 bool jobs_drain_holds(const struct job *job)
 {
     return job->suspension && reason_code(job->suspension->reason) == REASON_DRAINED &&
@@ -373,7 +382,7 @@ bool jobs_is_held(const struct job *job, const struct jobs_pending *pending)
         return true;
     if (job->suspension && pending->start_ms >= job->suspension->until_ms)
         return true; // the end of a timed pause is noticed up to a second late
-    return jobs_pause_holds(job, pending->progress.caused_ms) ||
+    return jobs_pause_holds(job, pending->progress.caused_ms) || jobs_pause_holds_shard(job, &pending->key) ||
            (jobs_drain_holds(job) && pending->progress.caused_ms);
 }
 

@@ -485,6 +485,8 @@ bool jobs_awaits_reply(const struct job *job, const struct node_id *id);
 // Returns true if a run for a cause from wall time `caused_ms` was accepted before an operator paused the
 // job, or after the end of a timed pause that this node has yet to see. Such a run waits; others are skipped.
 bool jobs_pause_holds(const struct job *job, int64_t caused_ms);
+// Returns true if the task is a shard of such a run.
+bool jobs_pause_holds_shard(const struct job *job, const struct attempts_key *key);
 // Returns true if the job's tasks on this node wait for the end of a drain, except those of its calendar.
 bool jobs_drain_holds(const struct job *job);
 bool jobs_is_held(const struct job *job, const struct jobs_pending *pending); // either, for a claimed run

@@ -144,6 +144,10 @@ void contact_history_on_catch_up(struct fleet *fleet, uint64_t until_ms)
 
 void contact_history_on_cause(struct fleet *fleet, int64_t issued_ms)
 {
+    // A rumor can reach an isolated node before its sender counts as back
+    const size_t *in_state = gossip_members(fleet->gossip)->in_state;
+    if (in_state[MEMBERS_DEAD] && in_state[MEMBERS_ALIVE] + in_state[MEMBERS_SUSPECT] == 1)
+        fleet->contacts.rejoined_ms = fleet->self->now_ms;
     if (fleet->self->wall_ms - issued_ms >= CONTACT_LATE_MS)
         fleet->contacts.reunion_ms = (int64_t)fleet->self->now_ms;
 }

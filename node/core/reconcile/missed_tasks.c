@@ -80,13 +80,14 @@ static void note_missed(struct api *api, const struct job *job, const struct his
 {
     const bool is_retry = !hash_equal(&task->root.cause, &task->key.cause); // its root is older
     const struct ledger_occurrence run = jobs_occurrence(job, &task->key);
-    const struct inquiry_cause cause = {.root = task->root,
-                                        .at_ms = task->root.time_ms && !is_retry ? task->root.time_ms
-                                                                                 : history_time_ms(task),
-                                        .since_ms = history_time_ms(task),
-                                        .status = LEDGER_MISSED,
-                                        .condition = INQUIRY_IF_NOT_HERE,
-                                        .origin = INQUIRY_EXPIRED};
+    const struct inquiry_cause cause = {
+        .root = task->root,
+        .at_ms = task->root.time_ms && !is_retry ? task->root.time_ms : history_time_ms(task),
+        .since_ms = history_time_ms(task),
+        .expires_ms = MIN_OF(history_time_ms(task), api->self->wall_ms), // at the earliest
+        .status = LEDGER_MISSED,
+        .condition = INQUIRY_IF_NOT_HERE,
+        .origin = INQUIRY_EXPIRED};
     inquiry_open_cause(api->self, &run, &cause, REASON_CONST(EXPIRED_WHILE_OFFLINE), 0);
 }
 

@@ -207,7 +207,7 @@ static bool is_due(const struct api *api, const struct job *job, uint16_t index,
            !event_trigger_is_debounced(api->jobs, job, index, event, 0);
 }
 
-// A worker can record only its own runs.
+// Examines this node's own task, which is all that a worker can record.
 static void examine_own(struct pass *pass, const struct job *job, struct expired cause)
 {
     const struct api *api = pass->api;
@@ -230,9 +230,14 @@ static void examine_events(struct pass *pass, const struct job *job, bool is_wor
                                 stamp_wall_ms(event->stamp),
                                 event->expires_ms,
                                 false};
-        for (; cause.key.trigger < job->trigger_count; cause.key.trigger++)
-            if (is_due(api, job, cause.key.trigger, event))
-                (is_worker ? examine_own : examine)(pass, job, cause);
+        for (; cause.key.trigger < job->trigger_count; cause.key.trigger++) {
+            if (!is_due(api, job, cause.key.trigger, event))
+                continue;
+            if (!is_worker)
+                examine(pass, job, cause);
+            if (is_worker || job->spec.is_per_node)
+                examine_own(pass, job, cause);
+        }
     }
 }
 

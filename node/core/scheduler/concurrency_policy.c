@@ -121,6 +121,19 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
     return false;
 }
 
+// Returns true if the attempt repeats a due time, and a later one is in progress.
+static bool follows_later_due(const struct schedule *schedule, const struct job *job,
+                              const struct jobs_pending *pending)
+{
+    for (size_t i = 0; pending->attempt > 1 && pending->key.due_ms && i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        if (due->key.due_ms > pending->key.due_ms && due->key.due_ms <= schedule->self->wall_ms &&
+            !due->skip && attempts_open_attempt(due))
+            return true;
+    }
+    return false;
+}
+
 // Returns the concurrency policy that applies to this attempt. Catch-up runs are queued rather than skipped.
 // By default so are manual and triggered runs, because no later due time would make up for them. Their
 // retries always are.
@@ -129,6 +142,9 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
     if (run_kind_of_key(&pending->key) == RUN_BACKFILL || schedule_is_admitted(job, pending))
+        return DEFINITION_BUSY_QUEUE;
+    if (busy == DEFINITION_BUSY_REPLACE &&
+        follows_later_due(schedule, job, pending)) // only the newer replaces
         return DEFINITION_BUSY_QUEUE;
     if (pending->progress.caused_ms && busy == DEFINITION_BUSY_DEFAULT && !job->spec.is_service)
         return DEFINITION_BUSY_QUEUE;

@@ -515,7 +515,9 @@ static bool is_retry_suspended(const struct schedule *schedule, const struct job
     const struct event_set_item *event = event_set_find(&schedule->self->events, &due->key.cause);
     if (event && event->is_pinned) // a delivery
         return false;
-    return run_kind_of_key(&due->key) == RUN_CALENDAR || jobs_is_task(job, &due->key.target) ||
+    if (jobs_is_task(job, &due->key.target))
+        return !jobs_pause_holds_shard(job, &due->key);
+    return run_kind_of_key(&due->key) == RUN_CALENDAR ||
            !jobs_pause_holds(job, cause_order_ms(schedule->sources, job, due));
 }
 

@@ -86,7 +86,7 @@ struct inquiry_cause {
         INQUIRY_EXPIRED,   // the run still starts if its cause turns up
         INQUIRY_RETIRED,   // its schedule was replaced or deleted
         INQUIRY_GIVEN_UP,  // a join has stopped waiting
-        INQUIRY_UNCLAIMED, // a run request or upstream result has expired, and no owner has recorded that
+        INQUIRY_UNCLAIMED, // a run request or a backlog's row has expired, and no owner has recorded that
         INQUIRY_UNSEEN,    // it expired while this node was offline, and perhaps all others that knew it
     } origin;
     bool is_unrecorded; // the online nodes have been asked, and had no record

@@ -215,7 +215,12 @@ static bool is_covered(const struct schedule *schedule, const struct job *job, c
 {
     const bool is_signed = due->key.trigger == OCCURRENCE_RUN_REQUEST ||
                            event_set_find(&schedule->self->events, &due->key.cause);
-    const int64_t at_ms = cause_order_ms(schedule->sources, job, due);
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    const struct definition_trigger *trigger =
+        run_version_init_trigger(&version, schedule->jobs, job, &due->key);
+    // As in the backlog, the cause of a delayed boot trigger is the boot
+    const int64_t at_ms = cause_order_ms(schedule->sources, job, due) -
+                          (trigger && trigger->kind == DEFINITION_BOOT ? (int64_t)trigger->delay_ms : 0);
     return at_ms <= stamp_wall_ms(request->stamp) ||
            (!is_signed && is_fresh(schedule, request) && at_ms <= schedule->self->wall_ms);
 }

@@ -23,8 +23,8 @@
 #ifndef NODE_CORE_TRIGGERS_TRIGGERS_H
 #define NODE_CORE_TRIGGERS_TRIGGERS_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
 
 struct definition;
 struct definition_trigger;
@@ -73,6 +73,10 @@ void triggers_on_watch(struct schedule *schedule, const struct frame *frame);
 bool triggers_matches_member(const struct self *self, const struct definition *definition,
                              const struct definition_trigger *trigger,
                              const struct member_events_change *change);
+
+// Handles MESSAGE_MEMBER_CHANGE, which counts only from a node that may own the job. Returns false if it is
+// malformed.
+bool triggers_receive_member(struct schedule *schedule, const struct node_id *from, struct bytes body);
 
 // The scans of member_trigger.c, boot_trigger.c and ensure_trigger.c. Called only by triggers.c.
 extern const struct backlog_source TRIGGERS_MEMBER_SOURCE;

@@ -378,12 +378,14 @@ static bool is_untriggered(const struct event_row *row)
     return row->kind == EVENT_ROW_SKIP && attempts_is_provisional(row->is.skip.reason);
 }
 
-static bool has_ended_attempt(const struct trigger_sources *sources, const struct ledger_occurrence *task)
+// Returns true if other nodes may have started their tasks well before this one was skipped.
+static bool may_lag(const struct trigger_sources *sources, const struct ledger_occurrence *task)
 {
     const struct job *job = jobs_find(sources->jobs, task->job);
     const struct attempts_key key = attempts_key_of(task, task->due_ms);
     const struct attempts_row *due = job ? attempts_find(&job->attempts, &key) : NULL;
-    return due && attempts_last_ended(due);
+    return (due && due->attempt_count) ||
+           (job && job->row && run_version_trigger_kind(sources->jobs, job, &key) == DEFINITION_AFTER);
 }
 
 static bool follows_tasks(struct trigger_sources *sources, const struct completions_downstream *downstream,
@@ -395,14 +397,14 @@ static bool follows_tasks(struct trigger_sources *sources, const struct completi
 
 // Returns true if this node's task, or a summary, may have ended otherwise than the tasks of other nodes, and
 // a per-node job follows it. That job's task is then closed (dependency_trigger.c). A pause or blackout holds
-// on all nodes alike, unless it finds a task that has already begun.
+// on all nodes alike, unless it finds a task that lags behind the others.
 static bool may_leave_task_open(struct trigger_sources *sources, const struct event_row *row)
 {
     const char *job = row_occurrence(row)->job;
     if (row->kind == EVENT_ROW_SKIP) {
         const enum reason_class class = reason_class(row->is.skip.reason);
         const bool is_suspended = class == REASON_CLASS_PAUSED || class == REASON_CLASS_BLACKOUT;
-        if (is_suspended && !has_ended_attempt(sources, row_occurrence(row)))
+        if (is_suspended && !may_lag(sources, row_occurrence(row)))
             return false;
     }
     for (size_t i = 0; i < sources->completions.downstream_count; i++)

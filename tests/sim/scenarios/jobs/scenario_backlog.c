@@ -419,6 +419,26 @@ static void member_change_that_waits_for_the_rate_survives_a_restart(void **stat
     scenario_end(sim);
 }
 
+// The first owner's own death runs on its successor, and uses up the rate. It never sees its own return.
+static void member_change_that_waits_for_the_rate_survives_a_handover(void **state)
+{
+    (void)state;
+    static const struct definition_trigger ON_MEMBER = {
+        .kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_JOIN | DEFINITION_MEMBER_DEAD};
+    struct sim *sim = scenario_begin(1, 3, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "job", .waits = &ON_MEMBER, .rate = 1});
+    sim_run(sim, SECONDS(10));
+    struct sim_node *owner = scenario_owner(sim, "job");
+    sim_node_power_cut(owner);
+    sim_run(sim, MINUTES(57));
+    sim_node_switch_on(owner);
+    sim_run(sim, MINUTES(1));
+    assert_ptr_equal(scenario_owner(sim, "job"), owner);
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "job"), 2);
+    scenario_end(sim);
+}
+
 static void idle_job_rests(void **state)
 {
     (void)state;
@@ -579,6 +599,7 @@ int main(void)
         cmocka_unit_test(backlog_outlasts_the_cache_of_results),
         cmocka_unit_test(manual_and_sharded_runs_leave_memory_too),
         cmocka_unit_test(run_that_starts_at_once_writes_no_row),
+        cmocka_unit_test(member_change_that_waits_for_the_rate_survives_a_handover),
         cmocka_unit_test(idle_job_rests),
         cmocka_unit_test(request_that_arrives_hours_late_runs_once),
         cmocka_unit_test(member_change_that_waits_for_the_rate_survives_a_restart),

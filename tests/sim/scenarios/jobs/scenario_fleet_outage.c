@@ -120,6 +120,35 @@ static void cancelled_event_is_not_missed(void **state)
     scenario_end(sim);
 }
 
+static void each_node_that_held_the_event_has_a_missed_task(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(3, 2, 1, "2026-09-22 10:00:00");
+    struct sim_job job = EVERYWHERE;
+    job.workers = DEFINITION_WORKERS_YES;
+    job.rate = 1;
+    scenario_define(sim->nodes[0], &job);
+    for (size_t i = 0; i < 2; i++)
+        emit(sim, "go", MINUTES(30));
+    cut_power(sim, HOURS(2));
+    restore_power(sim, 2);
+    const struct report report = ask(sim->nodes[0], CONTROL_RUNS);
+    assert_int_equal(report.status, LEDGER_MISSED);
+    assert_int_equal(report.task_count, 3);
+    scenario_end(sim);
+}
+
+static void task_of_a_paused_job_is_skipped(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_without_n3(3, &EVERYWHERE);
+    scenario_pause(sim->nodes[0], "work");
+    emit(sim, "go", MINUTES(1));
+    bring_back_after(sim, MINUTES(5));
+    assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).status, LEDGER_SKIPPED);
+    scenario_end(sim);
+}
+
 static void task_of_an_offline_worker_is_missed(void **state)
 {
     (void)state;
@@ -193,6 +222,8 @@ int main(void)
         cmocka_unit_test(handled_event_is_not_missed),
         cmocka_unit_test(event_that_no_node_owed_is_not_missed),
         cmocka_unit_test(cancelled_event_is_not_missed),
+        cmocka_unit_test(each_node_that_held_the_event_has_a_missed_task),
+        cmocka_unit_test(task_of_a_paused_job_is_skipped),
         cmocka_unit_test(task_of_an_offline_worker_is_missed),
         cmocka_unit_test(event_that_never_leaves_its_worker_is_reported),
     };
