@@ -119,7 +119,10 @@ void backlog_review_row(struct schedule *schedule, const struct job *job, struct
         offer_change(schedule, job, row);
     else if (is_reviewed && wall_ms - stamp_wall_ms(row->stamp) > OFFER_AGE_MS)
         offer_results(schedule, &job->ownership.promised.node, row->proof);
-    const int64_t next_ms = MAX_OF(overdue_ms, wall_ms + GRACE_MS);
+    // An offer is not acknowledged, and a member change has no other way to the owner
+    const int64_t next_ms = row->kind == BACKLOG_MEMBER && wall_ms < row->expires_ms
+                                ? wall_ms + RECHECK_MS
+                                : MAX_OF(overdue_ms, wall_ms + GRACE_MS);
     if (!lane->review.next_ms || next_ms < lane->review.next_ms)
         lane->review.next_ms = next_ms;
 }

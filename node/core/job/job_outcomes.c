@@ -422,8 +422,9 @@ void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
     const bool is_problem = ledger_status_is(status, LEDGER_IS_PROBLEM);
     const bool is_retried =
         is_problem && is_result && !run_result_is_final(jobs_definition(jobs, job), &row->is.result);
+    const int64_t settled_ms = MAX_OF(node->good_ms, MAX_OF(node->failure.due_ms, node->outage.due_ms));
     if (due_ms >= node->retried_ms)
-        node->retried_ms = is_retried && due_ms > node->good_ms ? due_ms : 0;
+        node->retried_ms = is_retried && status == LEDGER_LOST && due_ms > settled_ms ? due_ms : 0;
     if (!is_problem || is_retried)
         return;
     const char *reason = is_result ? row->is.result.reason : row->is.skip.reason;

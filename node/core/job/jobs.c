@@ -340,11 +340,9 @@ bool jobs_pause_holds(const struct job *job, int64_t caused_ms)
 
 bool jobs_pause_holds_shard(const struct job *job, const struct attempts_key *key)
 {
-    if (!job->spec.is_paused || job->spec.fanout_kind != SPREAD_SHARDS ||
-        run_kind_of_key(key) == RUN_CALENDAR || !jobs_is_task(job, &key->target))
-        return false;
-    const struct attempts_row *task = attempts_find(&job->attempts, key);
-    return task && jobs_pause_holds(job, task->earliest_claim_ms);
+    // Its run was admitted, and so is from before the pause
+    return jobs_pause_holds(job, 1) && job->spec.fanout_kind == SPREAD_SHARDS &&
+           run_kind_of_key(key) != RUN_CALENDAR && jobs_is_task(job, &key->target);
 }
 
 bool jobs_drain_holds(const struct job *job)

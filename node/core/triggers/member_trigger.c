@@ -70,6 +70,17 @@ void triggers_list_members(struct schedule *schedule, struct job *job)
     }
 }
 
+// Returns false if the sender has to keep its member changes, and offer them again.
+static bool takes_offers(const struct job *job)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; job->backlog && i < job->backlog->lane_count; i++)
+        if (job->backlog->lanes[i].edge.kind == BACKLOG_MEMBER)
+            count += job->backlog->lanes[i].count + job->backlog->lanes[i].tail_count;
+    return job->ownership.role != OWNER_STATE_NONE && !job->spec.is_per_node &&
+           count < MEMBER_EVENTS_COUNT_MAX;
+}
+
 bool triggers_receive_member(struct schedule *schedule, const struct node_id *from, struct bytes body)
 {
     const struct self *self = schedule->self;
@@ -81,7 +92,7 @@ bool triggers_receive_member(struct schedule *schedule, const struct node_id *fr
         return false;
     struct job *job = self->is_ready ? jobs_find(schedule->jobs, message.job) : NULL;
     const struct member_events_change *own = member_events_find(schedule->sources, &message.cause);
-    if (!job || !job->row || job->spec.is_per_node || !jobs_may_own(schedule->jobs, job, from))
+    if (!job || !job->row || !takes_offers(job) || !jobs_may_own(schedule->jobs, job, from))
         return true;
     change.cause = message.cause;
     change.at_ms =
