@@ -34,9 +34,8 @@
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
 
-enum {
-    EXPIRED_MS = 120 * 1000
-}; // a webhook's event that expired longer ago is kept only for its delivery id
+// A webhook's event that expired longer ago than this is kept only for its delivery id
+enum { EXPIRED_MS = 120 * 1000 };
 
 struct collection { // one trigger whose causes are being collected
     struct ingest *ingest;
