@@ -65,10 +65,14 @@ int64_t clock_horizon_ms(const struct self *self)
     return wall_ms + CLOCK_HORIZON_MS;
 }
 
+bool clock_is_checked(const struct self *self)
+{
+    return self->clock.was_checked && !self->clock.query_until_ms;
+}
+
 bool clock_is_known(const struct self *self)
 {
-    const struct clock *clock = &self->clock;
-    return clock->was_checked && !clock->query_until_ms && (!clock->is_distrusted || clock->follows_peers);
+    return clock_is_checked(self) && (clock_is_trusted(self) || self->clock.follows_peers);
 }
 
 bool clock_is_sure(const struct self *self)

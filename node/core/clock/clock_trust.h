@@ -126,6 +126,8 @@ void clock_load(struct self *self, const char *key, struct bytes value); // rest
 uint64_t clock_store(struct self *self, const char *key, int64_t value_ms);
 
 bool clock_is_trusted(const struct self *self);
+// True once the peers have been asked about our clock, after the start and after each step
+bool clock_is_checked(const struct self *self);
 // True if our clock is trusted, or has been corrected to match the peers' clocks
 bool clock_is_known(const struct self *self);
 // Returns true while peers are being queried to confirm the clock, after a clock step, or after startup

@@ -5,7 +5,6 @@
 // and no record can say it any more. So a peer that returns reads its own history of such a job before
 // deleting it, and reports in `status` and the event log.
 #include "crdt/job_table.h"
-#include "node/core/clock/clock_trust.h"
 #include "node/core/content/data_problems.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
@@ -81,8 +80,7 @@ void expired_work_survey(struct api *api)
     const int64_t returned_ms = self->wall_ms - (int64_t)(self->now_ms - api->fleet->returned_ms),
                   after_ms = MAX_OF(api->survey.expired_ms, self->table.pruned_ms),
                   until_ms = returned_ms - returned_ms % HOUR_MS; // jobs expire on the hour
-    if (until_ms <= after_ms || !self->is_ready || !clock_is_trusted(self) ||
-        fleet_is_worker(api->fleet, &self->id))
+    if (until_ms <= after_ms || !self->is_ready || fleet_is_worker(api->fleet, &self->id))
         return;
     api->survey.expired_ms = until_ms;
     JOBS_FOR_EACH (i, api->jobs) {

@@ -175,12 +175,13 @@ static void start_queries(void *context, struct timeout *timer)
 }
 
 // Examines the events and run requests that have expired since the last call. After a start, those are all
-// expired ones on the disk.
+// expired ones on the disk. A distrusted clock will do, because it is then corrected to the peers' time or to
+// the latest time on disk.
 static void survey_expiries(struct api *api)
 {
     struct self *self = api->self;
     const int64_t since_ms = self->inquiries.surveyed_ms, until_ms = self->wall_ms - GRACE_MS;
-    if (may_reconcile(api) && clock_is_known(self)) {
+    if (may_reconcile(api) && clock_is_checked(self)) {
         unstarted_runs_survey(api, since_ms, until_ms);
         undelivered_causes_survey(api, since_ms, until_ms);
         self->inquiries.surveyed_ms = until_ms;

@@ -92,8 +92,10 @@ void undelivered_causes_survey(struct api *api, int64_t since_ms, int64_t until_
 {
     if (!api->unconfirmed.stamp)
         return;
+    // The last pass covers everything that has expired, because a peer does not run what it gets too late
+    const bool is_last = !api->survey.checking_count && is_delivered(api);
     if (fleet_is_worker(api->fleet, &api->self->id))
-        report_expired(api, since_ms, until_ms);
-    if (!api->survey.checking_count && is_delivered(api))
+        report_expired(api, since_ms, is_last ? api->self->wall_ms : until_ms);
+    if (is_last)
         store(api, 0);
 }

@@ -4,6 +4,8 @@
 // The record is looked up by key, first on the local disk and then in the fleet. It is either the run's own,
 // or one with a count that covers the cause's time (triggers/dropped_causes.h). An expired event needs none
 // if its trigger would have throttled or debounced it.
+#include "crdt/event_set.h"
+#include "crdt/hlc_stamp.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
@@ -12,6 +14,7 @@
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/run/skip_writer.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/record/definition.h"
@@ -92,11 +95,35 @@ static bool was_owed(const struct api *api, const struct job *job, const struct 
     return count > 0;
 }
 
+// Returns true if the trigger has accepted a later event, which arose during this node's outage and outlasted
+// it. That event may end a series of which this node saw only the beginning, and gets a run or a record
+// itself.
+static bool has_successor(const struct api *api, const struct job *job, const struct inquiry *inquiry)
+{
+    const struct self *self = api->self;
+    const struct inquiry_cause *cause = inquiry->detail;
+    const struct definition *definition = jobs_definition(api->jobs, job);
+    if (!pacing_of(api, inquiry).may_be_debounced ||
+        inquiry->subject.schedule_version != job->spec.schedule_version)
+        return false;
+    for (size_t i = self->events.count; i-- > 0;) {
+        const struct event_set_item *later = self->events.items[i];
+        const int64_t at_ms = stamp_wall_ms(later->stamp);
+        if (at_ms > cause->at_ms && inquiry_was_offline(api, &self->id, at_ms) &&
+            !inquiry_was_offline(api, &self->id, later->expires_ms) &&
+            event_trigger_matches(self, definition, &definition->triggers[inquiry->subject.trigger], later))
+            return true;
+    }
+    return false;
+}
+
 // Most such causes have run, so the online nodes are asked before the offline ones are awaited.
 static enum inquiry_next_step examine_unseen(const struct api *api, const struct job *job,
                                              const struct inquiry *inquiry, struct reason *ret_doubt)
 {
     const struct inquiry_cause *cause = inquiry->detail;
+    if (has_successor(api, job, inquiry))
+        return INQUIRY_SETTLED;
     if (!cause->is_unrecorded || cause->condition == INQUIRY_IF_NOT_HERE)
         return INQUIRY_ASK;
     if (inquiry_awaits_replica(api->jobs, job, cause->at_ms) ||

@@ -1,6 +1,7 @@
 // scenario_fleet_outage.c - an event or run request expires while every node that knows it is offline.
 #include "tests/sim/scenarios/jobs/missed_work.h"
 
+#include "node/core/clock/clock_trust.h"
 #include "node/core/core_state.h"
 
 static void cut_power(struct sim *sim, uint64_t for_ms)
@@ -89,6 +90,46 @@ static void handled_event_is_not_missed(void **state)
         assert_named(sim, false);
         scenario_end(sim);
     }
+}
+
+// The job is a dead man's switch. The events that debounced the last one that n3 saw have expired too.
+static void reboot_during_heartbeats_is_no_miss(void **state)
+{
+    (void)state;
+    static const struct definition_trigger QUIET = {
+        .kind = DEFINITION_EVENT, .name = "main/go", .quiet_ms = SECONDS(40)};
+    for (size_t is_per_node = 0; is_per_node < 2; is_per_node++) {
+        struct sim *sim =
+            begin(3, &(struct sim_job){
+                         .name = "work", .waits = &QUIET, .spread = is_per_node ? DEFINITION_SPREAD_ALL : 0});
+        for (size_t beat = 0; beat < 40; beat++) {
+            emit(sim, "go", MINUTES(2));
+            if (beat == 3)
+                sim_node_power_cut(sim->nodes[2]);
+            if (beat == 25)
+                sim_node_switch_on(sim->nodes[2]);
+            sim_run(sim, SECONDS(17));
+        }
+        assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).run_count, 0);
+        assert_named(sim, false);
+        sim_run(sim, MINUTES(1));
+        assert_int_equal(scenario_starts(sim, "work"), is_per_node ? 3 : 1);
+        scenario_end(sim);
+    }
+}
+
+static void debounced_burst_that_no_node_could_run_is_missed(void **state)
+{
+    (void)state;
+    static const struct definition_trigger QUIET = {
+        .kind = DEFINITION_EVENT, .name = "main/go", .quiet_ms = MINUTES(1)};
+    struct sim *sim = begin(3, &(struct sim_job){.name = "work", .waits = &QUIET});
+    for (size_t i = 0; i < 3; i++)
+        emit(sim, "go", MINUTES(30));
+    cut_power(sim, HOURS(2));
+    restore_power(sim, 0);
+    assert_one_run(sim, LEDGER_MISSED, 0);
+    scenario_end(sim);
 }
 
 static void event_that_no_node_owed_is_not_missed(void **state)
@@ -215,17 +256,75 @@ static void event_that_never_leaves_its_worker_is_reported(void **state)
     }
 }
 
+// The worker listens to the event too, and so keeps it when its peer has a copy.
+static void event_that_leaves_its_worker_just_too_late_is_reported(void **state)
+{
+    (void)state;
+    static const struct definition_trigger FROM_N2 = {
+        .kind = DEFINITION_EVENT, .name = "main/go", .from = DEFINITION_FROM_NODES, .node = "n2"};
+    for (uint64_t late_ms = 0; late_ms < SECONDS(20); late_ms += SECONDS(4)) {
+        struct sim *sim = scenario_begin_with_workers(3, 1, 1, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "own",
+                                                         .waits = &FROM_N2,
+                                                         .node = "n2",
+                                                         .workers = DEFINITION_WORKERS_YES});
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "work", .waits = &FROM_N2, .node = "n1"});
+        sim_run(sim, SECONDS(10));
+        const struct control_request request = {.kind = CONTROL_EMIT,
+                                                .job = "main/go",
+                                                .at_ms = sim_wall_ms(sim) + (int64_t)SECONDS(40),
+                                                .replicas = true};
+        sim_net_isolate(sim, 1);
+        sim_answer_free(sim_client_request(sim, sim->nodes[1], &request));
+        sim_run(sim, (uint64_t)(request.at_ms - sim_wall_ms(sim)) + late_ms);
+        sim_net_heal_all(sim);
+        sim_run(sim, MINUTES(2));
+        assert_int_equal(scenario_starts(sim, "own"), 1);
+        assert_int_equal(scenario_starts(sim, "work"), 0);
+        assert_int_equal(expired_count(sim->nodes[0]), 1);
+        scenario_end(sim);
+    }
+}
+
+// A device without a real-time clock boots in 1970, and has neither a time source nor a peer.
+static void node_with_an_unknown_clock_goes_on_pruning(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, &(struct sim_job){.name = "work", .waits = &ON_GO});
+    struct sim_node *node = sim->nodes[0];
+    emit(sim, "go", MINUTES(5));
+    scenario_run_now(node, "work");
+    sim_run(sim, SECONDS(10));
+    sim_node_power_cut(node);
+    sim_node_step_clock(node, -(int64_t)HOURS(24 * 365 * 56));
+    sim_node_switch_on(node);
+    sim_run(sim, MINUTES(1));
+    const struct self *self = &node->core->self;
+    assert_false(clock_is_known(self));
+    assert_int_equal(self->events.by_id.count, 1);
+    assert_non_null(table_next_request_of(&self->table, WORK[0], RUN_REQUEST_RUN, NULL));
+    sim_run(sim, HOURS(28));
+    assert_int_equal(self->events.by_id.count, 0);
+    assert_null(table_next_request_of(&self->table, WORK[0], RUN_REQUEST_RUN, NULL));
+    assert_int_equal(scenario_starts(sim, "work"), 2);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(waiting_event_is_missed),
         cmocka_unit_test(handled_event_is_not_missed),
+        cmocka_unit_test(reboot_during_heartbeats_is_no_miss),
+        cmocka_unit_test(debounced_burst_that_no_node_could_run_is_missed),
         cmocka_unit_test(event_that_no_node_owed_is_not_missed),
         cmocka_unit_test(cancelled_event_is_not_missed),
         cmocka_unit_test(each_node_that_held_the_event_has_a_missed_task),
         cmocka_unit_test(task_of_a_paused_job_is_skipped),
         cmocka_unit_test(task_of_an_offline_worker_is_missed),
         cmocka_unit_test(event_that_never_leaves_its_worker_is_reported),
+        cmocka_unit_test(event_that_leaves_its_worker_just_too_late_is_reported),
+        cmocka_unit_test(node_with_an_unknown_clock_goes_on_pruning),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
