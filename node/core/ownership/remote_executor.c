@@ -234,6 +234,7 @@ static void handle_dispatch(struct takeovers *takeovers, struct job *job,
     bool is_current = is_from_owner(takeovers, job, claim),
          is_cancel = message->kind == MESSAGE_DISPATCH_CANCEL;
     const char *obstacle = find_obstacle(takeovers, job, message);
+    jobs_wake(takeovers->jobs, job);
     if (is_current && !is_cancel)
         vote_deferral_on_start(takeovers->schedule, job, message);
     if (has_started(takeovers, job, claim)) {
