@@ -30,6 +30,12 @@ static bool gets_outcomes(const struct ledger *ledger, const struct job *job)
            owner_is_replica(ledger->jobs, job);
 }
 
+// Returns true if the run keeps the job's low-water mark below it while it is unfinished.
+static bool holds_mark(const struct job *job, const struct attempts_key *key)
+{
+    return !key->due_ms || job->spec.fanout_kind;
+}
+
 // Returns the time under which the job's oldest run with a pending retry is filed, or 0. Only the record of
 // the failure tells the next owner about that retry (ledger/retry_backoff.h). An unfinished triggered run
 // counts too, to stay above the low-water mark, and so does a fan-out, whose finished tasks must not start
@@ -46,9 +52,9 @@ static int64_t hold_ms(const struct ledger *ledger, const struct job *job)
         const struct run_task task = run_task_of_attempts(definition, due);
         const bool is_fanout = task.next.open && attempts_next_task(&job->attempts, &due->key, NULL) &&
                                due->earliest_claim_ms > ledger->self->wall_ms - LIMIT_ROLLOUT_MS_MAX;
-        const bool is_triggered = task.next.open && !due->key.due_ms && filed_ms > expired_ms &&
-                                  !jobs_is_task(job, &due->key.target);
-        const bool is_open = (is_fanout || is_triggered) && gets_outcomes(ledger, job);
+        const bool is_recent = task.next.open && holds_mark(job, &due->key) && filed_ms > expired_ms &&
+                               !jobs_is_task(job, &due->key.target);
+        const bool is_open = (is_fanout || is_recent) && gets_outcomes(ledger, job);
         if (filed_ms && (is_open || (task.is_retrying && task.next.start_ms > expired_ms)))
             oldest_ms = MIN_OF(oldest_ms, filed_ms);
     }
@@ -79,8 +85,9 @@ static int64_t awaited_since_ms(const struct ledger *ledger, const struct job *j
     return oldest_ms;
 }
 
-// Forgets the triggered runs below the low-water mark that a replica has pruned, or whose results may have
-// been sent while it was not listening. The owner closes such a run only if it lacks the result too.
+// Forgets the triggered runs and fan-outs below the low-water mark that a replica has pruned, or whose
+// results may have been sent while it was not listening. The owner closes such a run only if it lacks the
+// result too.
 static void forget_pruned(const struct ledger *ledger, struct job *job)
 {
     if (!job || !job->low_water_ms || job->ownership.role != OWNER_STATE_NONE || job->spec.is_per_node)
@@ -89,7 +96,8 @@ static void forget_pruned(const struct ledger *ledger, struct job *job)
     const int64_t mark_ms = MIN_OF(job->low_water_ms, MAX_OF(job->gap_ms, unseen_ms));
     for (size_t i = job->run_count || job->pending.count ? 0 : job->attempts.count; i-- > 0;) {
         const struct attempts_row due = job->attempts.items[i];
-        if (!due.key.due_ms && due.attempt_count && due.earliest_claim_ms <= mark_ms &&
+        if (holds_mark(job, &due.key) && due.attempt_count &&
+            MAX_OF(due.key.due_ms, due.earliest_claim_ms) <= mark_ms &&
             run_status_so_far(&due) == LEDGER_OPEN && !attempts_find_assigned(&due) &&
             !low_water_spares_cause(ledger->jobs, &due.key.cause))
             attempts_remove(&job->attempts, &due.key);
