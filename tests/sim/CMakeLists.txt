@@ -98,6 +98,12 @@ katydid_test(sim.crossings_hung_task NICE PROGRAM sim_seeds --crossings --seed 1
 katydid_test(sim.crossings_busy_retry NICE PROGRAM sim_seeds --crossings --seed 2000000129 --count 1)
 # With `--busy replace`, the rerun of a lost run meets the run of a later due time.
 katydid_test(sim.crossings_rerun_replaces NICE PROGRAM sim_seeds --crossings --seed 652077 --count 1)
+# A node prunes its missed task while another task still runs, so that only successes remain.
+katydid_test(sim.crossings_pruned_miss NICE PROGRAM sim_seeds --crossings --seed 1798711276839 --count 1)
+# A replica is offline at the end of a scheduled rollout, and keeps its claim.
+katydid_test(sim.crossings_aged_rollout NICE PROGRAM sim_seeds --crossings --seed 1798711276877 --count 1)
+# A dispatch reaches a node on which the job is quiet.
+katydid_test(sim.seed_quiet_dispatch NICE PROGRAM sim_seeds --seed 1798711617355 --count 1)
 # The retry of a shard falls into a pause.
 katydid_test(sim.bursts_paused_shard NICE PROGRAM sim_seeds --bursts --seed 653490 --count 1)
 # A pause skips a queued task that other nodes have run, so its downstream task must be closed.

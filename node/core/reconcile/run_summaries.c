@@ -126,6 +126,8 @@ static const struct history_item *find_run(const struct api *api, struct answer 
 {
     struct history_item wanted = {.incarnation = of->incarnation, .key = attempts_key_of(of, of->due_ms)};
     memcpy(wanted.job, of->job, sizeof wanted.job);
+    // Below another node's low-water mark, the tasks that remain would otherwise pass for the whole run
+    answer->history_end.deleted_ms = 0;
     api_clip_history(api, &answer->history, of->due_ms - 1, of->due_ms);
     api_group_history(api, answer, &answer->history, &wanted);
     for (size_t i = 0; i < answer->history.count; i++)
@@ -202,15 +204,30 @@ static bool await_writer(struct api *api, const struct answer *answer, struct in
     return true;
 }
 
+static bool lacks_tasks(const struct history_item *run)
+{
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
+        if (task->is_derived)
+            return true;
+    return false;
+}
+
 // Returns true if the run needs no further check until another of its records arrives.
 static bool settle(struct api *api, struct answer *answer, const struct job *job, struct inquiry *inquiry)
 {
     struct summaries_item *item = inquiry->detail;
+    const int64_t deleted_ms = answer->history_end.deleted_ms;
     const struct history_item *run = find_run(api, answer, &inquiry->subject);
     const uint64_t now_ms = api->self->now_ms;
     if (!run)
         return defer_to_earlier_run(api, &answer->history, inquiry) ||
                (!answer->unreachable_count && now_ms - inquiry->woken_ms > RECHECK_MS_MAX);
+    // If its tasks may have been pruned, the run is left to a replica that has kept them
+    item->is_watched |= deleted_ms < history_time_ms(run);
+    if (!item->is_watched && lacks_tasks(run)) {
+        item->asks_fleet = answer->local;
+        return !answer->local;
+    }
     const struct run_outcome outcome = api_outcome_of(api, run);
     const int64_t left_ms = api_run_deadline_ms(api, run) - api->self->wall_ms;
     const enum ledger_status written = written_status(answer, &inquiry->subject);

@@ -31,6 +31,7 @@ struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no t
     struct node_id absent; // one such node
     int64_t ended_ms;      // wall time since which checks have found an outcome without a summary, or 0
     bool is_late;          // no online node has the summary of that success, SUMMARIES_LATE_MS later
+    bool is_watched;       // a check has found the run above the low-water mark, so its tasks are kept
     bool is_waiting;       // a check has found that the run lacks its summary
     bool is_done;          // the summary of a success has arrived
     bool has_failure;      // a task has ended with an outcome other than ok
