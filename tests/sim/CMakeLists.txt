@@ -87,6 +87,8 @@ katydid_test(sim.seed_piled_up NICE PROGRAM sim_seeds --at-most-once --seed 1798
 katydid_test(sim.seed_set_back_at_start NICE PROGRAM sim_seeds --at-most-once --seed 1798682873737 --count 1)
 # A join waits for a job whose own upstream job is paused, and is not overdue.
 katydid_test(sim.crossings_paused_ancestor NICE PROGRAM sim_seeds --crossings --seed 1798682475358 --count 1)
+# The same for a run request. The owner restarts when its clock is corrected, and loads that record.
+katydid_test(sim.seed_expired_on_disk NICE PROGRAM sim_seeds --at-most-once --seed 1798711788954 --count 1)
 # One block of seeds, which covers every pair of values (scenario_crossing_pairs.c).
 katydid_test(sim.crossings NICE PROGRAM sim_seeds --crossings --seed 1 --count 50 --parallel 2)
 # File triggers: an edit drops a waiting retry; a join on all nodes has no upstream task on one of them.

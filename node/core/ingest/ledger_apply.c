@@ -398,7 +398,9 @@ static bool is_premature(const struct ingest *ingest, const struct ledger_skip *
         return false;
     if (skip->occurrence.due_ms)
         return skip->last_due_ms > wall_ms && skip->last_due_ms <= wall_ms + CLOCK_AHEAD_MS;
-    return skip->status == LEDGER_MISSED && clock_is_known(ingest->self);
+    // The clock is unchecked while the disk is loaded, which follows each jump back
+    return skip->status == LEDGER_MISSED &&
+           (ingest->self->is_ready ? clock_is_known(ingest->self) : !is_near(ingest, skip->at_ms));
 }
 
 static void apply_skip(struct ingest *ingest, struct job *job, const struct event_row *row,
