@@ -30,7 +30,7 @@ static const struct inquiry_rule *const RULES[INQUIRY_KIND_COUNT] = {
     [INQUIRY_ENDED_JOIN] = &ENDED_JOIN_RULE,
     [INQUIRY_SUMMARY] = &SUMMARY_RULE,
     [INQUIRY_SUMMARY_SEARCH] = &SUMMARY_SEARCH_RULE,
-    [INQUIRY_WORKER_TASKS] = &WORKER_TASKS_RULE,
+    [INQUIRY_OFFLINE_TASKS] = &OFFLINE_TASKS_RULE,
 };
 
 static timer_callback start_queries;

@@ -111,14 +111,14 @@ static void inquire(struct pass *pass, const struct job *job, const struct expir
                        take_turn(pass, job, &cause));
 }
 
-// Has the tasks of offline workers recorded (worker_tasks.c).
+// Has the tasks of offline workers recorded (offline_tasks.c).
 static void inquire_workers(struct pass *pass, const struct job *job, const struct expired *expired)
 {
     struct api *api = pass->api;
     const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
     const struct inquiry_cause cause = describe(api, job, expired);
     struct inquiry *inquiry =
-        inquiry_open(api->self, INQUIRY_WORKER_TASKS, &run, take_turn(pass, job, &cause), sizeof cause);
+        inquiry_open(api->self, INQUIRY_OFFLINE_TASKS, &run, take_turn(pass, job, &cause), sizeof cause);
     memcpy(inquiry->detail, &cause, sizeof cause);
 }
 

@@ -1,4 +1,4 @@
-// worker_tasks.c - records the tasks that workers have missed, because an event or run request expired while
+// offline_tasks.c - records the tasks that workers have missed, because an event or run request expired while
 // they were offline.
 //
 // Unlike a peer, a worker cannot learn that from the other nodes' tasks when it returns (missed_tasks.c).
@@ -90,5 +90,5 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
     return INQUIRY_SETTLED;
 }
 
-const struct inquiry_rule WORKER_TASKS_RULE = {
+const struct inquiry_rule OFFLINE_TASKS_RULE = {
     ask, judge, .patience_count = 1, .parallel_count = 1, .wait_min_ms = 1000, .wait_max_ms = 60 * 1000};
