@@ -193,7 +193,8 @@
     ROW(NO_NODE_BEFORE_DELETION, NO_NODE, "no node was available to start it before the job was deleted") \
     ROW(NO_NODE_BEFORE_CHANGE, NO_NODE, "no node was available to start it before the schedule was changed") \
     ROW(NO_NODE_FOR_REQUEST, NO_NODE, "no node could start it before the run request expired") \
-    ROW(EXPIRED_WHILE_OFFLINE, NO_NODE, "its event or run request expired while the node was offline") \
+    ROW(EXPIRED_WHILE_OFFLINE, NO_NODE, \
+        "its event, run request or upstream result expired while the node was offline") \
     ROW(SUSPENDED_TOO_LONG, OTHER, "the job could not run until it was too late") \
     ROW(MACHINE_SUSPENDED, OTHER, "the machine was suspended until it was too late") \
     ROW(TOTAL_LIMIT_BEFORE_START, TOTAL_LIMIT, "its total time limit passed before it could start") \

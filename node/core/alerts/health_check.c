@@ -303,8 +303,7 @@ static const struct job_last *find_unstarted_run(const struct schedule *schedule
     return is_owed ? bad : NULL;
 }
 
-// Returns a missed task that its node cannot report, or NULL. A peer of 1.0 ignores what others have
-// recorded for it.
+// Returns a missed task that its node cannot report or may not know of, or NULL.
 static const struct job_last *find_unstarted_task(const struct schedule *schedule, const struct job *job)
 {
     for (size_t i = 0; i < outcomes_of(job)->node_count; i++) {
@@ -313,8 +312,7 @@ static const struct job_last *find_unstarted_task(const struct schedule *schedul
             continue;
         const struct directory_node *node = directory_find(&schedule->self->directory, &each->node);
         if (node && is_current_node(schedule, job, node) &&
-            (node->is_worker || fleet_is_old_peer(schedule->fleet, node) ||
-             fleet_is_offline(schedule->fleet, &node->id)))
+            (node->is_worker || each->is_outage_foreign || fleet_is_offline(schedule->fleet, &node->id)))
             return &each->outage;
     }
     return NULL;

@@ -428,5 +428,8 @@ void outcomes_add_node_row(const struct jobs *jobs, const struct event_row *row)
     if (!is_problem || is_retried)
         return;
     const char *reason = is_result ? row->is.result.reason : row->is.skip.reason;
-    update_failure(is_of_outage(status, reason) ? &node->outage : &node->failure, status, due_ms);
+    const bool is_outage = is_of_outage(status, reason);
+    if (is_outage && due_ms >= node->outage.due_ms)
+        node->is_outage_foreign = !node_id_equal(&of->target, &row->signer);
+    update_failure(is_outage ? &node->outage : &node->failure, status, due_ms);
 }

@@ -32,6 +32,7 @@ struct job_node_outcomes {   // one node's tasks of a job that runs, or ran, on 
     struct job_last outage;  // the latest task that did not run because the node was offline
     int64_t good_ms;         // due time of the latest success, or 0 if unknown
     int64_t retried_ms;      // due time of a lost task that awaits its rerun, or 0
+    bool is_outage_foreign;  // another node has recorded `outage`, so the node itself may not know of it
     bool is_recalled;        // the node's latest outcomes were requested from disk
 };
 

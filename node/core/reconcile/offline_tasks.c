@@ -1,23 +1,66 @@
-// offline_tasks.c - records the tasks that workers have missed, because an event or run request expired while
-// they were offline.
-//
-// Unlike a peer, a worker cannot learn that from the other nodes' tasks when it returns (missed_tasks.c).
-// `runs` derives such tasks anyway, so a record is written only where it changes the job's health.
+#include "node/core/reconcile/offline_tasks.h"
+
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/owner_ranking.h"
+#include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/sources/job_completions.h"
 #include "proto/base/hash_index.h"
 
 #include <stdlib.h>
 
-static const struct job *job_of(const struct api *api, const struct inquiry *inquiry)
+enum { TURN_MS = 30 * 1000 }; // between the replicas, so that only one of them writes the records
+
+// The detail of INQUIRY_OFFLINE_TASKS. Its subject is the run, or the job for its latest dependent run.
+struct offline_run {
+    struct ledger_occurrence run;
+    struct inquiry_cause cause;
+    bool is_dependent;
+};
+
+void offline_tasks_inquire(struct self *self, const struct ledger_occurrence *run,
+                           const struct inquiry_cause *cause, uint64_t delay_ms)
 {
-    const struct job *job =
-        jobs_find_incarnation(api->jobs, inquiry->subject.job, inquiry->subject.incarnation);
+    struct offline_run *of = inquiry_open(self, INQUIRY_OFFLINE_TASKS, run, delay_ms, sizeof *of)->detail;
+    *of = (struct offline_run){*run, *cause, false};
+}
+
+void offline_tasks_note_claim(struct jobs *jobs, const struct job *job, const struct ledger_claim *claim)
+{
+    struct self *self = jobs->self;
+    const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    if (!job->row || !job->spec.is_per_node || !job->spec.has_dependencies ||
+        fleet_is_worker(jobs->fleet, &self->id) ||
+        run_version_trigger_kind(jobs, job, &key) != DEFINITION_AFTER)
+        return;
+    const struct ledger_occurrence subject = inquiry_about(job->name);
+    const int64_t at_ms = MIN_OF(claim->triggered_ms ? claim->triggered_ms : claim->at_ms, self->wall_ms),
+                  expires_ms = at_ms + COMPLETIONS_WINDOW_MS;
+    struct offline_run *of = inquiry_open(self, INQUIRY_OFFLINE_TASKS, &subject,
+                                          (uint64_t)MAX_OF(expires_ms - self->wall_ms, TURN_MS), sizeof *of)
+                                 ->detail;
+    if (hash_equal(&of->run.cause, &key.cause) ? at_ms >= of->cause.at_ms : at_ms < of->cause.at_ms)
+        return;
+    *of = (struct offline_run){claim->occurrence,
+                               {.root = claim->root,
+                                .at_ms = at_ms,
+                                .since_ms = at_ms,
+                                .expires_ms = expires_ms,
+                                .status = LEDGER_MISSED,
+                                .condition = INQUIRY_IF_NOWHERE,
+                                .origin = INQUIRY_EXPIRED},
+                               true};
+    of->run.target = (struct node_id){{0}};
+}
+
+static const struct job *job_of(const struct api *api, const struct offline_run *of)
+{
+    const struct job *job = jobs_find_incarnation(api->jobs, of->run.job, of->run.incarnation);
     return job && job->row ? job : NULL;
 }
 
@@ -30,46 +73,64 @@ static bool is_excused(const struct api *api, const struct job *job, const struc
            (pause && stamp_wall_ms(pause->stamp) <= cause->at_ms);
 }
 
-static bool may_have_missed(const struct api *api, const struct job *job, const struct inquiry_cause *cause,
+static bool may_have_missed(const struct api *api, const struct job *job, const struct offline_run *of,
                             const struct node_id *node)
 {
     const struct job_node_outcomes *own = outcomes_find_node(job, node);
-    if (own && (own->good_ms >= cause->at_ms || own->outage.due_ms > own->good_ms))
+    if (own && (own->good_ms >= of->cause.at_ms || own->outage.due_ms > own->good_ms))
         return false;
-    return fleet_is_worker(api->fleet, node) && !fleet_may_sleep(api->fleet, node) &&
-           inquiry_was_offline(api, node, cause->expires_ms) && jobs_runs_on(api->jobs, job, node);
+    const bool was_offline = of->is_dependent ? inquiry_was_offline(api, node, of->cause.at_ms)
+                                              : fleet_is_worker(api->fleet, node) &&
+                                                    inquiry_was_offline(api, node, of->cause.expires_ms);
+    return was_offline && !fleet_may_sleep(api->fleet, node) && jobs_runs_on(api->jobs, job, node);
 }
 
-// Returns the workers that may need a record, as far as memory tells. The caller frees the array.
-static struct node_id *find_workers(const struct api *api, const struct inquiry *inquiry, size_t *ret_count)
+// Returns the nodes that may need a record, as far as memory tells. The caller frees the array.
+static struct node_id *find_nodes(const struct api *api, const struct offline_run *of, size_t *ret_count)
 {
-    const struct inquiry_cause *cause = inquiry->detail;
-    const struct job *job = job_of(api, inquiry);
+    const struct job *job = job_of(api, of);
     size_t count = 0;
-    struct node_id *nodes = job && !is_excused(api, job, cause)
-                                ? inquiry_find_expected(api, &inquiry->subject, cause, &count)
+    struct node_id *nodes = job && !is_excused(api, job, &of->cause)
+                                ? inquiry_find_expected(api, &of->run, &of->cause, &count)
                                 : NULL;
     *ret_count = 0;
     for (size_t i = 0; i < count; i++)
-        if (may_have_missed(api, job, cause, &nodes[i]))
+        if (may_have_missed(api, job, of, &nodes[i]))
             nodes[(*ret_count)++] = nodes[i];
     return nodes;
 }
 
+// Returns INQUIRY_ASK once this replica is to examine a dependent run.
+static enum inquiry_next_step await_turn(const struct api *api, const struct offline_run *of)
+{
+    const struct job *job = job_of(api, of);
+    struct owner_rank rank = {0};
+    if (job)
+        owner_rank(api->jobs, job, NULL, 0, &rank);
+    for (size_t i = 0; i < rank.count; i++)
+        if (node_id_equal(&rank.nodes[i], &api->self->id))
+            return api->self->wall_ms > of->cause.expires_ms + (int64_t)i * TURN_MS ? INQUIRY_ASK
+                                                                                    : INQUIRY_WAIT;
+    return INQUIRY_SETTLED;
+}
+
 static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
-    const struct inquiry_cause *cause = inquiry->detail;
+    const struct offline_run *of = inquiry->detail;
     const struct inquiry_queue *tasks = &api->self->inquiries.queues[INQUIRY_CAUSE];
+    const enum inquiry_next_step turn = of->is_dependent ? await_turn(api, of) : INQUIRY_ASK;
     size_t count = 0;
-    (void)query;
+    if (turn != INQUIRY_ASK)
+        return turn;
     // The tasks of one run are settled before the next run is read. Their records mostly make that needless.
     if (tasks->first || tasks->asking_count)
         return INQUIRY_WAIT;
-    free(find_workers(api, inquiry, &count));
+    free(find_nodes(api, of, &count));
     if (!count)
         return INQUIRY_SETTLED;
-    return cause->origin == INQUIRY_UNSEEN &&
-                   inquiry_awaits_replica(api->jobs, job_of(api, inquiry), cause->at_ms)
+    query->filter.cause = of->run.cause;
+    return of->cause.origin == INQUIRY_UNSEEN &&
+                   inquiry_awaits_replica(api->jobs, job_of(api, of), of->cause.at_ms)
                ? INQUIRY_WAIT
                : INQUIRY_ASK;
 }
@@ -77,18 +138,21 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
 static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
 {
     CLEANUP(hash_index_deinit) struct hash_index recorded = {0};
-    struct ledger_occurrence task = inquiry->subject;
+    const struct offline_run *of = inquiry->detail;
+    struct ledger_occurrence task = of->run;
     size_t count = 0;
+    if (inquiry->state == INQUIRY_OUTDATED) // the answer may be about an earlier run
+        return INQUIRY_WAIT;
     for (size_t i = 0; i < answer->history.count; i++)
         hash_index_put(&recorded, bytes_load(answer->history.items[i].key.target.b, 8), 1);
-    AUTO_FREE struct node_id *workers = find_workers(api, inquiry, &count);
+    AUTO_FREE struct node_id *nodes = find_nodes(api, of, &count);
     for (size_t i = 0; i < count; i++) {
-        task.target = workers[i];
+        task.target = nodes[i];
         if (!hash_index_get(&recorded, bytes_load(task.target.b, 8)))
-            inquiry_open_cause(api->self, &task, inquiry->detail, REASON_CONST(EXPIRED_WHILE_OFFLINE), 0);
+            inquiry_open_cause(api->self, &task, &of->cause, REASON_CONST(EXPIRED_WHILE_OFFLINE), 0);
     }
     return INQUIRY_SETTLED;
 }
 
 const struct inquiry_rule OFFLINE_TASKS_RULE = {
-    ask, judge, .patience_count = 1, .parallel_count = 1, .wait_min_ms = 1000, .wait_max_ms = 60 * 1000};
+    ask, judge, .patience_count = 1, .parallel_count = 1, .wait_min_ms = 1000, .wait_max_ms = TURN_MS};

@@ -13,7 +13,7 @@
 //     open_joins.c          its join has waited for longer than history is kept (in triggers/sources)
 //     missed_tasks.c        it expired while this node was offline
 //     unstarted_runs.c      it expired while all nodes that knew it or could run it were offline
-//     offline_tasks.c       it expired while a worker was offline
+//     offline_tasks.c       it expired while a worker was offline, or is an upstream result
 //     unclaimed_request.c   no owner saw its run request in time (in triggers)
 //   run_summaries.c       a run on every node has ended, or only offline nodes remain
 //

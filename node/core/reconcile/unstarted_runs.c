@@ -21,6 +21,7 @@
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/reconcile/offline_tasks.h"
 #include "node/core/scheduler/failover_recovery.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/event_trigger.h"
@@ -111,15 +112,13 @@ static void inquire(struct pass *pass, const struct job *job, const struct expir
                        take_turn(pass, job, &cause));
 }
 
-// Has the tasks of offline workers recorded (offline_tasks.c).
+// Has the tasks of offline workers recorded (offline_tasks.h).
 static void inquire_workers(struct pass *pass, const struct job *job, const struct expired *expired)
 {
     struct api *api = pass->api;
     const struct ledger_occurrence run = jobs_occurrence(job, &expired->key);
     const struct inquiry_cause cause = describe(api, job, expired);
-    struct inquiry *inquiry =
-        inquiry_open(api->self, INQUIRY_OFFLINE_TASKS, &run, take_turn(pass, job, &cause), sizeof cause);
-    memcpy(inquiry->detail, &cause, sizeof cause);
+    offline_tasks_inquire(api->self, &run, &cause, take_turn(pass, job, &cause));
 }
 
 // Returns true if this node is the first replica, apart from those of version 1.0, which record no tasks.

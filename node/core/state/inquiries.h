@@ -18,7 +18,7 @@ enum inquiry_kind {
     INQUIRY_JOB_CLAIMS,     // has a departed node left claims of this job that no owner looks after?
     INQUIRY_CLAIM,          // does any node know the outcome of such a claim?
     INQUIRY_OWN_TASKS,      // which runs on every node has this node missed?
-    INQUIRY_OFFLINE_TASKS,  // which workers have missed this run on every node?
+    INQUIRY_OFFLINE_TASKS,  // which offline nodes have missed this run on every node?
     INQUIRY_SCHEDULE,       // has everything that was due under a replaced schedule got its record?
     INQUIRY_LOST_TASKS,     // which dependent runs of that schedule has this node missed?
     INQUIRY_ENDED_JOIN,     // what was a join of that schedule still waiting for?
@@ -70,7 +70,7 @@ struct inquiries {
         oldest_cause_ms; // wall time of the oldest cause that has arrived since the last survey, or INT64_MAX
 };
 
-// The detail of INQUIRY_CAUSE and INQUIRY_OFFLINE_TASKS: the skip record to write if the run has no record.
+// The detail of INQUIRY_CAUSE: the skip record to write if the run has no record.
 struct inquiry_cause {
     struct ledger_root root;
     int64_t at_ms;    // wall time at which the cause arose

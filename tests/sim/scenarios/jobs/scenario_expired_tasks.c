@@ -240,9 +240,70 @@ static void request_for_an_excluded_node_is_missed(void **state)
     }
 }
 
+// `work` runs on every node after `up`. Returns the fleet after `up` has run without node `absent`.
+static struct sim *miss_upstream(size_t peer_count, size_t absent, const struct sim_job *up)
+{
+    static const char *const UP[] = {"main/up"};
+    static const struct definition_trigger AFTER_UP = {.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
+    struct sim *sim = scenario_begin_with_workers(3, peer_count, 5 - peer_count, "2026-09-22 10:00:00");
+    struct sim_job work = EVERYWHERE;
+    work.waits = &AFTER_UP;
+    work.workers = DEFINITION_WORKERS_YES;
+    scenario_define(sim->nodes[0], up);
+    scenario_define(sim->nodes[0], &work);
+    sim_run(sim, SECONDS(10));
+    sim_node_power_cut(sim->nodes[absent]);
+    sim_run(sim, SECONDS(20));
+    emit(sim, "go", HOURS(3));
+    return sim;
+}
+
+static const struct sim_job UP_ON_N1 = {.name = "up", .waits = &ON_GO, .node = "n1"};
+
+// The absent node is a replica of `work`, another peer, or a worker.
+static void task_after_an_expired_result_is_missed(void **state)
+{
+    (void)state;
+    for (size_t absent = 2; absent < 5; absent++) {
+        struct sim *sim = miss_upstream(absent == 4 ? 3 : 5, absent, &UP_ON_N1);
+        sim_run(sim, MINUTES(63));
+        sim_node_switch_on(sim->nodes[absent]);
+        sim_run(sim, MINUTES(3));
+        assert_int_equal(scenario_starts(sim, "work"), 4);
+        assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).status, LEDGER_MISSED);
+        assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+        restart_all(sim);
+        assert_true(ask(sim->nodes[0], CONTROL_STATUS).is_named);
+        emit(sim, "go", MINUTES(1));
+        sim_run(sim, SECONDS(10));
+        assert_named(sim, false);
+        scenario_end(sim);
+    }
+}
+
+// The node returns in time for the result, or runs its own upstream task after the record was written.
+static void task_after_a_late_result_is_not_missed(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 3; i++) {
+        struct sim_job up = EVERYWHERE;
+        up.name = "up";
+        struct sim *sim = miss_upstream(5, i ? 1 + i : 3, i ? &up : &UP_ON_N1);
+        sim_run(sim, MINUTES(i ? 63 : 5));
+        sim_node_switch_on(sim->nodes[i ? 1 + i : 3]);
+        sim_run(sim, MINUTES(i ? 3 : 60));
+        assert_int_equal(scenario_starts(sim, "work"), 5);
+        assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).status, LEDGER_OK);
+        assert_named(sim, false);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(task_after_an_expired_result_is_missed),
+        cmocka_unit_test(task_after_a_late_result_is_not_missed),
         cmocka_unit_test(paced_burst_is_one_missed_run),
         cmocka_unit_test(paced_burst_is_missed_by_one_node),
         cmocka_unit_test(paced_event_is_not_missed_within_the_throttle),
