@@ -104,6 +104,8 @@ katydid_test(sim.crossings_rerun_replaces NICE PROGRAM sim_seeds --crossings --s
 katydid_test(sim.crossings_pruned_miss NICE PROGRAM sim_seeds --crossings --seed 1798711276839 --count 1)
 # A replica is offline at the end of a scheduled rollout, and keeps its claim.
 katydid_test(sim.crossings_aged_rollout NICE PROGRAM sim_seeds --crossings --seed 1798711276877 --count 1)
+# The wait limit of a queued retry passes while its node is stopped.
+katydid_test(sim.seed_limit_in_stall NICE PROGRAM sim_seeds --seed 1798713689367 --count 1)
 # A dispatch reaches a node on which the job is quiet.
 katydid_test(sim.seed_quiet_dispatch NICE PROGRAM sim_seeds --seed 1798711617355 --count 1)
 # The retry of a shard falls into a pause.

@@ -223,18 +223,20 @@ int64_t schedule_ready_ms(const struct schedule *schedule, const struct job *job
 }
 
 // Returns when a pending attempt next needs attention: at its start time if nothing blocks it, otherwise at
-// its deadline or wait limit.
+// its deadline or wait limit. Nothing is done about an attempt before it is ready, so that is the earliest
+// time.
 static int64_t next_check_ms(const struct schedule *schedule, const struct job *job,
                              const struct jobs_pending *pending)
 {
+    const int64_t ready_ms = schedule_ready_ms(schedule, job, pending);
     if (!pending->entry && (pending->cause != FRAME_QUEUED || schedule_is_unblocked(schedule, job, pending)))
-        return schedule_ready_ms(schedule, job, pending);
+        return ready_ms;
     int64_t deadline_ms = start_time_deadline_ms(schedule->jobs, job, &pending->key);
     if (deadline_ms < schedule->self->wall_ms && start_time_is_expired(schedule->jobs, job, &pending->key))
-        return MAX_OF(schedule->self->wall_ms, pending->start_ms);
+        return MAX_OF(schedule->self->wall_ms, ready_ms);
     int64_t last_ms = MIN_OF(deadline_ms < schedule->self->wall_ms ? INT64_MAX : deadline_ms,
                              admission_limit_ms(schedule, job, pending));
-    return last_ms == INT64_MAX ? INT64_MAX : last_ms + 1;
+    return last_ms == INT64_MAX ? INT64_MAX : MAX_OF(last_ms + 1, ready_ms);
 }
 
 void schedule_job(struct schedule *schedule, struct job *job)
