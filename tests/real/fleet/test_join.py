@@ -208,7 +208,7 @@ class Tokens(Joining):
         peer = self.fleet.join("peer", self.one)
         token = self.token(self.one, "--uses", "2")
         self.three.run("join", "-", "--name", "three", stdin=token)
-        place = self.listen(self.two.address, drop_reply(self.one.address))
+        place = self.listen(self.three.address, drop_reply(self.one.address))  # two's agent needs its own port
         self.refusal(self.two, "-", "--name", "lost", stdin=invite_token.redirect(token, place))
         fleet.wait_until(lambda: len(members(peer)) == 4, 60, "the peer knows both admissions")
         self.assertEqual(self.two.ask("join", "-", "--name", "two", "--at", peer.address, stdin=token)["node"], "two")
