@@ -3,7 +3,7 @@ import concurrent.futures
 import json
 import pathlib
 import socket
-import threading
+import time
 import urllib.parse
 
 import fleet
@@ -189,17 +189,27 @@ class Webhooks(fleet_case.FleetCase):
         self.node.run("drain")
         parts, body = urllib.parse.urlsplit(url), memoryview(bytes(2 ** 20))
         sizes = [len(body)] * 24 + [100] * 300  # more memory and more connections than the listener has
-        halfway = threading.Barrier(len(sizes))
+        request_max_s = 10  # the listener drops a client that is slower
 
-        def send(size):
-            with socket.create_connection((parts.hostname, parts.port)) as raw:
+        def finish(raw, size):
+            with raw:
+                try:
+                    raw.sendall(body[:size])
+                    return raw.recv(12)
+                except ConnectionError as error:
+                    return type(error).__name__
+
+        def send_all():
+            """Returns the replies, or None if this machine was too slow for them to count."""
+            began = time.monotonic()
+            sockets = [socket.create_connection((parts.hostname, parts.port)) for _ in sizes]
+            for raw, size in zip(sockets, sizes):
                 raw.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: {size}\r\n\r\n".encode())
-                halfway.wait()
-                raw.sendall(body[:size])
-                return raw.recv(12)
+            with concurrent.futures.ThreadPoolExecutor(len(sizes)) as pool:
+                replies = set(pool.map(finish, sockets, sizes))
+            return replies if replies == {b"HTTP/1.1 202"} or time.monotonic() - began < request_max_s else None
 
-        with concurrent.futures.ThreadPoolExecutor(len(sizes)) as pool:
-            self.assertEqual(set(pool.map(send, sizes)), {b"HTTP/1.1 202"})
+        self.assertEqual(fleet.wait_until(send_all, 60, "the crowd is answered"), {b"HTTP/1.1 202"})
 
     def test_fields_of_a_large_payload(self):
         [url] = self.hook("add", *(f"--field={path}" for path in ("ref", "commits.1.id", "no.such", "header:X-GitHub-Event")))
