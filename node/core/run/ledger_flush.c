@@ -202,10 +202,51 @@ static void move_causes_to_claims(struct runs *runs, struct ledger_writer *write
             writer->skips[i].cause_record.size = 0;
 }
 
+// Returns true if the claim is like those that the scheduler writes in blocks: for this node's first attempt
+// of a due time that is near.
+static bool is_plain(const struct runs *runs, const struct ledger_claim *claim)
+{
+    const int64_t ahead_ms = claim->occurrence.due_ms - claim->at_ms;
+    return claim->attempt == 1 && !claim->local_ms && node_id_equal(&claim->executor, &runs->self->id) &&
+           run_kind_of(&claim->occurrence) == RUN_CALENDAR && ahead_ms >= 0 && ahead_ms <= COALESCE_BLOCK_MS;
+}
+
+// Adds the claim to `block` if it is for the next due time. Returns false otherwise.
+static bool extend_block(const struct runs *runs, struct ledger_claim *block,
+                         const struct ledger_claim *claim)
+{
+    if (claim->count > 1 || block->count == LIMIT_CLAIM_COUNT_MAX || !is_plain(runs, block) ||
+        !is_plain(runs, claim) || attempts_series_compare(&block->occurrence, &claim->occurrence) != 0 ||
+        ledger_epoch_compare(&block->epoch, &claim->epoch) != 0 ||
+        !hash_equal(&block->definition, &claim->definition))
+        return false;
+    const struct job *job =
+        jobs_find_incarnation(runs->jobs, claim->occurrence.job, claim->occurrence.incarnation);
+    const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    const uint64_t step_ms = job && job->row ? coalesce_step_ms(job, &key) : 0;
+    if (!step_ms || key.due_ms != block->occurrence.due_ms + (int64_t)(block->count * step_ms))
+        return false;
+    block->count++;
+    block->step_ms = step_ms;
+    return true;
+}
+
+// After a takeover or a stall, the rest of a block is claimed again one due time after another. Merges those
+// claims, which would take ten times the space.
+static void merge_claims(const struct runs *runs, struct ledger_writer *writer)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < writer->claim_count; i++)
+        if (!kept || !extend_block(runs, &writer->claims[kept - 1], &writer->claims[i]))
+            writer->claims[kept++] = writer->claims[i];
+    writer->claim_count = kept;
+}
+
 void ledger_flush(struct runs *runs)
 {
     struct ledger_writer *writer = &runs->ledger->writer;
     uint64_t ticket = 0;
+    merge_claims(runs, writer);
     move_causes_to_claims(runs, writer);
     write_all(runs, ENVELOPE_CLAIM, ROW_LIST(EVENT_ROW_CLAIM, writer->claims, writer->claim_count), &ticket);
     write_all(runs, ENVELOPE_SKIP, ROW_LIST(EVENT_ROW_SKIP, writer->skips, writer->skip_count), &ticket);

@@ -108,6 +108,38 @@ static void claims_of_one_step_form_one_valid_record(void **state)
     assert_null(next_write(ENVELOPE_CLAIM));
 }
 
+static void claims_for_consecutive_coming_due_times_form_blocks(void **state)
+{
+    (void)state;
+    static const struct definition_trigger every_second = {.kind = DEFINITION_EVERY, .period_ms = 1000};
+    static const struct {
+        int64_t second;
+        uint32_t attempt;
+    } written[] = {{-1, 1}, {0, 1}, {1, 1}, {2, 1}, {4, 1}, {5, 1}, {6, 2}, {7, 1}};
+    static const uint32_t counts[] = {1, 3, 2, 1, 1};
+    struct definition definition = support_definition("tick");
+    definition.triggers = &every_second;
+    struct job *job = support_core_job(core, &definition);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct ledger_claim *claims;
+    size_t count;
+    for (size_t i = 0; i < COUNT_OF(written); i++) {
+        const struct attempts_key key = schedule_key(&core->schedule, job, &job->triggers[0],
+                                                     core->self.wall_ms + written[i].second * 1000);
+        const struct ledger_claim claim = schedule_claim_of(&core->schedule, job, &key, written[i].attempt);
+        ledger_writer_claim(&core->ledger, job, &claim);
+    }
+    ledger_flush(&core->runs);
+    assert_int_equal(envelope_parse(next_write(ENVELOPE_CLAIM)->envelope, &envelope), 0);
+    assert_int_equal(ledger_claims_decode(envelope.body, &arena, &claims, &count), 0);
+    assert_int_equal(count, COUNT_OF(counts));
+    for (size_t i = 0; i < count; i++) {
+        assert_int_equal(claims[i].count, counts[i]);
+        assert_int_equal(claims[i].step_ms, counts[i] > 1 ? 1000 : 0);
+    }
+}
+
 static void large_batch_is_split_into_several_records(void **state)
 {
     (void)state;
@@ -234,6 +266,7 @@ int main(void)
         SUPPORT_CORE_TEST(a_claim_is_known_as_soon_as_it_is_written),
         SUPPORT_CORE_TEST(writer_copies_borrowed_data),
         SUPPORT_CORE_TEST(claims_of_one_step_form_one_valid_record),
+        SUPPORT_CORE_TEST(claims_for_consecutive_coming_due_times_form_blocks),
         SUPPORT_CORE_TEST(large_batch_is_split_into_several_records),
         SUPPORT_CORE_TEST(result_is_acknowledged_with_the_write_containing_it),
         SUPPORT_CORE_TEST(records_are_sent_to_every_replica_of_each_job),
