@@ -91,7 +91,7 @@ struct effect_write {
     struct node_id signer;
     struct bytes envelope;
     bool is_foreign; // true if a history record comes from another node and so is subject to a storage quota
-    bool joins_previous; // the write is atomic with the previous one
+    bool joins_previous; // the write is atomic with the previous one, if the disk has space for both
     bool can_wait;       // peers also have the record, so the write may be batched for seconds
     struct event_log_entry log_entry;
     struct hash content;

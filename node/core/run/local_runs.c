@@ -159,6 +159,17 @@ void runs_acknowledge(struct runs *runs, const struct run_id *ids, size_t count)
     }
 }
 
+bool runs_await_disk(const struct runs *runs)
+{
+    const uint64_t count_max = runs->self->store_space.size_max_bytes / RUNS_UNSAVED_SHARE_BYTES;
+    size_t count = 0;
+    if (!count_max || runs->finished_count <= count_max)
+        return false;
+    for (size_t i = 0; i < runs->finished_count; i++)
+        count += runs->finished[i]->ticket != RUNS_HELD;
+    return count > count_max;
+}
+
 struct run *runs_find_query(const struct runs *runs, uint64_t query)
 {
     for (size_t i = 0; i < runs->count; i++)

@@ -22,6 +22,8 @@ enum {
     // Output stays in a run's pipes until it is on disk. It is then removed from the pipes once this many
     // bytes have accumulated, or else periodically.
     RUNS_RELEASE_BYTES = 4096,
+    RUNS_UNSAVED_SHARE_BYTES =
+        4096, // one result may wait for the disk per this much of the database's size limit
 };
 
 struct run_name { // identifies a run in messages about waiting in the queue
@@ -150,6 +152,9 @@ void runs_result_queued(struct runs *runs, const struct run_id *id);
 void runs_results_written(struct runs *runs, uint64_t ticket);
 // Acknowledges to the runner the results that are now on disk; call when disk writes complete
 void runs_settled(struct runs *runs);
+// Returns true if so many results wait for the disk that no further run should start. The runner's journal
+// holds them meanwhile, and would otherwise take the space that the database needs to store them.
+bool runs_await_disk(const struct runs *runs);
 // Acknowledges ENDED frames, so that the runner stops repeating them.
 void runs_acknowledge(struct runs *runs, const struct run_id *ids, size_t count);
 

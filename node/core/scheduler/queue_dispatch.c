@@ -94,6 +94,8 @@ static bool make_moves(struct schedule *schedule)
     bool has_frozen = false, has_thawed = false;
     struct queue_entry *entry;
     int count = 0;
+    if (runs_await_disk(schedule->runs))
+        return true;
     for (enum queue_move move; count < DISPATCH_STEP_COUNT &&
                                (move = queue_next(&schedule->jobs->queue, schedule->self->now_ms, &entry));
          count++) {

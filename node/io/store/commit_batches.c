@@ -17,6 +17,7 @@ static void set_state(struct commit *commit, enum event_storage state)
     if (commit->state == state)
         return;
     commit->state = state;
+    commit->transaction.lacks_reserve = state == EVENT_STORAGE_FULL;
     reply_queue_add(commit->replies, &(struct event){.kind = EVENT_STORAGE, .is.storage = state});
 }
 
@@ -260,6 +261,10 @@ static int sweep_if_due(struct commit *commit)
     commit->unswept = 0;
     commit->unswept_bytes = 0;
     commit->sweep.change_max_bytes = commit->budget.wal_bytes;
+    commit->sweep.is_disk_full = is_full;
+    if (is_full)
+        commit->sweep.change_max_bytes =
+            MIN_OF(commit->budget.wal_bytes, disk_budget_free_bytes(commit->directory) / 3 + 1);
     int outcome;
     do
         outcome = sweep_slice(commit, size_max_bytes);
@@ -278,10 +283,15 @@ static int commit_part(struct commit *commit, struct request_list *writes)
     return limit_wal(commit);
 }
 
-// Moves about `size_bytes` of writes to `part`, and any that must be atomic with them.
-static void split_off(struct request_list *writes, uint64_t size_bytes, struct request_list *part)
+// Moves the writes of one transaction to `part`, with any that must be atomic with them. On a full disk, a
+// series that is too large for the reserve is split nevertheless, because it would hold up all writes for
+// good.
+static void split_off(const struct commit *commit, struct request_list *writes, struct request_list *part)
 {
-    for (size_t bytes = 0; writes->first && (bytes < size_bytes || writes->first->write.joins_previous);) {
+    const uint64_t size_bytes = commit->budget.transaction_bytes / 8,
+                   atomic_bytes = commit->state == EVENT_STORAGE_FULL ? 2 * size_bytes : UINT64_MAX;
+    for (size_t bytes = 0;
+         writes->first && bytes < (writes->first->write.joins_previous ? atomic_bytes : size_bytes);) {
         struct request *request = request_pop(writes);
         // The bytes of a chunk take no space in the transaction, but time in its sync.
         bytes += request->size_bytes / (request->write.kind == EFFECT_WRITE_CHUNK ? 8 : 1);
@@ -296,7 +306,7 @@ static int commit_writes(struct commit *commit, struct request_list *writes)
     int outcome = 0;
     while (writes->first && !outcome) {
         struct request_list part = {0};
-        split_off(writes, commit->budget.transaction_bytes / 8, &part);
+        split_off(commit, writes, &part);
         outcome = commit_part(commit, &part);
         request_move(writes, &part);
         *writes = part;
@@ -314,6 +324,10 @@ static void enter_full(struct commit *commit)
     reserve_file_remove(commit->directory);
     set_state(commit, EVENT_STORAGE_FULL);
     int outcome = is_new ? database_checkpoint(commit->database, true) : 0;
+    if (is_new && !outcome && commit->space.size_max_bytes) { // while the space suffices to delete something
+        commit->unswept_bytes = commit->budget.database_bytes;
+        outcome = sweep_if_due(commit);
+    }
     if (outcome && outcome != STORE_FULL)
         commit_fail(commit, outcome);
 }
@@ -356,9 +370,34 @@ static int allocate_files(struct commit *commit)
     return transaction_allocate_log(&commit->transaction, commit->budget.redo_log_bytes);
 }
 
+// Gives the database's free pages back to the file system, if that makes space for the reserve file.
+// Otherwise they are of more use for the writes on the full disk.
+static int release_free_pages(struct commit *commit)
+{
+    const uint64_t needed_bytes = reserve_file_needed_bytes(commit->budget.store_reserve_bytes);
+    for (int64_t count = 0, last_count = INT64_MAX;; last_count = count) {
+        int outcome = database_number(commit->database, "PRAGMA freelist_count", NULL, &count);
+        const uint64_t free_bytes = disk_budget_free_bytes(commit->directory);
+        if (outcome || count >= last_count || free_bytes >= needed_bytes ||
+            free_bytes + (uint64_t)count * DATABASE_PAGE_SIZE < needed_bytes)
+            return outcome;
+        outcome = transaction_begin(&commit->transaction);
+        if (!outcome)
+            outcome = database_run(commit->database, "PRAGMA incremental_vacuum(16)", NULL);
+        commit->transaction.has_changes = true; // although no row has changed
+        outcome = transaction_end(&commit->transaction, outcome, false);
+        if (outcome || (outcome = database_checkpoint(commit->database, true)))
+            return outcome;
+    }
+}
+
 static void retry(struct commit *commit)
 {
     int outcome = commit_waiting(commit);
+    if (outcome == STORE_FULL) // deleting may make space in the file
+        commit->unswept_bytes = commit->budget.database_bytes;
+    if (!outcome)
+        outcome = release_free_pages(commit);
     if (!outcome)
         outcome = allocate_files(commit);
     if (!outcome)

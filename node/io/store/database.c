@@ -364,6 +364,13 @@ uint64_t database_growth_bytes(struct database *database)
     return (uint64_t)MAX_OF(pages * DATABASE_PAGE_SIZE - file_bytes, 0);
 }
 
+bool database_may_commit(struct database *database, uint64_t free_bytes)
+{
+    const uint64_t growth_bytes = database_growth_bytes(database);
+    return !growth_bytes ||
+           (growth_bytes < free_bytes && !database_changes_exceed(database, free_bytes - growth_bytes));
+}
+
 int database_checkpoint(struct database *database, bool truncate)
 {
     if (database_in_transaction(database))

@@ -92,6 +92,9 @@ bool database_changes_exceed(struct database *database, uint64_t size_bytes);
 int database_checkpoint(struct database *database, bool truncate) WARN_UNUSED;
 // Returns by how much a checkpoint would enlarge the database file.
 uint64_t database_growth_bytes(struct database *database);
+// Returns false if committing the open transaction could leave too little of `free_bytes` for a checkpoint.
+// The WAL would then keep its space for good.
+bool database_may_commit(struct database *database, uint64_t free_bytes);
 void database_keep_wal(struct database *database); // omits the checkpoint of database_deinit
 
 bool database_has_checksums(struct database *database);

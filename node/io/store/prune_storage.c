@@ -370,11 +370,12 @@ static int drop_oldest_items(struct database *database, const struct prune_progr
                              int64_t count_max, size_t *ret_count)
 {
     static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item i WHERE NOT " IS_PINNED(
-        "TRUE") " AND " ENDED " AND NOT " IN_OPEN_BLOCK " ORDER BY ledger, position LIMIT ?1";
+        "TRUE") " AND " ENDED " AND (?2 OR NOT " IN_OPEN_BLOCK ") ORDER BY ledger, position LIMIT ?1";
     AUTO_FREE struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
     size_t count = 0;
     int outcome = 0;
-    sqlite3_stmt *statement = database_prepare(database, sql, SQL_VALUES(SQL_NUMBER(count_max)));
+    sqlite3_stmt *statement = database_prepare(
+        database, sql, SQL_VALUES(SQL_NUMBER(count_max), SQL_NUMBER(progress->is_disk_full)));
     while (count < BATCH_COUNT && database_next(database, statement, &outcome))
         series_read(statement, &listed[count++]);
     sqlite3_reset(statement);

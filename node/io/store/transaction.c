@@ -3,6 +3,7 @@
 #include "node/io/store/redo_entry.h"
 #include "node/io/store/row_writer.h"
 #include "node/os/clock.h"
+#include "node/os/disk_budget.h"
 
 // A token bucket limits the commits that only free memory. Each changed row earns one token, and a commit
 // after QUIET_MS without changes costs QUIET_COST_COUNT, the rows of about 30 runs. So a burst and its
@@ -108,6 +109,9 @@ static int commit_and_reset_log(struct transaction *transaction)
     int outcome = database_run(
         transaction->database, "UPDATE state SET salt = NULL, commits = ?1, redo_bytes = ?2",
         SQL_VALUES(SQL_NUMBER(transaction->log.commit + 1), SQL_NUMBER(transaction->log.size_bytes)));
+    if (!outcome && transaction->lacks_reserve &&
+        !database_may_commit(transaction->database, disk_budget_free_bytes(transaction->log.fd)))
+        outcome = STORE_FULL;
     outcome = database_end(transaction->database, outcome);
     if (outcome)
         return outcome;

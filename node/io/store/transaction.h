@@ -22,6 +22,7 @@ struct transaction {
     // True if the last commit of this process succeeded. Only then may the log be written: a process that was
     // killed may have left a commit that is readable but not synced, whose frames are still needed.
     bool may_log;
+    bool lacks_reserve;         // set by the caller: no reserve file holds the space for a checkpoint
     bool has_lost_commits;      // when it was opened, the log had seen a commit that the database lacks
     struct buffer batch;        // the encoded writes since transaction_begin
     bool must_commit;           // `batch` lacks a write

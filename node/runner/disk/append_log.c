@@ -18,8 +18,9 @@ enum {
     MAGIC_SIZE = 16,
     SECTOR_SIZE = 512,
     CHECK_SIZE = 8,
-    HEADER_SIZE = 4 + CHECK_SIZE,
+    HEADER_SIZE = APPEND_LOG_HEADER_SIZE,
 };
+_Static_assert(HEADER_SIZE == 4 + CHECK_SIZE, "a header is a length and a checksum");
 static const char MAGIC[MAGIC_SIZE] = "katydid-log-1\n";
 
 static void compute_checksum(struct bytes payload, uint8_t out[CHECK_SIZE])

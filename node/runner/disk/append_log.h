@@ -18,6 +18,7 @@
 #include "proto/base/bytes.h"
 
 enum {
+    APPEND_LOG_HEADER_SIZE = 12, // of each entry
     APPEND_LOG_ENTRY_SIZE_MAX = 96 * 1024,
     APPEND_LOG_FILE_SIZE_MAX = 1024 * 1024 * 1024, // holds the largest rollback guard twice
     APPEND_LOG_NAME_SIZE = 32,

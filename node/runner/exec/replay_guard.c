@@ -414,8 +414,10 @@ static void cut_down_series(struct replay_guard *guard, size_t count_max, int64_
         const struct group *series = &groups.items[i];
         if (remove_if_expired(guard, series, wall_ms, kept_since_ms))
             continue;
-        const size_t reserved_count =
-            guard->shared[series->members[series->count - 1].entry->shared].reserved_count;
+        const struct replay_guard_entry *newest = series->members[series->count - 1].entry;
+        const size_t reserved_count = guard->lacks_space && newest->dating == REPLAY_GUARD_BY_SCHEDULE
+                                          ? 1
+                                          : guard->shared[newest->shared].reserved_count;
         const size_t allowed_count = MIN_OF(share, MAX_OF(disk_share, reserved_count));
         const size_t recent_count =
             count_recent(series, MIN_OF(wall_ms - REPLAY_GUARD_AGE_MS, kept_since_ms));

@@ -74,6 +74,9 @@ struct replay_guard_entry {
 struct replay_guard {
     size_t count_max;      // replaces REPLAY_GUARD_COUNT_MAX unless 0
     size_t disk_count_max; // a lower bound for a small disk, or 0
+    // The disk has no space for the reserves, so that a schedule's series keeps only its share of
+    // `disk_count_max`
+    bool lacks_space;
 
     struct replay_guard_entry *entries; // owned; includes the watermarks
     size_t count, capacity;

@@ -18,6 +18,8 @@ enum entry_kind {
     ENTRY_GUARD,
 };
 
+enum { RETRY_MS = 1000 }; // least time between compactions that fail
+
 #define OLD_LIFETIME_MS (400LL * 24 * 3600 * 1000) // how long 1.0.0 remembered a due time
 
 // A run whose result the network process has not yet stored. Its latest journal entry is kept so that
@@ -246,8 +248,9 @@ static void write_guard(struct append_log *fresh, const struct replay_guard *gua
 
 static void write_compacted(void *context, struct append_log *fresh)
 {
-    const struct journal *journal = context;
+    struct journal *journal = context;
     write_guard(fresh, &journal->guard);
+    journal->guard_bytes = fresh->unwritten.size;
     for (size_t i = 0; i < journal->open_count; i++)
         append_log_append_buffered(fresh, buffer_view(&journal->open[i]->entry));
 }
@@ -256,9 +259,31 @@ static int compact(struct journal *journal, int64_t wall_ms)
 {
     replay_guard_expire(&journal->guard, wall_ms);
     int r = append_log_replace(&journal->log, write_compacted, journal);
-    const uint64_t growth_bytes = MIN_OF(journal->log.size_bytes * 2, journal->budget.journal_growth_bytes);
-    journal->compact_at_bytes = MAX_OF(journal->log.size_bytes + growth_bytes, journal->budget.journal_bytes);
+    if (r == -ENOSPC &&
+        !journal->guard.lacks_space) { // a journal that is never compacted would fill the disk
+        journal->guard.lacks_space = true;
+        replay_guard_expire(&journal->guard, wall_ms);
+        r = append_log_replace(&journal->log, write_compacted, journal);
+    }
+    journal->failed_ms = r ? wall_ms : 0;
     return r;
+}
+
+// Returns about the size that the file would have after a compaction.
+static uint64_t live_bytes(const struct journal *journal)
+{
+    uint64_t size_bytes = journal->guard_bytes;
+    for (size_t i = 0; i < journal->open_count; i++)
+        size_bytes += APPEND_LOG_HEADER_SIZE + journal->open[i]->entry.size;
+    return size_bytes;
+}
+
+bool journal_is_large(const struct journal *journal)
+{
+    if (journal->log.failed || journal->log.size_bytes <= journal->budget.journal_bytes)
+        return false;
+    const uint64_t live = live_bytes(journal);
+    return journal->log.size_bytes > live + MIN_OF(2 * live, journal->budget.journal_growth_bytes);
 }
 
 int journal_forget_ahead(struct journal *journal, int64_t wall_ms)
@@ -283,11 +308,10 @@ int journal_open(struct journal *journal, int directory, int64_t wall_ms, journa
                  void *context)
 {
     *journal = (struct journal){.log.fd = -1, .budget = disk_budget_of(directory)};
-    journal->compact_at_bytes = journal->budget.journal_bytes;
     journal->guard.disk_count_max = journal->budget.remembered_start_count;
     int r = append_log_open(&journal->log, directory, "journal", load_entry, journal);
     // If the disk is too full to compact, keep using the old file, which is still valid.
-    if (r == 0 && journal->log.size_bytes > journal->compact_at_bytes)
+    if (r == 0 && journal_is_large(journal))
         r = compact(journal, wall_ms);
     if (r == -ENOSPC)
         r = 0;
@@ -352,7 +376,13 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run)
 
 bool journal_compact_if_large(struct journal *journal, int64_t wall_ms)
 {
-    return journal->log.size_bytes > journal->compact_at_bytes && compact(journal, wall_ms) == 0;
+    if (!journal_is_large(journal))
+        return false;
+    // A copy that does not fit would fill the disk for a moment, and make the database's writes fail
+    if (journal->failed_ms && (llabs(wall_ms - journal->failed_ms) < RETRY_MS ||
+                               disk_budget_free_bytes(journal->log.directory) < live_bytes(journal)))
+        return false;
+    return compact(journal, wall_ms) == 0;
 }
 
 int journal_sync(struct journal *journal, int64_t wall_ms)

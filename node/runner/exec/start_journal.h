@@ -21,7 +21,8 @@ struct journal {
     struct journal_open_run **open;
     size_t open_count, open_capacity;
     struct disk_budget budget;
-    uint64_t compact_at_bytes;
+    uint64_t guard_bytes; // of the replay guard in the last compaction
+    int64_t failed_ms;    // wall time of the last compaction if that failed, otherwise 0
 };
 
 // A run of an earlier runner, found when the journal was opened, whose result the network process has not
@@ -53,7 +54,10 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run);
 // it is due by the local clock.
 int journal_forget_ahead(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
 
-// Compacts the file if it has grown too large. Returns true if it was compacted; all entries are then
+// Returns true if the file is much larger than the entries that are still needed. An acknowledgement can make
+// it so.
+bool journal_is_large(const struct journal *journal);
+// Compacts the file if it is large. Returns true if it was compacted; all entries are then
 // durable.
 bool journal_compact_if_large(struct journal *journal, int64_t wall_ms);
 // Syncs all entries and waits for the disk. Compacts the file if it has grown too large.

@@ -56,6 +56,8 @@ static void begin_sync(struct runner *runner)
     } else {
         append_log_sync_begin(log);
         background_sync_begin(starts->sync, log->fd);
+        if (journal_is_large(&runner->journal)) // the disk may have no space until it is compacted
+            runner->sync_at_ms = clock_now_ms() + RUNNER_SYNC_MS;
     }
 }
 

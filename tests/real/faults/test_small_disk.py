@@ -2,6 +2,7 @@
 import json
 import os
 import subprocess
+import time
 
 import fleet
 import fleet_case
@@ -48,6 +49,26 @@ class SmallDisk(fleet_case.FleetCase):
         node.start()
         self.assertTrue(node.status()["history_dropped"])
         self.assertEqual(node.status()["storage"], "ok")
+
+    def test_stalls_do_not_fill_the_disk_for_good(self):
+        """After each stall the node claims its due times again, which is a burst of records that it cannot delete yet."""
+        node, marks = self.node_on_disk("1m"), self.fleet.path("marks")
+        node.init()
+        node.start()
+        jobs = {f"job{i}": {"every": "1s", "shell": f"echo $$; echo >>{marks}"} for i in range(65)}
+        node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
+
+        def await_runs(count):
+            count += os.path.getsize(marks) if os.path.exists(marks) else 0
+            fleet.wait_until(lambda: os.path.exists(marks) and os.path.getsize(marks) > count, 120, "the jobs run")
+        await_runs(300)
+        for _ in range(12):
+            node.freeze()
+            time.sleep(1.8)
+            node.thaw()
+            time.sleep(0.2)
+        await_runs(2500)  # enough for the replay guard to reach its full size
+        fleet.wait_until(lambda: node.status()["storage"] == "ok", 60, "the disk has space")
 
     def test_init_names_the_space_that_it_needs(self):
         self.assertIn("at least 1 MiB", self.node_on_disk("32k").run("init", status=fleet.FAILED).stderr)

@@ -43,7 +43,7 @@ void sim_authorize_open(struct sim_runner *runner)
     assert(is_open && r == 0);
     if (SIM_IS_TINY) { // as on a very small disk
         struct journal *journal = &runner->real->journal;
-        journal->compact_at_bytes = journal->budget.journal_bytes = 1024;
+        journal->budget.journal_bytes = 1024;
         journal->guard.disk_count_max = 2;
     }
     sim_processes_synced(runner); // opening a log syncs it

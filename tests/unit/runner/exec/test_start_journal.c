@@ -227,6 +227,26 @@ static void compaction_keeps_live_entries_and_shrinks_the_file(void **state)
     assert_int_equal(replay_guard_attempt(&fixture->journal.guard, &open_key), 1);
 }
 
+// A node whose disk is full may start no further run that would make the file grow.
+static void acknowledgements_alone_lead_to_a_compaction(void **state)
+{
+    struct fixture *fixture = *state;
+    struct journal *journal = &fixture->journal;
+    journal->budget.journal_bytes = journal->budget.journal_growth_bytes = 8192;
+    for (uint64_t i = 1; i <= 200; i++) {
+        const struct replay_guard_key key = key_of("main/a", 0, NOW + (int64_t)i);
+        assert_int_equal(start(fixture, i, &key, 1), 0);
+        end(fixture, i, 0);
+    }
+    assert_true(journal_compact_if_large(journal, NOW));
+    assert_false(journal_compact_if_large(journal, NOW));
+    const uint64_t size_bytes = journal->log.size_bytes;
+    for (uint64_t i = 1; i <= 200; i++)
+        acknowledge(fixture, i);
+    assert_true(journal_compact_if_large(journal, NOW));
+    assert_true(journal->log.size_bytes < size_bytes / 2);
+}
+
 static void journal_on_a_small_disk_stays_small_and_allows_no_duplicate(void **state)
 {
     struct fixture *fixture = *state;
@@ -245,7 +265,7 @@ static void journal_on_a_small_disk_stays_small_and_allows_no_duplicate(void **s
         if (i % 200)
             continue;
         fixture->journal.guard.disk_count_max = 100;
-        fixture->journal.compact_at_bytes = 0;
+        fixture->journal.budget.journal_bytes = fixture->journal.budget.journal_growth_bytes = 0;
         assert_true(journal_compact_if_large(&fixture->journal, NOW));
         reopen(fixture);
         assert_int_equal(guard->count, 1 + 100 + 50 + 2); // with the newest start and a watermark
@@ -326,6 +346,7 @@ int main(void)
         TEST(run_request_is_identified_by_its_cause_only),
         TEST(torn_start_record_is_discarded),
         TEST(compaction_keeps_live_entries_and_shrinks_the_file),
+        TEST(acknowledgements_alone_lead_to_a_compaction),
         TEST(full_journal_of_1_0_0_shrinks_and_forgets_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
