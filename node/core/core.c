@@ -181,6 +181,7 @@ static void become_ready(struct core *core)
     core->early_count = core->early_capacity = 0;
     core->self.is_ready = true;
     clock_begin(&core->ingest);
+    contact_history_note_downtime(&core->fleet, core->self.clock.written_ms);
     core->self.clock.query_until_ms = core->self.now_ms + CLOCK_QUERY_MS;
     clock_evaluate(&core->ingest);
     housekeeping_plan_pruning(core);

@@ -217,5 +217,8 @@ target_compile_definitions(sim_tiny PRIVATE KATYDID_TINY)
 target_compile_options(sim_tiny PRIVATE -Og) # compiling takes longer than the tests below
 target_link_libraries(sim_tiny PRIVATE random_runs)
 katydid_test(sim.tiny NICE PROGRAM sim_tiny --seed 1 --count 20 --parallel 2)
+# A node returns after the upstream results for its task, or for its join, have left memory.
+katydid_test(sim.tiny_evicted_result NICE PROGRAM sim_tiny --crossings --seed 1798711959936 --count 1)
+katydid_test(sim.tiny_evicted_part NICE PROGRAM sim_tiny --crossings --seed 1798711960141 --count 1)
 katydid_test(sim.tiny_crossings NICE PROGRAM sim_tiny --crossings --seed 1 --count 50 --parallel 2)
 katydid_test(sim.tiny_voting NICE PROGRAM sim_tiny --at-most-once --seed 1 --count 3 --parallel 2)

@@ -147,6 +147,8 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         run_counter_on_record(answer, row);
     if (signer_check(api->jobs, row) == SIGNER_REFUSED)
         return;
+    if (answer->on_row)
+        answer->on_row(answer->context, row);
     if (answer->kind == CONTROL_DATA)
         api_data_row(api, answer, row);
     if (answer->stage == ANSWER_SEGMENTS)

@@ -29,9 +29,10 @@ struct message_metrics;
 struct owner_rank;
 struct webhook_report;
 
-struct api_survey {       // what reconcile/reconciler.h has last seen
-    uint64_t scan_ms;     // monotonic time of the next look at all nodes
-    uint64_t returned_ms; // monotonic time at which a return was last noticed
+struct api_survey {                     // what reconcile/reconciler.h has last seen
+    uint64_t scan_ms;                   // monotonic time of the next look at all nodes
+    uint64_t returned_ms;               // monotonic time at which a return was last noticed
+    uint64_t return_count, contacts_ms; // of membership/contact_history.h, and when that last changed
     size_t departed_count;
     int64_t expired_ms;    // the transient jobs that expired up to this wall time have been checked
     size_t checking_count; // of those, the jobs whose history is still being read

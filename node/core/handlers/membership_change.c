@@ -100,8 +100,10 @@ void fleet_advance(struct core *core, uint64_t gap_ms)
         gossip_advance(fleet->gossip, core->self.now_ms, core->self.clock.system_ms, gap_ms);
     if (gap_ms > GOSSIP_GAP_MS)
         fleet->returned_ms = core->self.now_ms;
-    if (gap_ms > CONTACT_BRIEF_MS)
+    if (gap_ms > CONTACT_BRIEF_MS) {
         contact_history_wake(fleet);
+        contact_history_note_downtime(fleet, core->self.wall_ms - (int64_t)gap_ms);
+    }
 }
 
 static void sign_alive(struct core *core, uint64_t incarnation)

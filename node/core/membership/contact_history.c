@@ -74,6 +74,11 @@ void contact_history_wake(struct fleet *fleet)
     fleet->contacts.awake_ms = (int64_t)fleet->self->now_ms;
 }
 
+void contact_history_note_downtime(struct fleet *fleet, int64_t since_wall_ms)
+{
+    fleet->contacts.down_wall_ms = MIN_OF(since_wall_ms, fleet->self->wall_ms);
+}
+
 static void note_loss(struct fleet *fleet, struct contact_peer *peer, const struct members_node *member)
 {
     struct contact_history *history = &fleet->contacts;
@@ -86,6 +91,21 @@ static void note_loss(struct fleet *fleet, struct contact_peer *peer, const stru
                            MAX_OF(peer->since_ms, history->first_suspicion_ms - CONTACT_SUSPICION_MS));
     if (peer->since_ms < history->awake_ms && peer->lost_ms < history->awake_ms)
         peer->since_ms = 0; // not heard from since the suspension
+}
+
+static void note_return(struct fleet *fleet, struct contact_peer *peer)
+{
+    const struct contact_span span = contact_history_get(fleet, &peer->id);
+    const int64_t now_ms = (int64_t)fleet->self->now_ms;
+    peer->absent_wall_ms =
+        span.is_assumed ? 0 : fleet->self->wall_ms - (now_ms - span.until_ms) - span.unnoticed_ms;
+    peer->since_ms = now_ms;
+}
+
+int64_t contact_history_absence_start_ms(const struct fleet *fleet, const struct contact_peer *peer)
+{
+    // An absence that was longer when this node went down would be on its disk
+    return peer->absent_wall_ms ? peer->absent_wall_ms : fleet->contacts.down_wall_ms - CONTACT_STORE_MS;
 }
 
 void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
@@ -102,7 +122,7 @@ void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
         in_state[MEMBERS_DEAD] + in_state[MEMBERS_SUSPECT] + 2 >= in_state[MEMBERS_ALIVE])
         fleet->contacts.rejoined_ms = fleet->self->now_ms;
     if (!peer->is_alive && is_alive && (!peer->since_ms || now_ms - peer->lost_ms > CONTACT_BRIEF_MS))
-        peer->since_ms = now_ms;
+        note_return(fleet, peer);
     fleet->contacts.return_count += !peer->is_alive && is_alive;
     if (is_alive && peer->stored_wall_ms)
         store(fleet, peer, 0);

@@ -39,6 +39,7 @@ struct contact_peer {
     int64_t since_ms;       // start of the latest uninterrupted contact, or 0 if there was none
     int64_t lost_ms;        // end of that contact, unless the peer is alive
     int64_t stored_wall_ms; // Unix time of the last contact as it is stored on disk, or 0
+    int64_t absent_wall_ms; // Unix time at which the absence before `since_ms` began, or 0 if unknown
     int64_t message_ms;     // when the peer last sent a message over a link
     int64_t backlog_ms;     // end of this node's last catch-up on history while the peer was alive
     bool is_silent;         // the peer has failed to answer over a link since `message_ms`
@@ -48,8 +49,9 @@ struct contact_peer {
 struct contact_history {
     struct contact_peer *peers; // owned, sorted by id
     size_t count, capacity;
-    int64_t awake_ms;                              // when this node started or woke from a long suspension
-    int64_t stopped_wall_ms;                       // Unix time of the last orderly stop, or 0
+    int64_t awake_ms;        // when this node started or woke from a long suspension
+    int64_t down_wall_ms;    // Unix time at which, at the earliest, the downtime before that began
+    int64_t stopped_wall_ms; // Unix time of the last orderly stop, or 0
     int64_t first_suspicion_ms, last_suspicion_ms; // the latest series of suspicions
     int64_t reunion_ms;                            // latest sign that an offline peer is about to return
     uint64_t rejoined_ms;  // when a peer last returned while this node lacked a majority, or 0
@@ -68,6 +70,8 @@ struct contact_span {
 void contact_history_deinit(struct contact_history *history);
 // Notes that this node has started, or has woken up after a suspension that peers took for its death.
 void contact_history_wake(struct fleet *fleet);
+// Notes the Unix time until which this node is known to have run before that.
+void contact_history_note_downtime(struct fleet *fleet, int64_t since_wall_ms);
 void contact_history_on_stop(struct fleet *fleet); // stores the time of an orderly stop
 void contact_history_on_change(struct fleet *fleet, const struct node_id *id); // a member's state changed
 // These two note that a message from the peer has arrived over a link, and that an expected one has not.
@@ -83,6 +87,8 @@ void contact_history_on_catch_up(struct fleet *fleet, uint64_t until_ms);
 // Has the absences stored once they are long enough. Call when the directory or a member has changed.
 void contact_history_recheck(struct fleet *fleet);
 void contact_history_load(struct fleet *fleet, const char *key, struct bytes value);
+// Returns the Unix time from which the peer may have been offline before its latest period of contact.
+int64_t contact_history_absence_start_ms(const struct fleet *fleet, const struct contact_peer *peer);
 // Returns the latest period of contact with a peer.
 struct contact_span contact_history_get(const struct fleet *fleet, const struct node_id *id);
 

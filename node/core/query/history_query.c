@@ -5,8 +5,8 @@
 #include "node/core/query/peer_query.h"
 #include "node/core/state/self.h"
 
-void query_start(struct ingest *ingest, struct effect_query filter, enum query_reach reach,
-                 answer_callback *on_done, void *context)
+struct answer *query_start(struct ingest *ingest, struct effect_query filter, enum query_reach reach,
+                           answer_callback *on_done, void *context)
 {
     const struct control_request request = {
         .kind = CONTROL_RUNS, .job = filter.job, .run = "", .local = reach == QUERY_LOCAL};
@@ -19,6 +19,7 @@ void query_start(struct ingest *ingest, struct effect_query filter, enum query_r
     if (reach == QUERY_OWN_TASKS)
         filter.target = ingest->self->id;
     peer_query_fleet(ingest, answer, &filter);
+    return answer;
 }
 
 bool query_is_complete(const struct ingest *ingest, const struct answer *answer)

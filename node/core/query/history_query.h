@@ -16,9 +16,10 @@ enum query_reach {
 };
 
 // Starts a query for the records that `filter` selects; its job name is copied. `on_done` is called once, in
-// a later event, when every node has answered or timed out. The answer is freed when it returns.
-void query_start(struct ingest *ingest, struct effect_query filter, enum query_reach reach,
-                 answer_callback *on_done, void *context);
+// a later event, when every node has answered or timed out. The answer is freed when it returns. Returns the
+// answer, whose `on_row` may be set.
+struct answer *query_start(struct ingest *ingest, struct effect_query filter, enum query_reach reach,
+                           answer_callback *on_done, void *context);
 
 // Returns true if every node that is online has answered.
 bool query_is_complete(const struct ingest *ingest, const struct answer *answer);

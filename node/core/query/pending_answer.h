@@ -167,6 +167,7 @@ typedef void answer_callback(void *context, struct answer *answer);
 struct answer {
     uint64_t client;          // the connection that gets the replies, or ANSWER_NO_CLIENT
     answer_callback *on_done; // set for a query of this node itself (history_query.h)
+    void (*on_row)(void *context, const struct event_row *row); // optional; sees each record of such a query
     void *context;
     // Owned; the summaries of per-node runs that such a query has found
     struct answer_summary *summaries;

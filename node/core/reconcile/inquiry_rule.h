@@ -24,6 +24,8 @@ struct inquiry_rule {
     enum inquiry_next_step (*ask)(struct api *api, struct inquiry *inquiry, struct inquiry_query *query);
     // Writes the records that follow from the answer, whose history is sorted.
     enum inquiry_next_step (*judge)(struct api *api, struct inquiry *inquiry, struct answer *answer);
+    // If set, sees each signed record of the answer before `judge` is called.
+    void (*on_row)(struct api *api, struct inquiry *inquiry, const struct event_row *row);
     // How often a query is repeated because an online node has not answered. A wrong skip record is outranked
     // by the result when that arrives, so only a rule that can start or end a run needs UINT32_MAX.
     uint32_t patience_count;
@@ -58,11 +60,13 @@ struct node_id *inquiry_find_expected(const struct api *api, const struct ledger
                                       const struct inquiry_cause *cause, size_t *ret_count);
 
 extern const struct inquiry_rule DOUBT_RULE, CAUSE_RULE, JOB_CLAIMS_RULE, CLAIM_RULE, OWN_TASKS_RULE,
-    SCHEDULE_RULE, LOST_TASKS_RULE, ENDED_JOIN_RULE, SUMMARY_RULE, SUMMARY_SEARCH_RULE, OFFLINE_TASKS_RULE;
+    SCHEDULE_RULE, LOST_TASKS_RULE, ENDED_JOIN_RULE, SUMMARY_RULE, SUMMARY_SEARCH_RULE, OFFLINE_TASKS_RULE,
+    UPSTREAM_RULE;
 
 // These open the inquiries that follow from the passing of time. Called by reconciler_survey().
 void departed_claims_survey(struct api *api);
 void missed_tasks_survey(struct api *api);
+void missed_upstream_survey(struct api *api);
 void expired_work_survey(struct api *api);
 // These two look at what has expired in the span (`since_ms`, `until_ms`] of wall time.
 void unstarted_runs_survey(struct api *api, int64_t since_ms, int64_t until_ms);

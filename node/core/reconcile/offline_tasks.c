@@ -40,7 +40,8 @@ void offline_tasks_note_claim(struct jobs *jobs, const struct job *job, const st
         return;
     const struct ledger_occurrence subject = inquiry_about(job->name);
     const int64_t at_ms = MIN_OF(claim->triggered_ms ? claim->triggered_ms : claim->at_ms, self->wall_ms),
-                  expires_ms = at_ms + COMPLETIONS_WINDOW_MS;
+                  expires_ms =
+                      at_ms + MAX_OF(completions_window_ms(jobs, job), (int64_t)COMPLETIONS_WINDOW_MS);
     struct offline_run *of = inquiry_open(self, INQUIRY_OFFLINE_TASKS, &subject,
                                           (uint64_t)MAX_OF(expires_ms - self->wall_ms, TURN_MS), sizeof *of)
                                  ->detail;

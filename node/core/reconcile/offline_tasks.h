@@ -2,8 +2,8 @@
 // expired while they were offline.
 //
 // A peer learns of its missed events and run requests from the other nodes' tasks when it returns
-// (missed_tasks.c), which a worker cannot. An upstream result is offered again for only an hour, and only
-// while the upstream job's owner has it in memory. So the job's replicas record these tasks. `runs` derives
+// (missed_tasks.c), which a worker cannot. No node is sent an upstream result
+// after the catch-up window (missed_upstream.c). So the job's replicas record these tasks. `runs` derives
 // them anyway, and a record is written only where it changes the job's health.
 #ifndef NODE_CORE_RECONCILE_OFFLINE_TASKS_H
 #define NODE_CORE_RECONCILE_OFFLINE_TASKS_H

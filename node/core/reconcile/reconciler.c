@@ -31,6 +31,7 @@ static const struct inquiry_rule *const RULES[INQUIRY_KIND_COUNT] = {
     [INQUIRY_SUMMARY] = &SUMMARY_RULE,
     [INQUIRY_SUMMARY_SEARCH] = &SUMMARY_SEARCH_RULE,
     [INQUIRY_OFFLINE_TASKS] = &OFFLINE_TASKS_RULE,
+    [INQUIRY_UPSTREAM] = &UPSTREAM_RULE,
 };
 
 static timer_callback start_queries;
@@ -89,6 +90,13 @@ static void conclude(struct api *api, struct inquiry *inquiry, enum inquiry_next
             MIN_OF(rule->wait_min_ms + (api->self->now_ms - inquiry->woken_ms) / 4, rule->wait_max_ms));
 }
 
+static void on_row(void *context, const struct event_row *row)
+{
+    struct inquiry *inquiry = context;
+    if (RULES[inquiry->kind]->on_row)
+        RULES[inquiry->kind]->on_row(inquiry->context, inquiry, row);
+}
+
 static void ask(struct api *api, struct inquiry *inquiry)
 {
     const struct ledger_occurrence *run = &inquiry->subject;
@@ -106,7 +114,7 @@ static void ask(struct api *api, struct inquiry *inquiry)
     }
     api->self->inquiries.queues[inquiry->kind].asking_count++;
     inquiry->return_count = api->fleet->contacts.return_count;
-    query_start(api->ingest, query.filter, query.reach, on_answer, inquiry);
+    query_start(api->ingest, query.filter, query.reach, on_answer, inquiry)->on_row = on_row;
 }
 
 // Returns true if every node that is online has answered. One that has returned meanwhile was not asked.
@@ -207,6 +215,7 @@ void reconciler_survey(struct api *api)
     if (fleet_scan_is_due(api->fleet, &api->survey.scan_ms)) {
         departed_claims_survey(api);
         missed_tasks_survey(api);
+        missed_upstream_survey(api);
     }
     retired_wake(api->ingest, api->self->inquiries.oldest_cause_ms);
     api->self->inquiries.oldest_cause_ms = INT64_MAX;

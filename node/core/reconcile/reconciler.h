@@ -13,10 +13,11 @@
 //     open_joins.c          its join has waited for longer than history is kept (in triggers/sources)
 //     missed_tasks.c        it expired while this node was offline
 //     unstarted_runs.c      it expired while all nodes that knew it or could run it were offline
-//     offline_tasks.c       it expired while a worker was offline, or is an upstream result
+//     offline_tasks.c       it expired while a node was offline that will not find that out by itself
 //     unclaimed_request.c   no owner saw its run request in time (in triggers)
 //   run_summaries.c       a run on every node has ended, or only offline nodes remain
 //
+// missed_upstream.c writes no record, but sends a returning node the upstream results that can still run.
 // Where no record can be written, expired_work.c and undelivered_causes.c report the loss in `status`.
 //
 // Those files hold the rules (inquiry_rule.h). The reconciler decides when to ask, how many queries run at

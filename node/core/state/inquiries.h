@@ -19,6 +19,7 @@ enum inquiry_kind {
     INQUIRY_CLAIM,          // does any node know the outcome of such a claim?
     INQUIRY_OWN_TASKS,      // which runs on every node has this node missed?
     INQUIRY_OFFLINE_TASKS,  // which offline nodes have missed this run on every node?
+    INQUIRY_UPSTREAM,       // which results of this job have the nodes of its downstream jobs missed?
     INQUIRY_SCHEDULE,       // has everything that was due under a replaced schedule got its record?
     INQUIRY_LOST_TASKS,     // which dependent runs of that schedule has this node missed?
     INQUIRY_ENDED_JOIN,     // what was a join of that schedule still waiting for?

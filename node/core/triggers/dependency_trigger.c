@@ -30,15 +30,10 @@
 // Unlike CAUSE_HOUR_MS, exactly an hour, or a rate that equals the upstream schedule would fall behind
 enum { RATE_PERIOD_MS = 3600 * 1000 };
 
-static int64_t window_ms(const struct schedule *schedule, const struct job *job)
-{
-    int64_t within_ms = definition_catch_up_ms(jobs_definition(schedule->jobs, job), INT64_MAX);
-    return within_ms ? within_ms : 60 * 1000;
-}
-
 static int64_t window_start_ms(const struct schedule *schedule, const struct job *job)
 {
-    return MAX_OF(schedule->self->wall_ms - window_ms(schedule, job), stamp_wall_ms(job->spec.since));
+    return MAX_OF(schedule->self->wall_ms - completions_window_ms(schedule->jobs, job),
+                  stamp_wall_ms(job->spec.since));
 }
 
 // Returns true if the job's occurrences in memory reach back to `since_ms`, so that one which is not among
@@ -142,7 +137,7 @@ static bool list_run(struct schedule *schedule, struct job *job, struct backlog_
                      const struct completions_item *last)
 {
     const int64_t ended_ms = last->result.ended_ms;
-    row.expires_ms = ended_ms + window_ms(schedule, job);
+    row.expires_ms = ended_ms + completions_window_ms(schedule->jobs, job);
     const bool has_arrived_late = last->arrived_ms >= row.expires_ms,
                is_late = ended_ms <= window_start_ms(schedule, job);
     if (low_water_covers(schedule->jobs, job,

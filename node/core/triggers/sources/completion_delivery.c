@@ -1,6 +1,7 @@
 #include "node/core/triggers/sources/completion_delivery.h"
 
 #include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
 #include "crdt/node_directory.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
@@ -11,6 +12,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/job_completions.h"
 #include "node/core/triggers/sources/trigger_sources.h"
+#include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 
 #include <stdlib.h>
@@ -130,4 +132,56 @@ void completions_offer_again(struct trigger_sources *sources, const struct job *
                 completions_offer(sources, &item->record, buffer_view(&item->envelope));
         }
     }
+}
+
+int64_t completions_resend_window_ms(struct trigger_sources *sources, const char *upstream,
+                                     const struct node_id *node)
+{
+    const struct completions *store = &sources->completions;
+    int64_t window_ms = 0;
+    completions_refresh(sources);
+    for (size_t i = 0; i < store->downstream_count; i++) {
+        const struct completions_downstream *downstream = &store->downstreams[i];
+        const struct job *job = downstream->job;
+        if (!job->spec.is_per_node ||
+            !completions_follows(downstream, upstream, completions_is_hook(sources, upstream)) ||
+            (node && !jobs_runs_on(sources->jobs, job, node)))
+            continue;
+        // Only the last result of a join must be within the window
+        window_ms = MAX_OF(window_ms, job->triggers[downstream->trigger].join
+                                          ? LIMIT_WALL_MS_MAX
+                                          : completions_window_ms(sources->jobs, job));
+    }
+    return window_ms;
+}
+
+static bool bears_on_task(const struct trigger_sources *sources, const struct completions_item *item,
+                          const struct node_id *node)
+{
+    const struct completions *store = &sources->completions;
+    if (fleet_is_attached(sources->fleet, node) && !completions_is_final(sources, item))
+        return false;
+    for (const struct completions_downstream *downstream = store->downstreams;
+         downstream && downstream < store->downstreams + store->downstream_count; downstream++)
+        if (downstream->job->spec.is_per_node && completions_is_wanted(sources, downstream, item) &&
+            item->result.ended_ms > stamp_wall_ms(downstream->job->spec.since) &&
+            jobs_runs_on(sources->jobs, downstream->job, node))
+            return true;
+    return false;
+}
+
+void completions_resend(struct trigger_sources *sources, const struct event_row *row,
+                        const struct node_id *nodes, size_t count)
+{
+    if ((row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_SKIP) ||
+        run_target_of(&row_occurrence(row)->target) != RUN_ANY_NODE)
+        return;
+    const struct completions_item item = completions_item_of(row);
+    AUTO_FREE struct node_id *holders = base_alloc(count + 1, sizeof *holders);
+    size_t holder_count = 0;
+    completions_refresh(sources);
+    for (size_t i = 0; i < count; i++)
+        if (bears_on_task(sources, &item, &nodes[i]))
+            holders[holder_count++] = nodes[i];
+    replication_record_at(sources->ledger, &row->record, row->envelope, holders, holder_count);
 }

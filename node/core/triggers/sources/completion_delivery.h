@@ -8,6 +8,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 
+struct event_row;
 struct job;
 struct trigger_sources;
 
@@ -17,6 +18,13 @@ void completions_offer(struct trigger_sources *sources, const struct hash *recor
 // Offers the job's recent results to the jobs that depend on it. Called on the job's new owner after a
 // takeover, in case the old owner died before delivering them.
 void completions_offer_again(struct trigger_sources *sources, const struct job *job);
+// Returns for how long a result of `upstream` can start a task of a job on every node: on `node`, or on any
+// if that is NULL. Returns 0 if no such job depends on it.
+int64_t completions_resend_window_ms(struct trigger_sources *sources, const char *upstream,
+                                     const struct node_id *node);
+// Offers a row from the disk to those of the `nodes` on which it bears on a task.
+void completions_resend(struct trigger_sources *sources, const struct event_row *row,
+                        const struct node_id *nodes, size_t count);
 // Offers the result in `proof` (completions_save()), if any, to the owner and replicas of `job`. Returns a
 // fingerprint of those nodes.
 uint64_t completions_hand_over(struct trigger_sources *sources, const struct job *job, struct bytes proof);

@@ -120,8 +120,7 @@ static bool is_wanted(const struct completions_downstream *downstream, const cha
     return false;
 }
 
-// Returns true if the trigger fires on some outcome of the job.
-static bool follows(const struct completions_downstream *downstream, const char *job, bool is_of_hook)
+bool completions_follows(const struct completions_downstream *downstream, const char *job, bool is_of_hook)
 {
     return is_wanted(downstream, job, is_of_hook, LEDGER_OK) ||
            is_wanted(downstream, job, is_of_hook, LEDGER_FAILED);
@@ -143,7 +142,7 @@ bool completions_is_upstream(struct trigger_sources *sources, const char *job, b
     completions_refresh(sources);
     sources->self->effort.scores += store->downstream_count / PATTERNS_PER_SCORE;
     for (size_t i = 0; i < store->downstream_count; i++)
-        if (follows(&store->downstreams[i], job, is_by_name))
+        if (completions_follows(&store->downstreams[i], job, is_by_name))
             return true;
     return false;
 }
@@ -154,7 +153,7 @@ bool completions_may_reach_worker(struct trigger_sources *sources, const char *j
     completions_refresh(sources);
     for (size_t i = 0; i < store->downstream_count; i++) {
         const struct completions_downstream *downstream = &store->downstreams[i];
-        if (!downstream->job->spec.runs_anywhere && follows(downstream, job, false) &&
+        if (!downstream->job->spec.runs_anywhere && completions_follows(downstream, job, false) &&
             definition_allows_workers(jobs_definition(sources->jobs, downstream->job)))
             return true;
     }
@@ -185,6 +184,12 @@ bool completions_awaits(const struct completions_downstream *downstream, const s
 {
     return outcomes_of(job)->last.status != LEDGER_OPEN &&
            is_wanted(downstream, job->name, job->spec.is_hook, outcomes_of(job)->last.status);
+}
+
+int64_t completions_window_ms(const struct jobs *jobs, const struct job *job)
+{
+    const int64_t within_ms = definition_catch_up_ms(jobs_definition(jobs, job), INT64_MAX);
+    return within_ms ? within_ms : 60 * 1000;
 }
 
 // --- storing completions ---
@@ -366,7 +371,7 @@ static bool has_downstream(const struct trigger_sources *sources, const struct j
     for (size_t i = 0; i < sources->completions.downstream_count; i++) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         if (at_ms > stamp_wall_ms(downstream->job->spec.since) &&
-            follows(downstream, job->name, job->spec.is_hook))
+            completions_follows(downstream, job->name, job->spec.is_hook))
             return true;
     }
     return false;
@@ -442,22 +447,27 @@ static bool add_task(struct trigger_sources *sources, const struct event_row *ro
     return job->spec.is_per_node && node_id_equal(&task->target, &sources->self->id);
 }
 
-static void add_run(struct trigger_sources *sources, const struct event_row *row, uint32_t position)
+struct completions_item completions_item_of(const struct event_row *row)
 {
     bool is_result = row->kind == EVENT_ROW_RESULT;
     const struct ledger_result *result = &row->is.result;
     const struct ledger_skip *skip = &row->is.skip;
-    struct completions_item fields = {.occurrence = is_result ? result->occurrence : skip->occurrence,
-                                      .result = {.status = is_result ? result->status : skip->status,
-                                                 .ended_ms = is_result ? result->ended_ms : skip->at_ms},
-                                      .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0,
-                                      .definition = is_result ? result->definition : (struct hash){{0}},
-                                      .position = position,
-                                      .is_summary = row_is_summary(row)};
+    return (struct completions_item){.occurrence = is_result ? result->occurrence : skip->occurrence,
+                                     .result = {.status = is_result ? result->status : skip->status,
+                                                .ended_ms = is_result ? result->ended_ms : skip->at_ms},
+                                     .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0,
+                                     .definition = is_result ? result->definition : (struct hash){{0}},
+                                     .is_summary = row_is_summary(row)};
+}
+
+static void add_run(struct trigger_sources *sources, const struct event_row *row, uint32_t position)
+{
+    struct completions_item fields = completions_item_of(row);
+    fields.position = position;
     const bool is_task = run_target_of(&fields.occurrence.target) != RUN_ANY_NODE;
     if (is_task && !add_task(sources, row))
         return;
-    if (row_is_summary(row) && result->status == LEDGER_OK) // any other outcome may still rise
+    if (fields.is_summary && fields.result.status == LEDGER_OK) // any other outcome may still rise
         summaries_open(sources->self, fields.occurrence)->is_done = true;
     log_not_triggered(sources, &fields);
     if (is_untriggered(row)) // no outcome, so that it fires no trigger
@@ -584,7 +594,7 @@ bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *
         const struct job *from = reached[next];
         for (size_t i = 0; i < store->downstream_count; i++) {
             const struct completions_downstream *to = &store->downstreams[i];
-            if (is_followed[i] || !follows(to, from->name, from->spec.is_hook))
+            if (is_followed[i] || !completions_follows(to, from->name, from->spec.is_hook))
                 continue;
             is_followed[i] = true;
             reached[count++] = to->job;

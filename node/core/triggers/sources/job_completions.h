@@ -16,7 +16,8 @@
 // If the owner dies before starting the downstream run, the next owner finds the result here: delivery is at
 // least once, under one occurrence id. A failure that will be retried does not count as a completion.
 //
-// Only the newest COMPLETIONS_COUNT_MAX completions are kept, and those that a claimed run needs.
+// Only the newest COMPLETIONS_COUNT_MAX completions are kept, and those that a claimed run needs. A node that
+// returns gets older ones from the disk (reconcile/missed_upstream.c).
 #ifndef NODE_CORE_TRIGGERS_SOURCES_JOB_COMPLETIONS_H
 #define NODE_CORE_TRIGGERS_SOURCES_JOB_COMPLETIONS_H
 
@@ -30,6 +31,8 @@
 struct trigger_sources;
 struct attempts_key;
 struct event_row;
+struct job;
+struct jobs;
 
 enum {
     COMPLETIONS_COUNT_MAX = BOUND(4096, 8),
@@ -105,6 +108,11 @@ void completions_deinit(struct completions *store);
 // Returns true if the item is a task or the summary of a per-node job.
 bool completions_is_per_node(const struct completions_item *item);
 
+// Returns the occurrence, outcome and attempt of a result or skip record as an item that owns nothing.
+struct completions_item completions_item_of(const struct event_row *row);
+// Returns the catch-up window of a downstream job: for how long an upstream result can trigger it.
+int64_t completions_window_ms(const struct jobs *jobs, const struct job *job);
+
 // Stores a result or skip record if a downstream job waits for it.
 void completions_add(struct trigger_sources *sources, const struct event_row *row);
 // Returns true if some job waits for a run of `job` that ends with `status`.
@@ -114,6 +122,8 @@ bool completions_is_awaited(struct trigger_sources *sources, const char *job, en
 bool completions_is_upstream(struct trigger_sources *sources, const char *job, bool is_by_name);
 // Returns true if a job that may run on workers depends on `job`.
 bool completions_may_reach_worker(struct trigger_sources *sources, const char *job);
+// Returns true if the trigger fires on some outcome of the job.
+bool completions_follows(const struct completions_downstream *downstream, const char *job, bool is_of_hook);
 // Returns true if the trigger waits for this result.
 bool completions_is_wanted(const struct trigger_sources *sources,
                            const struct completions_downstream *downstream,

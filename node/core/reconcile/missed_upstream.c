@@ -1,0 +1,143 @@
+// missed_upstream.c - sends a returning node the upstream results that it has missed, from the disk.
+//
+// Only its own node keeps the backlog of a task of a job on every node, so nothing waits for a node that is
+// offline. The upstream job's owner offers the results that it has in memory at once (completion_delivery.h),
+// but those cover an hour at most. So peers also read the upstream job's history back to the start of the
+// absence. Its replicas send every result, and other peers those that they have signed, which after a
+// partition no replica may have yet. The results are pushed, because a worker may not ask for the history of
+// other jobs. This is hinted handoff (DeCandia et al., "Dynamo", 2007), with the ledger in the place of the
+// hints.
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner_ranking.h"
+#include "node/core/membership/fleet_membership.h"
+#include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/replication/ledger.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/sources/completion_delivery.h"
+#include "node/ledger/row_accessors.h"
+#include "proto/base/sorted_array.h"
+
+enum { PAGE_MS = 250, IDLE_MS = 3600 * 1000 };
+
+struct recipient {     // the inquiry's `list` has these, sorted by id
+    struct node_id id; // must be first
+    int64_t since_ms;  // wall time from which it may lack results
+    bool is_served;    // it has been in contact since the present pass began
+};
+
+struct resend { // the detail of INQUIRY_UPSTREAM
+    size_t count, capacity;
+    int64_t until_ms; // wall time at which the next page ends, or 0 if no pass is in progress
+    bool is_replica;
+    bool has_recent_row; // the present page has a record from a recipient's absence or later
+};
+
+static void add_recipient(struct self *self, const char *job, const struct node_id *node, int64_t since_ms)
+{
+    const struct ledger_occurrence subject = inquiry_about(job);
+    struct inquiry *inquiry = inquiry_find(self, INQUIRY_UPSTREAM, &subject);
+    const struct resend *running = inquiry ? inquiry->detail : NULL;
+    if (!running || !running->until_ms) // a pass in progress is followed by another
+        inquiry = inquiry_open(self, INQUIRY_UPSTREAM, &subject, INQUIRY_SYNC_MS, sizeof(struct resend));
+    struct resend *resend = inquiry->detail;
+    struct recipient *list = inquiry->list;
+    size_t at;
+    if (sorted_find(SORTED(list, resend->count, sorted_by_node), node, &at))
+        since_ms = MIN_OF(since_ms, list[at].since_ms);
+    else
+        (void)SORTED_INSERT(list, resend->count, resend->capacity, at);
+    list[at] = (struct recipient){*node, since_ms, false};
+    inquiry->list = list;
+}
+
+void missed_upstream_survey(struct api *api)
+{
+    struct self *self = api->self;
+    const struct contact_history *contacts = &api->fleet->contacts;
+    const int64_t since_ms = (int64_t)api->survey.contacts_ms;
+    if (api->survey.return_count == contacts->return_count || fleet_is_worker(api->fleet, &self->id))
+        return;
+    api->survey.return_count = contacts->return_count;
+    api->survey.contacts_ms = self->now_ms;
+    JOBS_FOR_EACH (i, api->jobs) {
+        const struct job *job = api->jobs->items[i];
+        if (!job->row || !completions_resend_window_ms(api->ingest->sources, job->name, NULL))
+            continue;
+        for (const struct contact_peer *peer = contacts->peers;
+             peer && peer < contacts->peers + contacts->count; peer++)
+            if (peer->since_ms && peer->since_ms >= since_ms &&
+                completions_resend_window_ms(api->ingest->sources, job->name, &peer->id))
+                add_recipient(self, job->name, &peer->id,
+                              contact_history_absence_start_ms(api->fleet, peer) - INQUIRY_SYNC_MS);
+    }
+}
+
+// Drops the recipients that have been served or need nothing any more, and has the others served if they are
+// online. Returns false if none is.
+static bool begin_pass(struct api *api, struct inquiry *inquiry)
+{
+    struct resend *resend = inquiry->detail;
+    struct recipient *list = inquiry->list;
+    size_t kept = 0;
+    bool has_online = false;
+    for (size_t i = 0; i < resend->count; i++) {
+        const int64_t window_ms =
+            completions_resend_window_ms(api->ingest->sources, inquiry->subject.job, &list[i].id);
+        const bool is_online = fleet_is_counted(api->fleet, &list[i].id);
+        if (!window_ms || (list[i].is_served && is_online) || fleet_is_expelled(api->fleet, &list[i].id))
+            continue;
+        list[kept++] = (struct recipient){
+            list[i].id, MAX_OF(list[i].since_ms, api->self->wall_ms - window_ms), is_online};
+        has_online |= is_online;
+    }
+    resend->count = kept;
+    resend->until_ms = has_online ? api->self->wall_ms : 0;
+    return has_online;
+}
+
+static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
+{
+    struct resend *resend = inquiry->detail;
+    struct node_id awaited;
+    if (!resend->until_ms && !begin_pass(api, inquiry))
+        return resend->count ? INQUIRY_WAIT : INQUIRY_SETTLED;
+    // The list of unacknowledged records drops its oldest. Those that are only passed on have no disk write.
+    if (api->ledger->replication.count > REPLICATION_WAITING_COUNT_MAX / 2 &&
+        !replication_is_stored(api->ledger, 0, 0, &awaited)) {
+        inquiry_wake(api->self, inquiry, PAGE_MS);
+        return INQUIRY_WAIT;
+    }
+    const struct job *job = jobs_find(api->jobs, inquiry->subject.job);
+    resend->is_replica = job && job->row && owner_is_replica(api->jobs, job);
+    resend->has_recent_row = false;
+    inquiry->page_ms = resend->until_ms;
+    *query = (struct inquiry_query){inquiry_page(inquiry, inquiry->subject.job, 0), QUERY_LOCAL};
+    return INQUIRY_ASK;
+}
+
+static void on_row(struct api *api, struct inquiry *inquiry, const struct event_row *row)
+{
+    struct resend *resend = inquiry->detail;
+    const struct recipient *list = inquiry->list;
+    AUTO_FREE struct node_id *nodes = base_alloc(resend->count + 1, sizeof *nodes);
+    size_t count = 0;
+    for (size_t i = 0; i < resend->count; i++)
+        if (list[i].is_served && row_written_ms(row) >= list[i].since_ms)
+            nodes[count++] = list[i].id;
+    resend->has_recent_row |= count > 0;
+    if (resend->is_replica || node_id_equal(&row->signer, &api->self->id))
+        completions_resend(api->ingest->sources, row, nodes, count);
+}
+
+static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
+{
+    struct resend *resend = inquiry->detail;
+    const bool has_more = inquiry_turn_page(inquiry, &answer->history);
+    resend->until_ms = has_more && resend->has_recent_row ? inquiry->page_ms : 0;
+    inquiry_wake(api->self, inquiry, PAGE_MS);
+    return INQUIRY_WAIT;
+}
+
+const struct inquiry_rule UPSTREAM_RULE = {
+    ask, judge, .on_row = on_row, .parallel_count = 1, .wait_min_ms = IDLE_MS, .wait_max_ms = IDLE_MS};

@@ -1,0 +1,124 @@
+// scenario_missed_upstream.c - a node of a `--spread all --after` job returns, and the upstream results that
+// it has missed are no longer offered from memory.
+#include "tests/sim/scenarios/jobs/missed_work.h"
+
+static const char *const UP[] = {"main/up", "main/other"};
+static const struct definition_trigger AFTER_UP = {.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
+static const struct definition_trigger AFTER_BOTH = {
+    .kind = DEFINITION_AFTER, .jobs = UP, .job_count = 2, .all = true};
+
+enum { NODE_COUNT = 5 };
+
+// `work` runs on every node after `up`, which runs on n1. Returns the fleet once `absent` is switched off.
+static struct sim *begin_without(size_t peer_count, size_t absent, struct sim_job work)
+{
+    struct sim *sim =
+        scenario_begin_with_workers(3, peer_count, NODE_COUNT - peer_count, "2026-09-22 10:00:00");
+    work.name = "work";
+    work.spread = DEFINITION_SPREAD_ALL;
+    work.workers = DEFINITION_WORKERS_YES;
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "up", .waits = &ON_GO, .node = "n1"});
+    scenario_define(sim->nodes[0], &work);
+    sim_run(sim, SECONDS(10));
+    if (absent < NODE_COUNT)
+        sim_node_power_cut(sim->nodes[absent]);
+    sim_run(sim, SECONDS(20));
+    return sim;
+}
+
+static const struct sim_job PATIENT = {.waits = &AFTER_UP, .catch_up_within_ms = HOURS(12)};
+
+static void assert_all_ran(struct sim *sim, size_t run_count)
+{
+    assert_int_equal(scenario_starts(sim, "work"), run_count * NODE_COUNT);
+    assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).status, LEDGER_OK);
+    assert_named(sim, false);
+}
+
+// The absent node is a peer or a worker. The first time, the results fill several pages of history.
+static void results_within_a_long_window_are_run(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        const size_t run_count = i ? 2 : 150;
+        struct sim *sim = begin_without(i ? 3 : NODE_COUNT, 4, PATIENT);
+        for (size_t k = 0; k < run_count; k++)
+            emit(sim, "go", MINUTES(1));
+        sim_run(sim, MINUTES(70));
+        sim_node_switch_on(sim->nodes[4]);
+        sim_run(sim, MINUTES(3));
+        assert_all_ran(sim, run_count);
+        restart_all(sim);
+        assert_all_ran(sim, run_count);
+        scenario_end(sim);
+    }
+}
+
+// No process that is running has seen the node go. It then leaves again before anything is sent.
+static void results_outlast_restarts_and_a_brief_return(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_without(3, 4, PATIENT);
+    emit(sim, "go", MINUTES(1));
+    sim_run(sim, SECONDS(10));
+    for (size_t i = 0; i < 4; i++)
+        sim_node_kill(sim->nodes[i]);
+    sim_run(sim, HOURS(3));
+    for (size_t i = 0; i < 4; i++)
+        sim_node_start(sim->nodes[i]);
+    sim_run(sim, MINUTES(1));
+    sim_node_switch_on(sim->nodes[4]);
+    sim_run(sim, SECONDS(8));
+    sim_node_power_cut(sim->nodes[4]);
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "work"), 4);
+    sim_node_switch_on(sim->nodes[4]);
+    sim_run(sim, MINUTES(3));
+    assert_all_ran(sim, 1);
+    scenario_end(sim);
+}
+
+// The upstream job runs on the smaller side, so that the other side has none of its results.
+static void results_cross_a_healed_partition(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_without(NODE_COUNT, NODE_COUNT, PATIENT);
+    sim_net_isolate(sim, 0);
+    sim_run(sim, MINUTES(1));
+    emit(sim, "go", MINUTES(1));
+    sim_run(sim, MINUTES(70));
+    assert_int_equal(scenario_starts(sim, "work"), 1);
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(5));
+    assert_all_ran(sim, 1);
+    scenario_end(sim);
+}
+
+// One part of the join is older than the catch-up window, and the other is recent.
+static void join_gets_its_old_part(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_without(3, 4, (struct sim_job){.waits = &AFTER_BOTH});
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "other", .waits = &ON_GO, .node = "n2", .work = {"for=4200000"}});
+    sim_run(sim, SECONDS(10));
+    emit(sim, "go", MINUTES(1));
+    sim_run(sim, MINUTES(75));
+    assert_int_equal(scenario_starts(sim, "work"), 4);
+    sim_node_switch_on(sim->nodes[4]);
+    sim_run(sim, MINUTES(3));
+    assert_all_ran(sim, 1);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(results_within_a_long_window_are_run),
+        cmocka_unit_test(results_outlast_restarts_and_a_brief_return),
+        cmocka_unit_test(results_cross_a_healed_partition),
+        cmocka_unit_test(join_gets_its_old_part),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
