@@ -639,7 +639,8 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
         core->sources.check.has_member_change)
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, housekeeping_deadline_ms(core));
-    *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.next_move_ms, core->self.now_ms));
+    if (!runs_await_disk(&core->runs)) // otherwise the queue moves on with the next event from the disk
+        *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.next_move_ms, core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(timer_queue_deadline_ms(&core->self.timers), core->self.now_ms));
     if (heap_first(&core->jobs.due, &first))
         *ret_wall_ms = first.due_ms - core->self.clock.correction_ms;

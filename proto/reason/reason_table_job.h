@@ -101,6 +101,9 @@
     ROW(SUMMARY_EXPIRED, OTHER, \
         "a run succeeded, but did not trigger its downstream jobs, because all of this job's nodes went " \
         "offline; start them with `katydid run`") \
+    ROW(SUMMARY_PRUNED, OTHER, \
+        "a run outlasted the job's history, so its outcome is unknown and it did not trigger its downstream " \
+        "jobs; start them with `katydid run`, and raise --keep-runs") \
     ROW(SUMMARY_EDITED, OTHER, \
         "--spread all was removed during a run, so that run did not trigger its downstream jobs; start them " \
         "with `katydid run`") \

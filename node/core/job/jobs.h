@@ -211,6 +211,7 @@ struct job_events {
     // (sources/job_completions.h)
     uint64_t upstream_serial;
     uint64_t copied_serial; // the same for this node as a replica
+    uint64_t missed_ms;     // monotonic time at which a result from this node's absence last arrived, or 0
     bool awaits_boot;       // a boot trigger has not fired yet for this boot of the machine
 };
 

@@ -76,7 +76,8 @@ void contact_history_wake(struct fleet *fleet)
 
 void contact_history_note_downtime(struct fleet *fleet, int64_t since_wall_ms)
 {
-    fleet->contacts.down_wall_ms = MIN_OF(since_wall_ms, fleet->self->wall_ms);
+    fleet->contacts.down_wall_ms =
+        MIN_OF(MAX_OF(since_wall_ms, fleet->contacts.stopped_wall_ms), fleet->self->wall_ms);
 }
 
 static void note_loss(struct fleet *fleet, struct contact_peer *peer, const struct members_node *member)
@@ -100,6 +101,14 @@ static void note_return(struct fleet *fleet, struct contact_peer *peer)
     peer->absent_wall_ms =
         span.is_assumed ? 0 : fleet->self->wall_ms - (now_ms - span.until_ms) - span.unnoticed_ms;
     peer->since_ms = now_ms;
+    if (!fleet_is_worker(fleet, &peer->id))
+        fleet->contacts.peer_returned_ms = now_ms;
+}
+
+bool contact_history_has_returned_since(const struct fleet *fleet, int64_t wall_ms)
+{
+    const int64_t returned_ms = MAX_OF(fleet->contacts.peer_returned_ms, fleet->contacts.awake_ms);
+    return (int64_t)fleet->self->now_ms - returned_ms < fleet->self->wall_ms - wall_ms;
 }
 
 int64_t contact_history_absence_start_ms(const struct fleet *fleet, const struct contact_peer *peer)

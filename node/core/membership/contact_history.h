@@ -53,6 +53,7 @@ struct contact_history {
     int64_t down_wall_ms;    // Unix time at which, at the earliest, the downtime before that began
     int64_t stopped_wall_ms; // Unix time of the last orderly stop, or 0
     int64_t first_suspicion_ms, last_suspicion_ms; // the latest series of suspicions
+    int64_t peer_returned_ms;                      // when a node that is no worker last came into contact
     int64_t reunion_ms;                            // latest sign that an offline peer is about to return
     uint64_t rejoined_ms;  // when a peer last returned while this node lacked a majority, or 0
     uint64_t return_count; // number of times that a peer has come into contact
@@ -89,6 +90,9 @@ void contact_history_recheck(struct fleet *fleet);
 void contact_history_load(struct fleet *fleet, const char *key, struct bytes value);
 // Returns the Unix time from which the peer may have been offline before its latest period of contact.
 int64_t contact_history_absence_start_ms(const struct fleet *fleet, const struct contact_peer *peer);
+// Returns true if this node has started, woken up or regained contact with a peer since the Unix time
+// `wall_ms`.
+bool contact_history_has_returned_since(const struct fleet *fleet, int64_t wall_ms);
 // Returns the latest period of contact with a peer.
 struct contact_span contact_history_get(const struct fleet *fleet, const struct node_id *id);
 

@@ -18,7 +18,7 @@
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 
-enum { PAGE_MS = 250, IDLE_MS = 3600 * 1000 };
+enum { PAGE_MS = 250, WAIT_COUNT_MAX = 40, IDLE_MS = 3600 * 1000 };
 
 struct recipient {     // the inquiry's `list` has these, sorted by id
     struct node_id id; // must be first
@@ -28,7 +28,8 @@ struct recipient {     // the inquiry's `list` has these, sorted by id
 
 struct resend { // the detail of INQUIRY_UPSTREAM
     size_t count, capacity;
-    int64_t until_ms; // wall time at which the next page ends, or 0 if no pass is in progress
+    int64_t until_ms;  // wall time at which the next page ends, or 0 if no pass is in progress
+    size_t wait_count; // pauses for acknowledgements since the last page
     bool is_replica;
     bool has_recent_row; // the present page has a record from a recipient's absence or later
 };
@@ -64,6 +65,10 @@ void missed_upstream_survey(struct api *api)
         const struct job *job = api->jobs->items[i];
         if (!job->row || !completions_resend_window_ms(api->ingest->sources, job->name, NULL))
             continue;
+        const struct ledger_occurrence subject = inquiry_about(job->name);
+        struct inquiry *open = inquiry_find(self, INQUIRY_UPSTREAM, &subject);
+        if (open) // a recipient may be back from an interruption that is too brief to count as an absence
+            inquiry_wake(self, open, INQUIRY_SYNC_MS);
         for (const struct contact_peer *peer = contacts->peers;
              peer && peer < contacts->peers + contacts->count; peer++)
             if (peer->since_ms && peer->since_ms >= since_ms &&
@@ -73,41 +78,56 @@ void missed_upstream_survey(struct api *api)
     }
 }
 
-// Drops the recipients that have been served or need nothing any more, and has the others served if they are
-// online. Returns false if none is.
+// Returns the time for which the node has been in contact, or -1 if it is offline.
+static int64_t online_ms(const struct api *api, const struct node_id *node)
+{
+    return fleet_is_counted(api->fleet, node)
+               ? (int64_t)api->self->now_ms - contact_history_get(api->fleet, node).since_ms
+               : -1;
+}
+
+// Drops the recipients that have been served or need nothing any more. Has the others served once they have
+// had the time to get the job table. Returns false if none has.
 static bool begin_pass(struct api *api, struct inquiry *inquiry)
 {
     struct resend *resend = inquiry->detail;
     struct recipient *list = inquiry->list;
     size_t kept = 0;
-    bool has_online = false;
     for (size_t i = 0; i < resend->count; i++) {
+        const struct node_id id = list[i].id;
         const int64_t window_ms =
-            completions_resend_window_ms(api->ingest->sources, inquiry->subject.job, &list[i].id);
-        const bool is_online = fleet_is_counted(api->fleet, &list[i].id);
-        if (!window_ms || (list[i].is_served && is_online) || fleet_is_expelled(api->fleet, &list[i].id))
+                          completions_resend_window_ms(api->ingest->sources, inquiry->subject.job, &id),
+                      back_ms = online_ms(api, &id);
+        if (!window_ms || (list[i].is_served && back_ms >= 0) || fleet_is_expelled(api->fleet, &id))
             continue;
-        list[kept++] = (struct recipient){
-            list[i].id, MAX_OF(list[i].since_ms, api->self->wall_ms - window_ms), is_online};
-        has_online |= is_online;
+        list[kept++] = (struct recipient){id, MAX_OF(list[i].since_ms, api->self->wall_ms - window_ms),
+                                          back_ms >= INQUIRY_SYNC_MS};
+        if (back_ms >= INQUIRY_SYNC_MS)
+            resend->until_ms = api->self->wall_ms;
+        else if (back_ms >= 0)
+            inquiry_wake(api->self, inquiry, (uint64_t)(INQUIRY_SYNC_MS - back_ms));
     }
     resend->count = kept;
-    resend->until_ms = has_online ? api->self->wall_ms : 0;
-    return has_online;
+    return resend->until_ms > 0;
 }
 
 static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
     struct resend *resend = inquiry->detail;
+    struct recipient *list = inquiry->list;
     struct node_id awaited;
     if (!resend->until_ms && !begin_pass(api, inquiry))
         return resend->count ? INQUIRY_WAIT : INQUIRY_SETTLED;
     // The list of unacknowledged records drops its oldest. Those that are only passed on have no disk write.
+    // A node that never acknowledges slows the pass down, but does not stop it.
     if (api->ledger->replication.count > REPLICATION_WAITING_COUNT_MAX / 2 &&
-        !replication_is_stored(api->ledger, 0, 0, &awaited)) {
+        !replication_is_stored(api->ledger, 0, 0, &awaited) && ++resend->wait_count < WAIT_COUNT_MAX) {
         inquiry_wake(api->self, inquiry, PAGE_MS);
         return INQUIRY_WAIT;
     }
+    resend->wait_count = 0;
+    for (size_t i = 0; i < resend->count; i++)
+        list[i].is_served &= fleet_is_counted(api->fleet, &list[i].id);
     const struct job *job = jobs_find(api->jobs, inquiry->subject.job);
     resend->is_replica = job && job->row && owner_is_replica(api->jobs, job);
     resend->has_recent_row = false;

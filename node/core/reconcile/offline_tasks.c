@@ -14,7 +14,10 @@
 
 #include <stdlib.h>
 
-enum { TURN_MS = 30 * 1000 }; // between the replicas, so that only one of them writes the records
+enum {
+    TURN_MS = 30 * 1000, // between the replicas, so that only one of them writes the records
+    SLEEP_MAX_MS = 10 * 60 * 1000,
+};
 
 // The detail of INQUIRY_OFFLINE_TASKS. Its subject is the run, or the job for its latest dependent run.
 struct offline_run {
@@ -102,16 +105,24 @@ static struct node_id *find_nodes(const struct api *api, const struct offline_ru
 }
 
 // Returns INQUIRY_ASK once this replica is to examine a dependent run.
-static enum inquiry_next_step await_turn(const struct api *api, const struct offline_run *of)
+static enum inquiry_next_step await_turn(const struct api *api, struct inquiry *inquiry)
 {
+    const struct offline_run *of = inquiry->detail;
     const struct job *job = job_of(api, of);
     struct owner_rank rank = {0};
     if (job)
         owner_rank(api->jobs, job, NULL, 0, &rank);
-    for (size_t i = 0; i < rank.count; i++)
-        if (node_id_equal(&rank.nodes[i], &api->self->id))
-            return api->self->wall_ms > of->cause.expires_ms + (int64_t)i * TURN_MS ? INQUIRY_ASK
-                                                                                    : INQUIRY_WAIT;
+    for (size_t i = 0; i < rank.count; i++) {
+        const int64_t left_ms = of->cause.expires_ms + (int64_t)i * TURN_MS - api->self->wall_ms;
+        if (!node_id_equal(&rank.nodes[i], &api->self->id))
+            continue;
+        if (left_ms < 0)
+            return INQUIRY_ASK;
+        // Opening it again keeps it, without the short pauses of INQUIRY_WAIT. The wall clock may be stepped.
+        inquiry_open(api->self, inquiry->kind, &inquiry->subject,
+                     (uint64_t)MIN_OF(left_ms + 1, (int64_t)SLEEP_MAX_MS), 0);
+        break;
+    }
     return INQUIRY_SETTLED;
 }
 
@@ -119,7 +130,7 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
 {
     const struct offline_run *of = inquiry->detail;
     const struct inquiry_queue *tasks = &api->self->inquiries.queues[INQUIRY_CAUSE];
-    const enum inquiry_next_step turn = of->is_dependent ? await_turn(api, of) : INQUIRY_ASK;
+    const enum inquiry_next_step turn = of->is_dependent ? await_turn(api, inquiry) : INQUIRY_ASK;
     size_t count = 0;
     if (turn != INQUIRY_ASK)
         return turn;

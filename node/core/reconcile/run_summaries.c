@@ -212,6 +212,35 @@ static bool lacks_tasks(const struct history_item *run)
     return false;
 }
 
+// Handles a run that lacks tasks which may have been pruned, so that this node cannot know its outcome. A
+// replica that has kept them writes the summary. If the run ended on this node's watch and none comes, there
+// is no such replica. Returns true if the run needs no further check.
+static bool leave_to_others(struct api *api, const struct answer *answer, const struct job *job,
+                            struct inquiry *inquiry, const struct history_item *run)
+{
+    struct summaries_item *item = inquiry->detail;
+    const struct self *self = api->self;
+    const struct run_outcome outcome = api_outcome_of(api, run);
+    int64_t ended_ms = 0;
+    item->began_ms = history_time_ms(run); // keeps what is left of it
+    item->asks_fleet = true;
+    if (answer->local)
+        return false;
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
+        if (history_deciding_run(task))
+            ended_ms = MAX_OF(ended_ms, history_deciding_run(task)->ended_ms);
+    const int64_t watched_ms =
+        (int64_t)self->now_ms - MAX_OF((int64_t)job->evidence.replica_ms, api->fleet->contacts.awake_ms);
+    if (ended_ms < self->wall_ms - watched_ms || item->has_failure ||
+        written_status(answer, &inquiry->subject) ||
+        !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
+        return true;
+    if (outcome.open_count || self->wall_ms < ended_ms + SUMMARIES_LATE_MS)
+        return false;
+    summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_PRUNED);
+    return true;
+}
+
 // Returns true if the run needs no further check until another of its records arrives.
 static bool settle(struct api *api, struct answer *answer, const struct job *job, struct inquiry *inquiry)
 {
@@ -222,12 +251,9 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     if (!run)
         return defer_to_earlier_run(api, &answer->history, inquiry) ||
                (!answer->unreachable_count && now_ms - inquiry->woken_ms > RECHECK_MS_MAX);
-    // If its tasks may have been pruned, the run is left to a replica that has kept them
     item->is_watched |= deleted_ms < history_time_ms(run);
-    if (!item->is_watched && lacks_tasks(run)) {
-        item->asks_fleet = answer->local;
-        return !answer->local;
-    }
+    if (!item->is_watched && lacks_tasks(run))
+        return leave_to_others(api, answer, job, inquiry, run);
     const struct run_outcome outcome = api_outcome_of(api, run);
     const int64_t left_ms = api_run_deadline_ms(api, run) - api->self->wall_ms;
     const enum ledger_status written = written_status(answer, &inquiry->subject);

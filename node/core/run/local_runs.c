@@ -163,7 +163,7 @@ bool runs_await_disk(const struct runs *runs)
 {
     const uint64_t count_max = runs->self->store_space.size_max_bytes / RUNS_UNSAVED_SHARE_BYTES;
     size_t count = 0;
-    if (!count_max || runs->finished_count <= count_max)
+    if (!count_max || runs->finished_count <= count_max || runs->self->storage == EVENT_STORAGE_FAILED)
         return false;
     for (size_t i = 0; i < runs->finished_count; i++)
         count += runs->finished[i]->ticket != RUNS_HELD;

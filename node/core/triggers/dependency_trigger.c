@@ -29,6 +29,7 @@
 
 // Unlike CAUSE_HOUR_MS, exactly an hour, or a rate that equals the upstream schedule would fall behind
 enum { RATE_PERIOD_MS = 3600 * 1000 };
+enum { REORDER_MS = 30 * 1000 }; // longer than the peers wait before they read their disks
 
 static int64_t window_start_ms(const struct schedule *schedule, const struct job *job)
 {
@@ -116,8 +117,20 @@ static void restore(struct schedule *schedule, const struct job *job, const stru
     completions_restore(schedule->sources, row->proof);
 }
 
+// A returning node gets the results of the last hour first, and older ones newest first
+// (reconcile/missed_upstream.c). Its tasks wait until no more come, so that they run in their original order.
+static enum reason_code why_held(struct schedule *schedule, const struct job *job,
+                                 const struct backlog_row *row)
+{
+    const struct self *self = schedule->self;
+    return job->events.missed_ms && self->now_ms < job->events.missed_ms + REORDER_MS &&
+                   self->wall_ms < row->expires_ms - 2 * REORDER_MS
+               ? REASON_WAITS_FOR_RECORDS
+               : REASON_NONE;
+}
+
 const struct backlog_source DEPENDENCY_TRIGGER_SOURCE = {
-    .is_paced = true, .may_cross_edit = true, .budget = budget, .restore = restore};
+    .is_paced = true, .may_cross_edit = true, .why_held = why_held, .budget = budget, .restore = restore};
 
 // --- listing results ---
 
@@ -154,6 +167,10 @@ static bool list_run(struct schedule *schedule, struct job *job, struct backlog_
     row.stamp = stamp_of_wall_ms(ended_ms);
     row.last_ms = has_arrived_late ? 0 : ended_ms + DEFINITION_WAIT_LIMIT_MS_MAX;
     row.expired = expired.packed;
+    if (job->spec.is_per_node && row.expires_ms > ended_ms + COMPLETIONS_WINDOW_MS &&
+        last->arrived_ms > ended_ms + CONTACT_BRIEF_MS &&
+        contact_history_has_returned_since(schedule->fleet, ended_ms))
+        OWN(job, events).missed_ms = schedule->self->now_ms;
     if (!cause_ran_before_edit(job, &row.key))
         backlog_add(&schedule->backlogs, job, row);
     return true;

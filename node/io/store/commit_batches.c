@@ -283,13 +283,13 @@ static int commit_part(struct commit *commit, struct request_list *writes)
     return limit_wal(commit);
 }
 
-// Moves the writes of one transaction to `part`, with any that must be atomic with them. On a full disk, a
-// series that is too large for the reserve is split nevertheless, because it would hold up all writes for
+// Moves the writes of one transaction to `part`, with any that must be atomic with them. A series that has
+// failed to fit into the whole space of the reserve is split nevertheless. It would hold up all writes for
 // good.
 static void split_off(const struct commit *commit, struct request_list *writes, struct request_list *part)
 {
     const uint64_t size_bytes = commit->budget.transaction_bytes / 8,
-                   atomic_bytes = commit->state == EVENT_STORAGE_FULL ? 2 * size_bytes : UINT64_MAX;
+                   atomic_bytes = commit->must_split ? 2 * size_bytes : UINT64_MAX;
     for (size_t bytes = 0;
          writes->first && bytes < (writes->first->write.joins_previous ? atomic_bytes : size_bytes);) {
         struct request *request = request_pop(writes);
@@ -360,7 +360,15 @@ static int commit_waiting(struct commit *commit)
     if (outcome != STORE_FULL)
         return outcome;
     outcome = database_checkpoint(commit->database, true);
-    return outcome ? outcome : commit_writes(commit, &commit->waiting);
+    if (outcome || (outcome = commit_writes(commit, &commit->waiting)) != STORE_FULL)
+        return outcome;
+    outcome = database_checkpoint(commit->database, true);
+    if (outcome || disk_budget_free_bytes(commit->directory) < commit->budget.store_reserve_bytes)
+        return outcome ? outcome : STORE_FULL;
+    commit->must_split = true;
+    outcome = commit_writes(commit, &commit->waiting);
+    commit->must_split = false;
+    return outcome;
 }
 
 static int allocate_files(struct commit *commit)

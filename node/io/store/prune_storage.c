@@ -369,8 +369,11 @@ static int shorten_longest(struct database *database, const struct prune_progres
 static int drop_oldest_items(struct database *database, const struct prune_progress *progress,
                              int64_t count_max, size_t *ret_count)
 {
-    static const char sql[] = "SELECT" SERIES_COLUMNS "FROM item i WHERE NOT " IS_PINNED(
-        "TRUE") " AND " ENDED " AND (?2 OR NOT " IN_OPEN_BLOCK ") ORDER BY ledger, position LIMIT ?1";
+    static const char sql[] =
+        "SELECT" SERIES_COLUMNS
+        "FROM item i WHERE NOT " IS_PINNED("TRUE") " AND " ENDED " AND (?2 AND " SCHEMA_IS_NO_CLAIM
+                                                   " OR NOT " IN_OPEN_BLOCK
+                                                   ") ORDER BY ledger, position LIMIT ?1";
     AUTO_FREE struct series *listed = base_alloc(BATCH_COUNT, sizeof *listed);
     size_t count = 0;
     int outcome = 0;

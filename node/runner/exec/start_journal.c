@@ -18,7 +18,7 @@ enum entry_kind {
     ENTRY_GUARD,
 };
 
-enum { RETRY_MS = 1000 }; // least time between compactions that fail
+enum { SPACE_RETRY_MS = 1000, ERROR_RETRY_MS = 60 * 1000 }; // least time between compactions that fail
 
 #define OLD_LIFETIME_MS (400LL * 24 * 3600 * 1000) // how long 1.0.0 remembered a due time
 
@@ -257,6 +257,9 @@ static void write_compacted(void *context, struct append_log *fresh)
 
 static int compact(struct journal *journal, int64_t wall_ms)
 {
+    if (journal->guard.lacks_space &&
+        disk_budget_free_bytes(journal->log.directory) / 8 > journal->log.size_bytes)
+        journal->guard.lacks_space = false;
     replay_guard_expire(&journal->guard, wall_ms);
     int r = append_log_replace(&journal->log, write_compacted, journal);
     if (r == -ENOSPC &&
@@ -266,6 +269,7 @@ static int compact(struct journal *journal, int64_t wall_ms)
         r = append_log_replace(&journal->log, write_compacted, journal);
     }
     journal->failed_ms = r ? wall_ms : 0;
+    journal->retry_ms = r == -ENOSPC ? SPACE_RETRY_MS : ERROR_RETRY_MS;
     return r;
 }
 
@@ -379,7 +383,7 @@ bool journal_compact_if_large(struct journal *journal, int64_t wall_ms)
     if (!journal_is_large(journal))
         return false;
     // A copy that does not fit would fill the disk for a moment, and make the database's writes fail
-    if (journal->failed_ms && (llabs(wall_ms - journal->failed_ms) < RETRY_MS ||
+    if (journal->failed_ms && (llabs(wall_ms - journal->failed_ms) < journal->retry_ms ||
                                disk_budget_free_bytes(journal->log.directory) < live_bytes(journal)))
         return false;
     return compact(journal, wall_ms) == 0;

@@ -23,6 +23,7 @@ struct journal {
     struct disk_budget budget;
     uint64_t guard_bytes; // of the replay guard in the last compaction
     int64_t failed_ms;    // wall time of the last compaction if that failed, otherwise 0
+    int64_t retry_ms;     // delay before the next attempt
 };
 
 // A run of an earlier runner, found when the journal was opened, whose result the network process has not

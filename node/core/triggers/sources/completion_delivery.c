@@ -7,6 +7,7 @@
 #include "gossip/members.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/replication.h"
 #include "node/core/state/self.h"
@@ -155,18 +156,33 @@ int64_t completions_resend_window_ms(struct trigger_sources *sources, const char
     return window_ms;
 }
 
+// Returns true if the job could run on workers at wall time `at_ms`. Only then were the records of its
+// upstream jobs written for workers to read (run/ledger_flush.c).
+static bool allowed_workers(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    CLEANUP(run_version_deinit) struct run_version version = {0};
+    return at_ms >= stamp_wall_ms(jobs_definition(jobs, job)->nodes_since) ||
+           (run_version_init_at(&version, jobs, job, at_ms) &&
+            at_ms >= stamp_wall_ms(version.definition->nodes_since) &&
+            definition_allows_workers(version.definition));
+}
+
 static bool bears_on_task(const struct trigger_sources *sources, const struct completions_item *item,
-                          const struct node_id *node)
+                          const struct directory_node *node)
 {
     const struct completions *store = &sources->completions;
-    if (fleet_is_attached(sources->fleet, node) && !completions_is_final(sources, item))
+    const int64_t ended_ms = item->result.ended_ms;
+    if (ended_ms < directory_node_joined_ms(node) ||
+        (node->is_attached && !completions_is_final(sources, item)))
         return false;
-    for (const struct completions_downstream *downstream = store->downstreams;
-         downstream && downstream < store->downstreams + store->downstream_count; downstream++)
-        if (downstream->job->spec.is_per_node && completions_is_wanted(sources, downstream, item) &&
-            item->result.ended_ms > stamp_wall_ms(downstream->job->spec.since) &&
-            jobs_runs_on(sources->jobs, downstream->job, node))
+    for (size_t i = 0; i < store->downstream_count; i++) {
+        const struct job *job = store->downstreams[i].job;
+        if (job->spec.is_per_node && completions_is_wanted(sources, &store->downstreams[i], item) &&
+            ended_ms > stamp_wall_ms(job->spec.since) && jobs_runs_on(sources->jobs, job, &node->id) &&
+            ended_ms >= directory_node_labelled_ms(node, &jobs_definition(sources->jobs, job)->where) &&
+            (!node->is_worker || allowed_workers(sources->jobs, job, ended_ms)))
             return true;
+    }
     return false;
 }
 
@@ -180,8 +196,12 @@ void completions_resend(struct trigger_sources *sources, const struct event_row 
     AUTO_FREE struct node_id *holders = base_alloc(count + 1, sizeof *holders);
     size_t holder_count = 0;
     completions_refresh(sources);
-    for (size_t i = 0; i < count; i++)
-        if (bears_on_task(sources, &item, &nodes[i]))
+    const bool has_event =
+        (row->kind == EVENT_ROW_RESULT ? row->is.result.cause_record : row->is.skip.cause_record).size > 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct directory_node *node = directory_find(&sources->self->directory, &nodes[i]);
+        if (node && !(node->is_worker && has_event) && bears_on_task(sources, &item, node))
             holders[holder_count++] = nodes[i];
+    }
     replication_record_at(sources->ledger, &row->record, row->envelope, holders, holder_count);
 }

@@ -50,7 +50,7 @@ bool summaries_has_room(const struct self *self, const char *job);
 void summaries_note(struct trigger_sources *sources, const struct ledger_occurrence *task,
                     enum ledger_status status);
 // Logs that the run will get no summary from this node, and makes its job unhealthy if a downstream job may
-// have waited for it. `why` is REASON_SUMMARY_EXPIRED or _EDITED.
+// have waited for it. `why` is REASON_SUMMARY_EXPIRED, _PRUNED or _EDITED.
 void summaries_give_up(struct trigger_sources *sources, const struct inquiry *inquiry, enum reason_code why);
 // Finds a run of the job whose summary is late, or was given up within the last day and since the last edit.
 // Returns the wall time since which that is so, or 0 if there is none.

@@ -1,6 +1,9 @@
 // scenario_missed_upstream.c - a node of a `--spread all --after` job returns, and the upstream results that
-// it has missed are no longer offered from memory.
+// it has missed are no longer offered from memory. Also covers a run whose tasks are pruned before it has
+// ended.
 #include "tests/sim/scenarios/jobs/missed_work.h"
+
+#include "node/core/core_state.h"
 
 static const char *const UP[] = {"main/up", "main/other"};
 static const struct definition_trigger AFTER_UP = {.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
@@ -28,8 +31,23 @@ static struct sim *begin_without(size_t peer_count, size_t absent, struct sim_jo
 
 static const struct sim_job PATIENT = {.waits = &AFTER_UP, .catch_up_within_ms = HOURS(12)};
 
+// Asserts that the last node has started its tasks in the same order as the first.
+static void assert_same_order(const struct sim *sim)
+{
+    const struct sim_start *end = sim->check->starts + sim->check->start_count, *last = sim->check->starts;
+    for (const struct sim_start *first = sim->check->starts; first < end; first++) {
+        if (first->node != 0 || strcmp(first->job, WORK[0]) != 0)
+            continue;
+        while (last < end && (last->node != NODE_COUNT - 1 || strcmp(last->job, WORK[0]) != 0))
+            last++;
+        assert_true(last < end && hash_equal(&first->cause, &last->cause));
+        last++;
+    }
+}
+
 static void assert_all_ran(struct sim *sim, size_t run_count)
 {
+    assert_same_order(sim);
     assert_int_equal(scenario_starts(sim, "work"), run_count * NODE_COUNT);
     assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS).status, LEDGER_OK);
     assert_named(sim, false);
@@ -45,11 +63,13 @@ static void results_within_a_long_window_are_run(void **state)
         for (size_t k = 0; k < run_count; k++)
             emit(sim, "go", MINUTES(1));
         sim_run(sim, MINUTES(70));
+        emit(sim, "go", MINUTES(1)); // this result is offered from memory, and arrives first
+        sim_run(sim, MINUTES(1));
         sim_node_switch_on(sim->nodes[4]);
-        sim_run(sim, MINUTES(3));
-        assert_all_ran(sim, run_count);
+        sim_run(sim, MINUTES(4));
+        assert_all_ran(sim, run_count + 1);
         restart_all(sim);
-        assert_all_ran(sim, run_count);
+        assert_all_ran(sim, run_count + 1);
         scenario_end(sim);
     }
 }
@@ -112,12 +132,83 @@ static void join_gets_its_old_part(void **state)
     scenario_end(sim);
 }
 
+// The result was written for peers alone, and has the data of its event.
+static void worker_gets_no_result_from_before_it_was_selected(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(3, 3, 1, "2026-09-22 10:00:00");
+    struct sim_job work = PATIENT;
+    work.name = "work";
+    work.spread = DEFINITION_SPREAD_ALL;
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "up", .waits = &ON_GO, .node = "n1"});
+    scenario_define(sim->nodes[0], &work);
+    sim_run(sim, SECONDS(10));
+    sim_node_power_cut(sim->nodes[3]);
+    emit(sim, "go", MINUTES(1));
+    sim_run(sim, MINUTES(61));
+    work.workers = DEFINITION_WORKERS_YES;
+    work.nodes_since_ms = sim_wall_ms(sim);
+    scenario_define(sim->nodes[0], &work);
+    sim_node_switch_on(sim->nodes[3]);
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(sim->nodes[3]->core->sources.completions.count, 0);
+    assert_int_equal(scenario_starts(sim, "work"), 3);
+    scenario_end(sim);
+}
+
+// All replicas are replaced during a run that outlasts the history.
+static void run_with_pruned_tasks_is_reported(void **state)
+{
+    (void)state;
+    enum { PEER_COUNT = 7 };
+    struct sim *sim = scenario_begin_with_workers(3, PEER_COUNT, 2, "2026-09-22 10:00:00");
+    for (size_t i = 0; i < sim->node_count; i++)
+        sim->nodes[i]->disk.prunes = true;
+    const struct label edge = {"role", "edge"};
+    for (size_t i = PEER_COUNT; i < sim->node_count; i++)
+        scenario_relabel(sim->nodes[0], sim->nodes[i], true, edge);
+    sim_run(sim, SECONDS(10));
+    struct sim_job work = {.name = "work",
+                           .every_ms = SECONDS(30),
+                           .spread = DEFINITION_SPREAD_ALL,
+                           .workers = DEFINITION_WORKERS_YES,
+                           .where = {&edge, 1},
+                           .busy = DEFINITION_BUSY_ALLOW,
+                           .keep_ms = MINUTES(1),
+                           .work = {"spread=3600000"}};
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "ship", .waits = &AFTER_WORK});
+    scenario_define(sim->nodes[0], &work);
+    while (scenario_starts(sim, "work") < 2)
+        sim_run(sim, SECONDS(1));
+    work.work[0] = NULL;
+    scenario_define(sim->nodes[0], &work);
+    while (!sim->check->starts[0].ended_ms && !sim->check->starts[1].ended_ms)
+        sim_run(sim, SECONDS(10));
+    sim_run(sim, MINUTES(4));
+    struct sim_node *survivor = NULL;
+    for (size_t i = 0; i < PEER_COUNT; i++)
+        if (jobs_find(&sim->nodes[i]->core->jobs, WORK[0])->evidence.replica_ms)
+            sim_node_power_cut(sim->nodes[i]);
+        else
+            survivor = sim->nodes[i];
+    sim_run(sim, MINUTES(2));
+    assert_false(sim->check->starts[0].ended_ms && sim->check->starts[1].ended_ms);
+    assert_false(ask(survivor, CONTROL_STATUS).is_named);
+    while (!sim->check->starts[0].ended_ms || !sim->check->starts[1].ended_ms)
+        sim_run(sim, SECONDS(10));
+    sim_run(sim, MINUTES(3));
+    assert_true(ask(survivor, CONTROL_STATUS).is_named);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(results_within_a_long_window_are_run),
         cmocka_unit_test(results_outlast_restarts_and_a_brief_return),
         cmocka_unit_test(results_cross_a_healed_partition),
+        cmocka_unit_test(worker_gets_no_result_from_before_it_was_selected),
+        cmocka_unit_test(run_with_pruned_tasks_is_reported),
         cmocka_unit_test(join_gets_its_old_part),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
