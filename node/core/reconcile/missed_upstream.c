@@ -15,6 +15,7 @@
 #include "node/core/replication/ledger.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/completion_delivery.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 
@@ -52,29 +53,42 @@ static void add_recipient(struct self *self, const char *job, const struct node_
     inquiry->list = list;
 }
 
+// Adds the nodes of `downstream` that have come into contact since the monotonic time `since_ms`.
+static void add_returned(struct api *api, const struct job *upstream, const struct job *downstream,
+                         int64_t since_ms)
+{
+    const struct contact_history *contacts = &api->fleet->contacts;
+    const struct ledger_occurrence subject = inquiry_about(upstream->name);
+    struct inquiry *open = inquiry_find(api->self, INQUIRY_UPSTREAM, &subject);
+    if (open) // a recipient may be back from an interruption that is too brief to count as an absence
+        inquiry_wake(api->self, open, INQUIRY_SYNC_MS);
+    for (size_t i = 0; i < contacts->count; i++) {
+        const struct contact_peer *peer = &contacts->peers[i];
+        if (peer->since_ms && peer->since_ms >= since_ms && jobs_runs_on(api->jobs, downstream, &peer->id))
+            add_recipient(api->self, upstream->name, &peer->id,
+                          contact_history_absence_start_ms(api->fleet, peer) - INQUIRY_SYNC_MS);
+    }
+}
+
 void missed_upstream_survey(struct api *api)
 {
-    struct self *self = api->self;
-    const struct contact_history *contacts = &api->fleet->contacts;
+    const struct completions *store = &api->ingest->sources->completions;
     const int64_t since_ms = (int64_t)api->survey.contacts_ms;
-    if (api->survey.return_count == contacts->return_count || fleet_is_worker(api->fleet, &self->id))
+    if (api->survey.return_count == api->fleet->contacts.return_count ||
+        fleet_is_worker(api->fleet, &api->self->id))
         return;
-    api->survey.return_count = contacts->return_count;
-    api->survey.contacts_ms = self->now_ms;
-    JOBS_FOR_EACH (i, api->jobs) {
-        const struct job *job = api->jobs->items[i];
-        if (!job->row || !completions_resend_window_ms(api->ingest->sources, job->name, NULL))
+    api->survey.return_count = api->fleet->contacts.return_count;
+    api->survey.contacts_ms = api->self->now_ms;
+    completions_refresh(api->ingest->sources);
+    for (size_t k = 0; k < store->downstream_count; k++) {
+        const struct completions_downstream *downstream = &store->downstreams[k];
+        if (!downstream->job->spec.is_per_node)
             continue;
-        const struct ledger_occurrence subject = inquiry_about(job->name);
-        struct inquiry *open = inquiry_find(self, INQUIRY_UPSTREAM, &subject);
-        if (open) // a recipient may be back from an interruption that is too brief to count as an absence
-            inquiry_wake(self, open, INQUIRY_SYNC_MS);
-        for (const struct contact_peer *peer = contacts->peers;
-             peer && peer < contacts->peers + contacts->count; peer++)
-            if (peer->since_ms && peer->since_ms >= since_ms &&
-                completions_resend_window_ms(api->ingest->sources, job->name, &peer->id))
-                add_recipient(self, job->name, &peer->id,
-                              contact_history_absence_start_ms(api->fleet, peer) - INQUIRY_SYNC_MS);
+        JOBS_FOR_EACH (i, api->jobs) {
+            const struct job *job = api->jobs->items[i];
+            if (job->row && completions_follows(downstream, job->name, job->spec.is_hook))
+                add_returned(api, job, downstream->job, since_ms);
+        }
     }
 }
 

@@ -262,8 +262,8 @@ static int compact(struct journal *journal, int64_t wall_ms)
         journal->guard.lacks_space = false;
     replay_guard_expire(&journal->guard, wall_ms);
     int r = append_log_replace(&journal->log, write_compacted, journal);
-    if (r == -ENOSPC &&
-        !journal->guard.lacks_space) { // a journal that is never compacted would fill the disk
+    // A journal that is never compacted would fill the disk
+    if (r == -ENOSPC && !journal->guard.lacks_space) {
         journal->guard.lacks_space = true;
         replay_guard_expire(&journal->guard, wall_ms);
         r = append_log_replace(&journal->log, write_compacted, journal);

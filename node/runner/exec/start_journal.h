@@ -58,8 +58,7 @@ int journal_forget_ahead(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
 // Returns true if the file is much larger than the entries that are still needed. An acknowledgement can make
 // it so.
 bool journal_is_large(const struct journal *journal);
-// Compacts the file if it is large. Returns true if it was compacted; all entries are then
-// durable.
+// Compacts the file if it is large. Returns true if it was compacted; all entries are then durable.
 bool journal_compact_if_large(struct journal *journal, int64_t wall_ms);
 // Syncs all entries and waits for the disk. Compacts the file if it has grown too large.
 int journal_sync(struct journal *journal, int64_t wall_ms) WARN_UNUSED;

@@ -146,7 +146,7 @@ int64_t completions_resend_window_ms(struct trigger_sources *sources, const char
         const struct job *job = downstream->job;
         if (!job->spec.is_per_node ||
             !completions_follows(downstream, upstream, completions_is_hook(sources, upstream)) ||
-            (node && !jobs_runs_on(sources->jobs, job, node)))
+            !jobs_runs_on(sources->jobs, job, node))
             continue;
         // Only the last result of a join must be within the window
         window_ms = MAX_OF(window_ms, job->triggers[downstream->trigger].join

@@ -18,8 +18,8 @@ void completions_offer(struct trigger_sources *sources, const struct hash *recor
 // Offers the job's recent results to the jobs that depend on it. Called on the job's new owner after a
 // takeover, in case the old owner died before delivering them.
 void completions_offer_again(struct trigger_sources *sources, const struct job *job);
-// Returns for how long a result of `upstream` can start a task of a job on every node: on `node`, or on any
-// if that is NULL. Returns 0 if no such job depends on it.
+// Returns for how long a result of `upstream` can start the task of `node` in a job on every node, or 0 if no
+// such job depends on it.
 int64_t completions_resend_window_ms(struct trigger_sources *sources, const char *upstream,
                                      const struct node_id *node);
 // Offers a row from the disk to those of the `nodes` on which it bears on a task.
