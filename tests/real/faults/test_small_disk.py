@@ -36,11 +36,12 @@ class SmallDisk(fleet_case.FleetCase):
 
         filler = os.path.join(self.disk, "filler")
 
-        def is_full():
+        def status_if_full():  # at first the node makes enough space by shrinking its own files
             subprocess.run(f"cat /dev/zero >>{filler}", shell=True, check=False, capture_output=True)
-            return node.status()["storage"] == "full"
-        fleet.wait_until(is_full, 60, "the node notices the full disk")
-        self.assertIn("needs 192 KiB free", " ".join(node.status()["problems"]))
+            status = node.status()
+            return status["storage"] == "full" and status
+        status = fleet.wait_until(status_if_full, 60, "the node notices the full disk")
+        self.assertIn("needs 192 KiB free", " ".join(status["problems"]))
         os.remove(filler)
         fleet.wait_until(lambda: node.status()["storage"] == "ok", 60, "the node recovers by itself")
         count = os.path.getsize(marks)
