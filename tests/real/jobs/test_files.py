@@ -133,11 +133,13 @@ class Files(fleet_case.FleetCase):
 
     def test_burst_of_changes_is_coalesced_into_few_runs(self):
         self.add("ingest", "--file", self.folder, "--quiet-for", "100ms", "--throttle", "5s")
+        began = time.monotonic()
         for i in range(3000):
             self.write(f"f{i % 300}", str(i))
+        period_count = int((time.monotonic() - began) / 5)  # on a busy disk, the burst outlasts the throttle
         self.outputs("ingest", 1)
         time.sleep(8)
-        self.assertLessEqual(len(self.one.ended("ingest")), 4)
+        self.assertLessEqual(len(self.one.ended("ingest")), 4 + period_count)
 
     def test_the_watch_has_the_rights_of_the_jobs_user_and_ends_with_the_job(self):
         self.one.run("add", "ingest", "--file", self.folder, "--spread", "all", "--user", "nobody", "--shell", PRINT_EVENT)
