@@ -5,6 +5,7 @@ import argparse
 import datetime
 import json
 import os
+import random
 import re
 import shutil
 import signal
@@ -49,8 +50,8 @@ class Demo:
         self.environment = {**os.environ, "KATYDID_KEYS": os.path.join(self.folder, "keys")}
         self.environment.pop("KATYDID_DIR", None)
         self.number = 0
-        block = 1 + os.getpid() % 250
-        self.address = {name: f"127.{block}.77.{i + 1}:5289" for i, name in enumerate(NAMES)}
+        block = f"{random.randint(1, 250)}.{random.randint(1, 250)}"  # not the pid, which containers have in common
+        self.address = {name: f"127.{block}.{i + 1}:5289" for i, name in enumerate(NAMES)}
 
     # ---- running agents and commands ----
 
