@@ -102,8 +102,8 @@
         "a run succeeded, but did not trigger its downstream jobs, because all of this job's nodes went " \
         "offline; start them with `katydid run`") \
     ROW(SUMMARY_PRUNED, OTHER, \
-        "a run outlasted the job's history, so its outcome is unknown and it did not trigger its downstream " \
-        "jobs; start them with `katydid run`, and raise --keep-runs") \
+        "a run outlasted the job's history without a known success, so it may not have triggered its " \
+        "downstream jobs; check them with `katydid runs`, and raise --keep-runs") \
     ROW(SUMMARY_EDITED, OTHER, \
         "--spread all was removed during a run, so that run did not trigger its downstream jobs; start them " \
         "with `katydid run`") \
@@ -186,6 +186,7 @@
     ROW(WAITS_FOR_RETURN, OTHER, "the node's return") \
     ROW(MAY_WAIT_FOR_RETURN, OTHER, "the node's return, unless it ran there earlier") \
     ROW(WAITS_FOR_COMMAND, OTHER, "an earlier command") \
+    ROW(WAITS_FOR_DISK, OTHER, "the disk to store earlier results") \
     ROW(BOOT_EXPIRED, OTHER, "the job could not run within an hour of the boot") \
     ROW(BUSY_QUEUED, BUSY, "busy: the previous run was still queued") \
     ROW(BUSY_RUNNING, BUSY, "busy: the previous run had not finished") \
@@ -244,6 +245,7 @@
     ROW(WAITED, OTHER, "waited {waited:duration}") \
     ROW(WAITED_IN_QUEUE, OTHER, "waited {waited:duration} in the queue") \
     ROW(WAITED_BEHIND, OTHER, "waited {waited:duration} behind {job:job}, priority {priority:number}") \
+    ROW(WAITED_FOR_DISK, OTHER, "waited {waited:duration} in the queue, until the disk had stored earlier results") \
     ROW(WAITED_FOR_GROUP, OTHER, "waited {waited:duration} for group {group}[, behind {job:job}]") \
     ROW(FROZEN, OTHER, "frozen for {frozen:duration}") \
     ROW(SUPERSEDED, OTHER, "superseded by the next due time") \

@@ -120,10 +120,11 @@ static void add_queued(struct doctor_context *doctor, const struct job_facts *fa
 {
     const struct report_finding finding = {.kind = "late", .job = facts->job};
     const char *for_group = reason_find(row->reason, REASON_WAITED_FOR_GROUP);
+    const char *not_for_slot = for_group ? for_group : reason_find(row->reason, REASON_WAITED_FOR_DISK);
     const char *behind = reason_find(row->reason, REASON_WAITED_BEHIND);
     const char *waited = behind ? behind : reason_find(row->reason, REASON_WAITED_IN_QUEUE);
-    if (for_group)
-        report_add(&doctor->report, &finding, "%s: it %s", head, reason_text(for_group).text);
+    if (not_for_slot)
+        report_add(&doctor->report, &finding, "%s: it %s", head, reason_text(not_for_slot).text);
     else
         report_add(&doctor->report, &finding, "%s: %s was at capacity%s%s", head, row->node,
                    waited ? "; it " : "", reason_text(waited).text);

@@ -79,6 +79,7 @@ struct run {
     // The run whose slot this run was given after waiting in the queue. The job name is "" if this run did
     // not wait.
     struct run_name waited_for;
+    bool waited_for_disk; // most of its wait was for the disk (runs_await_disk())
 };
 
 struct run_end {

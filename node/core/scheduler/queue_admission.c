@@ -184,6 +184,8 @@ static uint64_t round_to_seconds(uint64_t span_ms)
 
 static struct reason explain_queue_wait(const struct run *run, uint64_t waited_ms)
 {
+    if (run->waited_for_disk)
+        return reason_make(REASON_WAITED_FOR_DISK, waited_ms);
     return run->waited_for.job[0]
                ? reason_make(REASON_WAITED_BEHIND, waited_ms, run->waited_for.job, run->waited_for.priority)
                : reason_make(REASON_WAITED_IN_QUEUE, waited_ms);

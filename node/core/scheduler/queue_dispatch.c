@@ -69,6 +69,8 @@ static void start_entry(struct schedule *schedule, struct queue_entry *entry)
         return;
     run->entry = entry;
     entry->owner = run;
+    const uint64_t held_ms = schedule->dispatch.held_ms;
+    run->waited_for_disk = held_ms && schedule->self->now_ms - held_ms >= entry->waited_ms / 2;
     if (entry->waited_ms)
         run->waited_for = schedule->runs->last_freed;
 }
@@ -94,8 +96,11 @@ static bool make_moves(struct schedule *schedule)
     bool has_frozen = false, has_thawed = false;
     struct queue_entry *entry;
     int count = 0;
-    if (runs_await_disk(schedule->runs))
+    if (runs_await_disk(schedule->runs)) {
+        if (!schedule->dispatch.held_ms)
+            schedule->dispatch.held_ms = schedule->self->now_ms;
         return true;
+    }
     for (enum queue_move move; count < DISPATCH_STEP_COUNT &&
                                (move = queue_next(&schedule->jobs->queue, schedule->self->now_ms, &entry));
          count++) {
@@ -113,6 +118,8 @@ static bool make_moves(struct schedule *schedule)
         signal_runs(schedule->runs, true);
     if (has_thawed)
         signal_runs(schedule->runs, false);
+    if (count < DISPATCH_STEP_COUNT)
+        schedule->dispatch.held_ms = 0;
     return count < DISPATCH_STEP_COUNT;
 }
 

@@ -203,6 +203,8 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
     fill_duration(schedule, entry, &reply.is.queue_entry);
     if (entry->is_gated)
         fill_group(schedule, permits_of(entry), &reply.is.queue_entry);
+    else if (entry->state == QUEUE_WAITING && runs_await_disk(schedule->runs))
+        reply.is.queue_entry.waits_for = REASON_CONST(WAITS_FOR_DISK);
     view->emit(view->context, &reply);
 }
 

@@ -51,7 +51,9 @@ static void collect_reply(const struct control_reply *reply, void *context)
                             reason_text(reply->is.status.problems[i]).text);
     } else if (reply->kind == CONTROL_REPLY_QUEUE_ENTRY && !report->count++) {
         report->turn = reply->is.queue_entry;
-        snprintf(report->text, sizeof report->text, "%s", reply->is.queue_entry.behind);
+        const char *awaited = reply->is.queue_entry.waits_for;
+        reason_copy(report->text, sizeof report->text,
+                    awaited[0] ? reason_text(awaited).text : reply->is.queue_entry.behind);
     } else if (reply->kind == CONTROL_REPLY_RUN && !report->count++) {
         report->run = reply->is.run;
         reason_copy(report->text, sizeof report->text, reason_text(reply->is.run.reason).text);
@@ -86,6 +88,28 @@ static void queued_run_reports_expected_start_and_blocker(void **state)
     assert_string_equal(ended.text, "waited 41s behind backup, priority 80");
     assert_memory_equal(&ended.run.run, &waiting.turn.run, sizeof ended.run.run);
     assert_in_range(ended.run.started_ms - ended.run.usage.predicted_start_ms, 1990, 2020);
+    scenario_end(sim);
+}
+
+// The database is so small that only one result may wait for it.
+static void run_that_waits_for_the_disk_says_so(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1, NULL);
+    struct sim_node *node = sim->nodes[0];
+    define(sim, 5, (struct sim_job){.name = "first", .priority = 90, .work = {"for=3000"}});
+    define(sim, 5, (struct sim_job){.name = "second", .priority = 80, .work = {"for=100"}});
+    define(sim, 5, (struct sim_job){.name = "report"});
+    sim_run(sim, SECONDS(6));
+    node->core->self.store_space.size_max_bytes = RUNS_UNSAVED_SHARE_BYTES;
+    node->disk.min_ms = node->disk.max_ms = 8000;
+    sim_run(sim, SECONDS(4));
+    node->disk.min_ms = node->disk.max_ms = 1;
+    assert_int_equal(scenario_starts(sim, "report"), 0);
+    assert_string_equal(query(node, CONTROL_QUEUE, "main/report").text, "the disk to store earlier results");
+    sim_run(sim, SECONDS(20));
+    assert_string_equal(query(node, CONTROL_RUNS, "main/report").text,
+                        "waited 11s in the queue, until the disk had stored earlier results");
     scenario_end(sim);
 }
 
@@ -402,6 +426,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(queued_run_reports_expected_start_and_blocker),
+        cmocka_unit_test(run_that_waits_for_the_disk_says_so),
         cmocka_unit_test(durations_are_learned_and_survive_restart),
         cmocka_unit_test(frozen_time_is_reported_and_is_not_run_time),
         cmocka_unit_test(a_frozen_run_is_cancelled_at_once),
