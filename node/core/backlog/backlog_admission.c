@@ -285,6 +285,12 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
     if (!source->is_durable && may_be_pruned(pass, item))
         return close_row(pass, row, LEDGER_SKIPPED,
                          reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed);
+    if (source->is_paced && !source->is_durable) {
+        const struct reason paused =
+            suspension_explain_ended_pause(schedule, job, at_ms, MAX_OF(at_ms, row->not_before_ms));
+        if (paused.packed[0])
+            return close_row(pass, row, LEDGER_SKIPPED, paused.packed);
+    }
 
     const enum reason_code wait = ahead ? ahead : why_waiting(pass, row);
     if (wait == REASON_WAITS_FOR_RATE && !pass->state)

@@ -51,6 +51,15 @@ static bool is_fetched_on_demand(const struct ingest *ingest, const struct envel
     return record && record->incarnation == 1 && record->version == 1;
 }
 
+// Returns true for a pause that has arrived after its resume. The runner may have forgotten that resume.
+static bool is_lifted_pause(const struct ingest *ingest, const struct envelope *envelope,
+                            const struct record_id *id)
+{
+    const struct table_record *record =
+        envelope->kind == ENVELOPE_PAUSE ? table_find_record(&ingest->self->table, id) : NULL;
+    return record && !record->is_live;
+}
+
 // Returns true if a node that lacks a record of this kind undoes no revocation, pause or deletion.
 static bool is_dispensable(uint8_t kind)
 {
@@ -344,7 +353,8 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
     if (origin != INGEST_CLIENT)
         note_cause(ingest, envelope.kind, ret_result);
     ret_result->ticket = store_record(ingest, &envelope, origin, ret_result);
-    if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id))
+    if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id) &&
+        !is_lifted_pause(ingest, &envelope, &ret_result->id))
         runner_feed_bytes(ingest->self, bytes);
     if (envelope.kind == ENVELOPE_NODE)
         watch_matching_jobs(ingest, &ret_result->id);

@@ -29,6 +29,7 @@
 
 enum { NOTE_SIZE_MAX = 100 };  // bytes of a pause's note that are copied into the reason
 enum { REST_MS = 300 * 1000 }; // longest time between two looks at a paused job
+enum { SKEW_MS = 5000 };       // a cause that follows a resume may be dated by a clock that is behind
 
 struct cause { // why a job is suspended
     enum ledger_status status;
@@ -189,6 +190,17 @@ void suspension_skip_ended_pauses(struct schedule *schedule, struct job *job, st
             schedule, job, state, end_ms - 1,
             &(struct ledger_skip){.status = cause.status, .reason = cause.reason.packed});
     }
+}
+
+struct reason suspension_explain_ended_pause(const struct schedule *schedule, const struct job *job,
+                                             int64_t at_ms, int64_t start_ms)
+{
+    const struct table_record *pause =
+        contact_history_has_returned_since(schedule->fleet, at_ms)
+            ? table_job_find_ended_pause(job->row, start_ms + SKEW_MS, schedule->self->wall_ms, &(int64_t){0})
+            : NULL;
+    return pause && stamp_wall_ms(pause->stamp) <= at_ms ? explain_pause(schedule, pause, 1).reason
+                                                         : (struct reason){0};
 }
 
 static void clear_suspension(struct job *job)

@@ -22,6 +22,8 @@
 #ifndef NODE_CORE_SCHEDULER_SUSPENSION_SKIPS_H
 #define NODE_CORE_SCHEDULER_SUSPENSION_SKIPS_H
 
+#include "proto/reason/reason.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -46,6 +48,11 @@ void suspension_flush(struct schedule *schedule, struct job *job);
 // Records as skipped the calendar trigger's unhandled due times that fell into a pause which has since ended.
 // There are such due times if the pause ended while the job had no owner, for example during a restart.
 void suspension_skip_ended_pauses(struct schedule *schedule, struct job *job, struct trigger_state *state);
+// Returns why a cause is skipped, if it arose at wall time `at_ms` within a pause that has ended meanwhile,
+// and was due to start at `start_ms` within it too. Otherwise returns an empty reason. Only a restart or an
+// absence can have kept such a cause from the pause.
+struct reason suspension_explain_ended_pause(const struct schedule *schedule, const struct job *job,
+                                             int64_t at_ms, int64_t start_ms);
 // Ends the suspension because the job's schedule ended at `end_ms`. The definition may already be gone.
 void suspension_end(struct schedule *schedule, struct job *job, int64_t end_ms);
 // Returns the time at which to next extend the skip record of a suspension that began at `since_ms`, given

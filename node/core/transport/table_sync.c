@@ -137,6 +137,19 @@ static const struct directory_node *find_attached(const struct net *net, const s
     return node && node->is_attached && !node_id_equal(id, &net->self->id) ? node : NULL;
 }
 
+// Adds the pauses that the record has lifted, if it is a resume. Reconciliation covers only live records, but
+// a node that has missed a whole pause needs it to skip what became due meanwhile.
+static void add_lifted_pauses(struct batch *batch, const struct record_id *id)
+{
+    const struct table_record *resume = table_find_record(&batch->net->self->table, id);
+    for (size_t i = 0; resume && resume->kind == TABLE_RECORD_RESUME && i < resume->lift_count; i++) {
+        const struct table_record *pause =
+            table_find_record(&batch->net->self->table, &(struct record_id){resume->lifts[i]});
+        if (pause && pause->kind == TABLE_RECORD_PAUSE && pause->job == resume->job && !pause->is_live)
+            batch_add(batch, table_record_bytes(pause));
+    }
+}
+
 // Sends the records with these ids, skipping any that we do not have.
 static void send_records(struct net *net, const struct node_id *to, const struct record_id *ids, size_t count)
 {
@@ -147,6 +160,7 @@ static void send_records(struct net *net, const struct node_id *to, const struct
         sync_prove_signer(net, to, record, &signer);
         if (record.size)
             batch_add(&batch, record);
+        add_lifted_pauses(&batch, &ids[i]);
     }
     batch_flush(&batch);
 }
