@@ -161,6 +161,8 @@ static void load_row(struct core *core, const struct event_row *row)
         open_load(&core->jobs, row->is.meta.key, row->is.meta.value);
     else if (strncmp(row->is.meta.key, VOTE_STORE_META_PREFIX, strlen(VOTE_STORE_META_PREFIX)) == 0)
         voter_load(&core->voter, row->is.meta.key, row->is.meta.value);
+    else if (strncmp(row->is.meta.key, SUMMARIES_META_PREFIX, strlen(SUMMARIES_META_PREFIX)) == 0)
+        summaries_load(&core->sources, row->is.meta.key, row->is.meta.value);
     else if (strcmp(row->is.meta.key, STORED_JOINS_OLD_META) == 0)
         stored_joins_load_old(&core->sources, row->is.meta.value);
     else if (strncmp(row->is.meta.key, STORED_JOINS_META_PREFIX, strlen(STORED_JOINS_META_PREFIX)) == 0)

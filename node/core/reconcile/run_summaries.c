@@ -212,13 +212,35 @@ static bool lacks_tasks(const struct history_item *run)
     return false;
 }
 
+// Returns the wall time up to which finished runs are pruned. `deleted_ms` is the highest low-water mark in
+// an answer.
+static int64_t history_start_ms(const struct api *api, const struct job *job, int64_t deleted_ms)
+{
+    return MAX_OF(deleted_ms, jobs_retention(api->jobs, job->name).since_ms);
+}
+
+// Returns true if the run may have lost tasks to pruning before it ended at wall time `ended_ms`, unnoticed
+// by its replicas. Any other run without a summary is one whose summary has been pruned.
+static bool may_lack_summary(const struct api *api, const struct job *job, const struct inquiry *inquiry,
+                             int64_t deleted_ms, int64_t ended_ms)
+{
+    const struct summaries_item *item = inquiry->detail;
+    const struct self *self = api->self;
+    const int64_t age_ms = self->wall_ms - ended_ms;
+    const int64_t watched_ms =
+        (int64_t)self->now_ms - MAX_OF((int64_t)job->evidence.replica_ms, api->fleet->contacts.awake_ms);
+    const int64_t kept_ms = self->wall_ms - history_start_ms(api, job, deleted_ms);
+    return age_ms <= watched_ms || (ended_ms - item->began_ms > kept_ms && age_ms < SUMMARIES_EXPIRY_MS);
+}
+
 // Handles a run that lacks tasks which may have been pruned, so that this node cannot know its outcome. A
-// replica that has kept them writes the summary. If the run ended on this node's watch and none comes, there
-// is no such replica. Returns true if the run needs no further check.
-static bool leave_to_others(struct api *api, const struct answer *answer, const struct job *job,
-                            struct inquiry *inquiry, const struct history_item *run)
+// replica that has kept them writes the summary. If none comes, the run is reported. Returns true if the run
+// needs no further check.
+static bool leave_to_others(struct api *api, const struct answer *answer, struct inquiry *inquiry,
+                            const struct history_item *run, int64_t deleted_ms)
 {
     struct summaries_item *item = inquiry->detail;
+    const struct job *job = find_job(api, &inquiry->subject);
     const struct self *self = api->self;
     const struct run_outcome outcome = api_outcome_of(api, run);
     int64_t ended_ms = 0;
@@ -229,9 +251,7 @@ static bool leave_to_others(struct api *api, const struct answer *answer, const 
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
         if (history_deciding_run(task))
             ended_ms = MAX_OF(ended_ms, history_deciding_run(task)->ended_ms);
-    const int64_t watched_ms =
-        (int64_t)self->now_ms - MAX_OF((int64_t)job->evidence.replica_ms, api->fleet->contacts.awake_ms);
-    if (ended_ms < self->wall_ms - watched_ms || item->has_failure ||
+    if (!may_lack_summary(api, job, inquiry, deleted_ms, ended_ms) || item->has_failure ||
         written_status(answer, &inquiry->subject) ||
         !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         return true;
@@ -253,7 +273,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
                (!answer->unreachable_count && now_ms - inquiry->woken_ms > RECHECK_MS_MAX);
     item->is_watched |= deleted_ms < history_time_ms(run);
     if (!item->is_watched && lacks_tasks(run))
-        return leave_to_others(api, answer, job, inquiry, run);
+        return leave_to_others(api, answer, inquiry, run, deleted_ms);
     const struct run_outcome outcome = api_outcome_of(api, run);
     const int64_t left_ms = api_run_deadline_ms(api, run) - api->self->wall_ms;
     const enum ledger_status written = written_status(answer, &inquiry->subject);
@@ -282,9 +302,15 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
             inquiry_wake(api->self, inquiry, 0);
         return false;
     }
-    if (outcome.status != LEDGER_OPEN)
-        write_summary(api, job, inquiry, run, &outcome);
-    return outcome.status != LEDGER_OPEN;
+    if (outcome.status == LEDGER_OPEN)
+        return false;
+    // The run lacks a result that its node may have pruned, and the summary may not last either
+    if (outcome.status != LEDGER_OK && !item->has_failure &&
+        item->began_ms <= history_start_ms(api, job, deleted_ms) &&
+        completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
+        summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_PRUNED);
+    write_summary(api, job, inquiry, run, &outcome);
+    return true;
 }
 
 static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)

@@ -10,6 +10,9 @@
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempt_table.h"
 
+#include <stdio.h>
+#include <string.h>
+
 enum {
     GATHER_MS = 200,              // tasks tend to end together, and one query then sees them all
     REPORT_MS = 24 * 3600 * 1000, // how long a run that was given up is reported
@@ -38,6 +41,17 @@ static bool is_needed(struct trigger_sources *sources, const struct job *job, co
             completions_is_awaited(sources, job->name, item->has_failure ? LEDGER_FAILED : LEDGER_OK));
 }
 
+// Keeps the report through a restart, since the run's records are soon pruned.
+static void store_report(struct self *self, const struct job *job, const char *reason)
+{
+    CLEANUP(buffer_deinit) struct buffer value = {0};
+    char key[sizeof SUMMARIES_META_PREFIX + NAME_JOB_SIZE];
+    snprintf(key, sizeof key, SUMMARIES_META_PREFIX "%s", job->name);
+    buffer_add_u64(&value, (uint64_t)self->wall_ms);
+    buffer_add(&value, reason, strlen(reason) + 1);
+    outbox_write_meta(&self->outbox, key, buffer_view(&value));
+}
+
 void summaries_give_up(struct trigger_sources *sources, const struct inquiry *inquiry, enum reason_code why)
 {
     const struct summaries_item *item = inquiry->detail;
@@ -50,7 +64,20 @@ void summaries_give_up(struct trigger_sources *sources, const struct inquiry *in
     if (!is_needed(sources, job, inquiry))
         return;
     event_log_announce(sources->self, EFFECT_WARNING, job, &key, reason_make(why).packed);
-    outcomes_add_unsummarized(sources->jobs, job, why);
+    outcomes_add_unsummarized(job, why, sources->self->wall_ms);
+    store_report(sources->self, job, reason_make(why).packed);
+}
+
+void summaries_load(struct trigger_sources *sources, const char *key, struct bytes value)
+{
+    struct job *job = jobs_find(sources->jobs, key + strlen(SUMMARIES_META_PREFIX));
+    struct reader reader = reader_of(value);
+    const int64_t at_ms = (int64_t)reader_u64(&reader);
+    const bool has_reason = !reader.failed && memchr(reader.rest.data, '\0', reader.rest.size);
+    if (job && has_reason && at_ms > sources->self->wall_ms - REPORT_MS)
+        outcomes_add_unsummarized(job, reason_code((const char *)reader.rest.data), at_ms);
+    else
+        outbox_write_meta(&sources->self->outbox, key, (struct bytes){0});
 }
 
 int64_t summaries_find_problem(const struct trigger_sources *sources, const struct job *job,

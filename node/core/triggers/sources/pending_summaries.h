@@ -15,6 +15,8 @@
 struct job;
 struct trigger_sources;
 
+#define SUMMARIES_META_PREFIX "unsummarized/" // followed by the name of a job that had a run given up
+
 enum {
     SUMMARIES_COUNT_MAX = BOUND(4096, 2), // further runs wait on disk,
     SUMMARIES_JOB_COUNT = BOUND(64, 2),   // if their job has this many
@@ -52,6 +54,8 @@ void summaries_note(struct trigger_sources *sources, const struct ledger_occurre
 // Logs that the run will get no summary from this node, and makes its job unhealthy if a downstream job may
 // have waited for it. `why` is REASON_SUMMARY_EXPIRED, _PRUNED or _EDITED.
 void summaries_give_up(struct trigger_sources *sources, const struct inquiry *inquiry, enum reason_code why);
+// Restores that report at startup, from an entry with SUMMARIES_META_PREFIX. Deletes an expired entry.
+void summaries_load(struct trigger_sources *sources, const char *key, struct bytes value);
 // Finds a run of the job whose summary is late, or was given up within the last day and since the last edit.
 // Returns the wall time since which that is so, or 0 if there is none.
 int64_t summaries_find_problem(const struct trigger_sources *sources, const struct job *job,
