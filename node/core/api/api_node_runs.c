@@ -133,8 +133,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
     const struct table_run_request *targeted = jobs_find_request(api->jobs, &run->root.request);
     if (!job || firing.at_ms <= grouping->complete_ms)
         return NULL;
-    // The nodes of a targeted chain follow from its request and the present triggers
-    if (ledger_root_is_targeted(&run->root) && (!targeted || !run_version_is_of_schedule(job, &run->key)))
+    if (ledger_root_is_targeted(&run->root) && !targeted) // the request, which names the nodes, has expired
         return NULL;
     struct jobs_reach reach = jobs_reach_of(api->jobs, job);
     const struct definition *definition = jobs_definition(api->jobs, job);
@@ -157,8 +156,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
             directory_node_joined_ms(node) <= firing.at_ms &&
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
             placement_allows(api->jobs, &run->key, &node->id) &&
-            !(targeted &&
-              targeted_chain_excludes(api->jobs, &targeted->body, job, run->key.trigger, &node->id)))
+            !(targeted && targeted_chain_excludes(api->jobs, &targeted->body, job, trigger, &node->id)))
             *APPEND(ids, *ret_count, capacity) = node->id;
     return ids;
 }

@@ -29,6 +29,7 @@
 #include "node/core/triggers/sources/local_cause.h"
 #include "node/core/triggers/sources/member_events.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/targeted_chain.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/core/triggers/triggers.h"
 #include "node/ledger/occurrence_id.h"
@@ -342,6 +343,17 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
     return INQUIRY_ASK;
 }
 
+// Returns true if the row's chain is limited to some nodes, and this node may not be among them.
+static bool is_left_out(const struct api *api, const struct retired_view *view,
+                        const struct history_item *row)
+{
+    const struct table_run_request *request = jobs_find_request(api->jobs, &row->root.request);
+    return ledger_root_is_targeted(&row->root) &&
+           (!request ||
+            targeted_chain_excludes(api->jobs, &request->body, &view->job,
+                                    &view->definition.triggers[row->key.trigger], &api->self->id));
+}
+
 static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
 {
     CLEANUP(retired_view_deinit) struct retired_view view = {0};
@@ -359,7 +371,7 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
             MIN_OF(row->triggered_ms ? row->triggered_ms : history_time_ms(row), view.item->until_ms);
         if (!row->run_count || at_ms <= since_ms || row->incarnation != of->incarnation ||
             row->key.schedule_version != of->schedule_version || row->key.trigger != of->trigger ||
-            run_kind_of_key(&row->key) != RUN_EVENT || ledger_root_is_targeted(&row->root))
+            run_kind_of_key(&row->key) != RUN_EVENT || is_left_out(api, &view, row))
             continue;
         // The local disk reaches further back than the page
         was_present |= node_id_equal(&row->key.target, &api->self->id) && at_ms >= inquiry->page_ms &&

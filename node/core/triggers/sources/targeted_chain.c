@@ -37,13 +37,14 @@ struct ledger_root targeted_chain_root(const struct upstream_trigger *of, const 
 }
 
 bool targeted_chain_excludes(const struct jobs *jobs, const struct run_request *request,
-                             const struct job *job, uint16_t trigger, const struct node_id *node)
+                             const struct job *job, const struct definition_trigger *trigger,
+                             const struct node_id *node)
 {
     char requested[NAME_JOB_SIZE];
     CLEANUP(node_chain_deinit) struct node_chain chain = {0};
-    if (trigger >= job->trigger_count || node_id_is_among(node, request->targets, request->target_count))
+    if (!trigger || node_id_is_among(node, request->targets, request->target_count))
         return false;
     name_join_job(request->namespace_name, request->name, requested);
-    node_chain_add(&chain, jobs, job, &jobs_definition(jobs, job)->triggers[trigger], node);
+    node_chain_add(&chain, jobs, job, trigger, node);
     return node_chain_has(&chain, jobs_find(jobs, requested));
 }

@@ -14,8 +14,10 @@ struct run_request;
 struct ledger_root targeted_chain_root(const struct upstream_trigger *of, const struct completions_view *view,
                                        const size_t *chosen, size_t count);
 // Returns true if the request leaves out `node`, and the trigger of `job` follows that node's own task of the
-// requested job, directly or through other per-node jobs.
+// requested job, directly or through other per-node jobs. `trigger` may be of an earlier version, or NULL for
+// a manual run.
 bool targeted_chain_excludes(const struct jobs *jobs, const struct run_request *request,
-                             const struct job *job, uint16_t trigger, const struct node_id *node);
+                             const struct job *job, const struct definition_trigger *trigger,
+                             const struct node_id *node);
 
 #endif

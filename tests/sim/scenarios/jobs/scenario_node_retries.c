@@ -279,6 +279,46 @@ static void chain_waits_for_every_requested_node(void **state)
     scenario_end(sim);
 }
 
+static void find_pack_finding(const struct control_reply *reply, void *is_named)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++)
+        *(bool *)is_named |= strcmp(reply->is.status.findings[i].subject, "main/pack") == 0;
+}
+
+static void count_tasks(const struct control_reply *reply, void *counts)
+{
+    if (reply->kind == CONTROL_REPLY_RUN && reply->is.run.is_task)
+        ((size_t *)counts)[reply->is.run.status]++;
+}
+
+// `pack` no longer depends on `dump` when the third node gets the request. The first node owes no task.
+static void edit_records_the_requested_node_that_has_not_started(void **state)
+{
+    (void)state;
+    size_t counts[LEDGER_OK + 1] = {0};
+    bool is_named = false;
+    struct sim *sim = define_chain(NULL);
+    scenario_partition(sim, THIRD, THIRD - 1);
+    request_dump(sim, SECOND | THIRD, 0);
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "pack",
+                          .waits = &(struct definition_trigger){.kind = DEFINITION_EVENT, .name = "main/go"},
+                          .spread = DEFINITION_SPREAD_ALL});
+    sim_run(sim, SECONDS(30));
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "dump"), 2);
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/pack"},
+                     count_tasks, counts);
+    assert_int_equal(counts[LEDGER_OK], 1);
+    assert_int_equal(counts[LEDGER_MISSED], 1);
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
+                     find_pack_finding, &is_named);
+    assert_true(is_named);
+    scenario_end(sim);
+}
+
 // Every node follows `ship`, so the run of `wipe` waits for the offline one.
 static void single_job_ends_the_limit_to_requested_nodes(void **state)
 {
@@ -388,6 +428,7 @@ int main(void)
         cmocka_unit_test(retry_with_any_outcome_runs_the_chain_on_its_node),
         cmocka_unit_test(manual_run_on_one_node_passes_patterns_and_joins),
         cmocka_unit_test(chain_waits_for_every_requested_node),
+        cmocka_unit_test(edit_records_the_requested_node_that_has_not_started),
         cmocka_unit_test(single_job_ends_the_limit_to_requested_nodes),
         cmocka_unit_test(retry_finishes_a_chain_on_other_nodes),
         cmocka_unit_test(separate_retries_finish_a_chain_on_other_nodes),
