@@ -150,6 +150,9 @@ enum effect_query_kind {
     // `since_ms`
     EFFECT_QUERY_JOIN,
     EFFECT_QUERY_ROOT, // returns the outcomes of `job` and `target` whose root may have the time `since_ms`
+    // Returns about `limit` outcomes of whole runs of `job` that were written in [since_ms, until_ms], oldest
+    // first. A seek row (ledger/history_seek.h) has the `since_ms` of the next page as `next_ms`, or 0.
+    EFFECT_QUERY_ENDED,
     // Returns rows of the backlog as lists: the delivery `cause`, or if that is zero, about `limit` bytes of
     // those in the span `ids`
     EFFECT_QUERY_DELIVERIES,

@@ -1,12 +1,13 @@
-// missed_upstream.c - sends a returning node the upstream results that it has missed, from the disk.
+// missed_upstream.c - resends upstream results from the disk to a node that was offline.
 //
-// Only its own node keeps the backlog of a task of a job on every node, so nothing waits for a node that is
-// offline. The upstream job's owner offers the results that it has in memory at once (completion_delivery.h),
-// but those cover an hour at most. So peers also read the upstream job's history back to the start of the
-// absence. Its replicas send every result, and other peers those that they have signed, which after a
-// partition no replica may have yet. The results are pushed, because a worker may not ask for the history of
-// other jobs. This is hinted handoff (DeCandia et al., "Dynamo", 2007), with the ledger in the place of the
-// hints.
+// Each node of a per-node job keeps its own backlog, so no other node lists the runs that it misses. When it
+// returns, the upstream job's owner offers the results of the last hour from memory (completion_delivery.h).
+// This inquiry covers the rest of the catch-up window: it pages through the upstream job's outcomes in the
+// order of their end, from the start of the absence.
+//
+// A replica of the upstream job sends every outcome. Any other peer sends those that it has signed, because
+// after a partition no replica may have them. Peers push, because a worker may not query other jobs' history.
+// Source: hinted handoff in DeCandia et al., "Dynamo" (2007), with the ledger in the place of the hints.
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
@@ -19,7 +20,7 @@
 #include "node/ledger/row_accessors.h"
 #include "proto/base/sorted_array.h"
 
-enum { PAGE_MS = 250, WAIT_COUNT_MAX = 40, IDLE_MS = 3600 * 1000 };
+enum { PAGE_RUN_COUNT = BOUND(128, 4), PAGE_MS = 250, WAIT_COUNT_MAX = 40, IDLE_MS = 3600 * 1000 };
 
 struct recipient {     // the inquiry's `list` has these, sorted by id
     struct node_id id; // must be first
@@ -29,10 +30,10 @@ struct recipient {     // the inquiry's `list` has these, sorted by id
 
 struct resend { // the detail of INQUIRY_UPSTREAM
     size_t count, capacity;
-    int64_t until_ms;  // wall time at which the next page ends, or 0 if no pass is in progress
+    int64_t since_ms;  // wall time at which the next page begins, or 0 if no pass is in progress
+    int64_t until_ms;  // wall time at which the pass began
     size_t wait_count; // pauses for acknowledgements since the last page
     bool is_replica;
-    bool has_recent_row; // the present page has a record from a recipient's absence or later
 };
 
 static void add_recipient(struct self *self, const char *job, const struct node_id *node, int64_t since_ms)
@@ -40,7 +41,7 @@ static void add_recipient(struct self *self, const char *job, const struct node_
     const struct ledger_occurrence subject = inquiry_about(job);
     struct inquiry *inquiry = inquiry_find(self, INQUIRY_UPSTREAM, &subject);
     const struct resend *running = inquiry ? inquiry->detail : NULL;
-    if (!running || !running->until_ms) // a pass in progress is followed by another
+    if (!running || !running->since_ms) // a pass in progress is followed by another
         inquiry = inquiry_open(self, INQUIRY_UPSTREAM, &subject, INQUIRY_SYNC_MS, sizeof(struct resend));
     struct resend *resend = inquiry->detail;
     struct recipient *list = inquiry->list;
@@ -114,15 +115,16 @@ static bool begin_pass(struct api *api, struct inquiry *inquiry)
                       back_ms = online_ms(api, &id);
         if (!window_ms || (list[i].is_served && back_ms >= 0) || fleet_is_expelled(api->fleet, &id))
             continue;
-        list[kept++] = (struct recipient){id, MAX_OF(list[i].since_ms, api->self->wall_ms - window_ms),
-                                          back_ms >= INQUIRY_SYNC_MS};
+        const int64_t since_ms = MAX_OF(MAX_OF(list[i].since_ms, api->self->wall_ms - window_ms), 1);
+        list[kept++] = (struct recipient){id, since_ms, back_ms >= INQUIRY_SYNC_MS};
         if (back_ms >= INQUIRY_SYNC_MS)
-            resend->until_ms = api->self->wall_ms;
+            resend->since_ms = resend->since_ms ? MIN_OF(resend->since_ms, since_ms) : since_ms;
         else if (back_ms >= 0)
             inquiry_wake(api->self, inquiry, (uint64_t)(INQUIRY_SYNC_MS - back_ms));
     }
     resend->count = kept;
-    return resend->until_ms > 0;
+    resend->until_ms = api->self->wall_ms;
+    return resend->since_ms > 0;
 }
 
 static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
@@ -130,7 +132,7 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
     struct resend *resend = inquiry->detail;
     struct recipient *list = inquiry->list;
     struct node_id awaited;
-    if (!resend->until_ms && !begin_pass(api, inquiry))
+    if (!resend->since_ms && !begin_pass(api, inquiry))
         return resend->count ? INQUIRY_WAIT : INQUIRY_SETTLED;
     // The list of unacknowledged records drops its oldest. Those that are only passed on have no disk write.
     // A node that never acknowledges slows the pass down, but does not stop it.
@@ -144,22 +146,24 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
         list[i].is_served &= fleet_is_counted(api->fleet, &list[i].id);
     const struct job *job = jobs_find(api->jobs, inquiry->subject.job);
     resend->is_replica = job && job->row && owner_is_replica(api->jobs, job);
-    resend->has_recent_row = false;
-    inquiry->page_ms = resend->until_ms;
-    *query = (struct inquiry_query){inquiry_page(inquiry, inquiry->subject.job, 0), QUERY_LOCAL};
+    *query = (struct inquiry_query){{.kind = EFFECT_QUERY_ENDED,
+                                     .job = inquiry->subject.job,
+                                     .since_ms = resend->since_ms,
+                                     .until_ms = resend->until_ms,
+                                     .limit = PAGE_RUN_COUNT},
+                                    QUERY_LOCAL};
     return INQUIRY_ASK;
 }
 
 static void on_row(struct api *api, struct inquiry *inquiry, const struct event_row *row)
 {
-    struct resend *resend = inquiry->detail;
+    const struct resend *resend = inquiry->detail;
     const struct recipient *list = inquiry->list;
     AUTO_FREE struct node_id *nodes = base_alloc(resend->count + 1, sizeof *nodes);
     size_t count = 0;
     for (size_t i = 0; i < resend->count; i++)
         if (list[i].is_served && row_written_ms(row) >= list[i].since_ms)
             nodes[count++] = list[i].id;
-    resend->has_recent_row |= count > 0;
     if (resend->is_replica || node_id_equal(&row->signer, &api->self->id))
         completions_resend(api->ingest->sources, row, nodes, count);
 }
@@ -167,8 +171,7 @@ static void on_row(struct api *api, struct inquiry *inquiry, const struct event_
 static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
 {
     struct resend *resend = inquiry->detail;
-    const bool has_more = inquiry_turn_page(inquiry, &answer->history);
-    resend->until_ms = has_more && resend->has_recent_row ? inquiry->page_ms : 0;
+    resend->since_ms = answer->seek.next_ms;
     inquiry_wake(api->self, inquiry, PAGE_MS);
     return INQUIRY_WAIT;
 }

@@ -117,8 +117,8 @@ static void restore(struct schedule *schedule, const struct job *job, const stru
     completions_restore(schedule->sources, row->proof);
 }
 
-// A returning node gets the results of the last hour first, and older ones newest first
-// (reconcile/missed_upstream.c). Its tasks wait until no more come, so that they run in their original order.
+// A returning node gets the results of the last hour before the older ones (reconcile/missed_upstream.c).
+// Its tasks wait until no more come, so that they run in their original order.
 static enum reason_code why_held(struct schedule *schedule, const struct job *job,
                                  const struct backlog_row *row)
 {

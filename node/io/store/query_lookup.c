@@ -619,6 +619,8 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
                       "?3 AND " SCHEMA_HAS_ENDED
                       " AND (first = ?2 OR cause IS NOT NULL AND ifnull(root, ?2) = ?2)",
                       SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms), SQL_NODE(query->target)));
+    case EFFECT_QUERY_ENDED:
+        return run_seek_ended(set, query);
     case EFFECT_QUERY_JOBS:
         return job_records_names(set, query, ret_more);
     case EFFECT_QUERY_IDS:

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "node/io/store/schema.h"
 #include "node/io/store/series.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/history_seek.h"
@@ -14,6 +15,7 @@
 enum {
     STEP_COUNT_MAX = BOUND(128 * 1024, 16), // due times of items that one seek examines
     LINE_COUNT_MAX = BOUND(16 * 1024, 8),   // items on the line
+    ENDED_COUNT_MAX = BOUND(16 * 1024, 8),  // outcomes of any job that one page examines
 };
 
 #define COLUMNS SERIES_COLUMNS ", kind, count, status, at, node, root, late, output"
@@ -166,11 +168,23 @@ static void add_row(struct sweep *sweep, sqlite3_stmt *row)
                                 .is_ok = sqlite3_column_int(row, STATUS) == LEDGER_OK});
 }
 
+// Emits the seek row, which is empty after an error. Returns `outcome`.
+static int emit_seek(struct result_set *set, const struct history_seek *seek, int outcome)
+{
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
+    if (!outcome)
+        history_seek_encode(seek, &encoded);
+    result_set_emit(set,
+                    &(struct event_row){
+                        .kind = EVENT_ROW_LIST, .index = HISTORY_SEEK_ROW, .is.list = buffer_view(&encoded)},
+                    NULL);
+    return outcome;
+}
+
 int run_seek(struct result_set *set, const struct effect_query *query)
 {
     struct sweep sweep = {
         .filter = &query->filter, .since_ms = MAX_OF(query->since_ms, 1), .until_ms = query->until_ms};
-    CLEANUP(buffer_deinit) struct buffer encoded = {0};
     sqlite3_stmt *rows = database_prepare(
         set->database, query->job[0] ? SERIES_NEWEST(COLUMNS, "job = ?1 AND ") : SERIES_NEWEST(COLUMNS, ""),
         SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(sweep.since_ms), SQL_NUMBER(sweep.until_ms)));
@@ -180,11 +194,29 @@ int run_seek(struct result_set *set, const struct effect_query *query)
     sqlite3_reset(rows);
     (void)advance(&sweep, 0);
     free(sweep.line);
-    if (!outcome)
-        history_seek_encode(&sweep.found, &encoded);
-    result_set_emit(set,
-                    &(struct event_row){
-                        .kind = EVENT_ROW_LIST, .index = HISTORY_SEEK_ROW, .is.list = buffer_view(&encoded)},
-                    NULL);
-    return outcome;
+    return emit_seek(set, &sweep.found, outcome);
+}
+
+int run_seek_ended(struct result_set *set, const struct effect_query *query)
+{
+    static const char sql[] = "SELECT ledger, position, at, job = ?1 FROM item INDEXED BY item_ended WHERE "
+                              "at BETWEEN ?2 AND ?3 AND " SCHEMA_HAS_ENDED " AND +target = x'' ORDER BY at";
+    sqlite3_stmt *rows = database_prepare(
+        set->database, sql,
+        SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms), SQL_NUMBER(query->until_ms)));
+    struct history_seek seek = {0};
+    int64_t last_ms = 0;
+    int outcome = 0;
+    set->is_ordered = true;
+    for (size_t count = 0; !seek.next_ms && database_next(set->database, rows, &outcome); count++) {
+        const int64_t at_ms = sqlite3_column_int64(rows, 2);
+        if (at_ms > last_ms && (set->count >= query->limit || count >= ENDED_COUNT_MAX))
+            seek.next_ms = at_ms; // a page has whole milliseconds
+        else if (sqlite3_column_int(rows, 3))
+            *APPEND(set->references, set->count, set->capacity) =
+                (struct result_set_reference){sqlite3_column_int64(rows, 0), sqlite3_column_int64(rows, 1)};
+        last_ms = at_ms;
+    }
+    sqlite3_reset(rows);
+    return emit_seek(set, &seek, outcome);
 }

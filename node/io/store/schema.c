@@ -182,6 +182,8 @@ static const char *const STEPS[] = {
      " ON CONFLICT (share) DO UPDATE SET size = size + excluded.size; END;"
      "CREATE TRIGGER audit_gone AFTER DELETE ON audit BEGIN"
      " UPDATE audit_share SET size = size - length(old.envelope) - 200 WHERE share = old.share; END;"),
+    // The outcomes of whole runs in the order of their end. With the time first, an insert touches one page.
+    "CREATE INDEX item_ended ON item (at) WHERE status > 0 AND +target = x'';",
 };
 
 size_t schema_version(void)

@@ -189,18 +189,13 @@ static bool bears_on_task(const struct trigger_sources *sources, const struct co
 void completions_resend(struct trigger_sources *sources, const struct event_row *row,
                         const struct node_id *nodes, size_t count)
 {
-    if ((row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_SKIP) ||
-        run_target_of(&row_occurrence(row)->target) != RUN_ANY_NODE)
-        return;
     const struct completions_item item = completions_item_of(row);
     AUTO_FREE struct node_id *holders = base_alloc(count + 1, sizeof *holders);
     size_t holder_count = 0;
     completions_refresh(sources);
-    const bool has_event =
-        (row->kind == EVENT_ROW_RESULT ? row->is.result.cause_record : row->is.skip.cause_record).size > 0;
     for (size_t i = 0; i < count; i++) {
         const struct directory_node *node = directory_find(&sources->self->directory, &nodes[i]);
-        if (node && !(node->is_worker && has_event) && bears_on_task(sources, &item, node))
+        if (node && bears_on_task(sources, &item, node))
             holders[holder_count++] = nodes[i];
     }
     replication_record_at(sources->ledger, &row->record, row->envelope, holders, holder_count);

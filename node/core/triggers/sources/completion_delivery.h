@@ -22,7 +22,7 @@ void completions_offer_again(struct trigger_sources *sources, const struct job *
 // such job depends on it.
 int64_t completions_resend_window_ms(struct trigger_sources *sources, const char *upstream,
                                      const struct node_id *node);
-// Offers a row from the disk to those of the `nodes` on which it bears on a task.
+// Offers the outcome of a whole run, from the disk, to those of the `nodes` on which it bears on a task.
 void completions_resend(struct trigger_sources *sources, const struct event_row *row,
                         const struct node_id *nodes, size_t count);
 // Offers the result in `proof` (completions_save()), if any, to the owner and replicas of `job`. Returns a

@@ -69,6 +69,36 @@ static void range_is_returned_with_the_items_it_covers(void **state)
     support_rows_deinit(&rows);
 }
 
+static void put_ended(const char *job, int64_t due_minute, int64_t ended_minute)
+{
+    struct ledger_occurrence due = support_due(job, SUPPORT_WALL_MS + due_minute * MINUTE_MS);
+    struct ledger_result result = support_result(&due, LEDGER_OK);
+    result.ended_ms = SUPPORT_WALL_MS + ended_minute * MINUTE_MS;
+    support_store_result(fixture, &result);
+}
+
+static void outcomes_are_paged_by_their_end(void **state)
+{
+    (void)state;
+    struct support_rows rows;
+    put_ended("up", -1, 0);
+    put_ended("up", -2, 4);
+    put_ended("up", -3, 2);
+    put_ended("up", -4, 2); // a page does not end within a millisecond
+    put_ended("other", -5, 1);
+    put_ended("up", -6, 1);
+    struct effect_query query = {.query = 1,
+                                 .kind = EFFECT_QUERY_ENDED,
+                                 .job = "main/up",
+                                 .since_ms = SUPPORT_WALL_MS + MINUTE_MS,
+                                 .until_ms = INT64_MAX,
+                                 .limit = 2};
+    support_store_query(fixture, &query, &rows);
+    assert_int_equal(support_rows_count(&rows, EVENT_ROW_RESULT), 3);
+    assert_int_equal(rows.rows[1].is.result.occurrence.due_ms, SUPPORT_WALL_MS - 6 * MINUTE_MS);
+    support_rows_deinit(&rows);
+}
+
 // Two nodes ran the same block. A requester takes a page with fewer ends than its limit for the last one.
 static void results_that_end_together_in_the_window_count_once(void **state)
 {
@@ -208,6 +238,7 @@ int main(void)
         TEST(a_block_of_claims_is_open_until_every_due_time_has_a_result),
         TEST(range_is_returned_with_the_items_it_covers),
         TEST(results_that_end_together_in_the_window_count_once),
+        TEST(outcomes_are_paged_by_their_end),
         TEST(run_within_a_block_is_found_by_id_prefix),
         TEST(a_claim_is_settled_by_a_range_that_covers_it),
         TEST(seek_stops_at_the_due_time_within_a_range_that_may_match),
