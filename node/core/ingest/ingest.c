@@ -57,7 +57,9 @@ static bool is_lifted_pause(const struct ingest *ingest, const struct envelope *
 {
     const struct table_record *record =
         envelope->kind == ENVELOPE_PAUSE ? table_find_record(&ingest->self->table, id) : NULL;
-    return record && !record->is_live;
+    // A pause that has arrived before its job's definition is not live either
+    return record && record->kind == TABLE_RECORD_PAUSE && !record->is_live && record->job->active &&
+           record->incarnation == record->job->incarnation;
 }
 
 // Returns true if a node that lacks a record of this kind undoes no revocation, pause or deletion.

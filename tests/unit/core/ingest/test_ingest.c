@@ -88,6 +88,23 @@ static void edits_and_pauses_are_sent_to_the_runner_at_once(void **state)
     assert_non_null(support_core_next_frame(core, FRAME_RECORD));
 }
 
+static void only_a_lifted_pause_is_kept_from_the_runner(void **state)
+{
+    (void)state;
+    struct ingest_result note;
+    struct support_record lifted = support_pause(&core->keys, &core->keys.alice, "backup", 1, 9);
+    assert_int_equal(
+        ingest(support_pause(&core->keys, &core->keys.alice, "backup", 1, 20), INGEST_PEER, &note), 0);
+    assert_non_null(support_core_next_frame(core, FRAME_RECORD)); // although the job is still unknown
+    assert_int_equal(
+        ingest(support_resume(&core->keys, &core->keys.alice, "backup", &lifted.id, 10), INGEST_PEER, &note),
+        0);
+    assert_non_null(support_core_next_frame(core, FRAME_RECORD));
+    assert_int_equal(ingest(definition("backup", 1), INGEST_PEER, &note), 0);
+    assert_int_equal(ingest(lifted, INGEST_PEER, &note), 0);
+    assert_null(support_core_next_frame(core, FRAME_RECORD));
+}
+
 static void malformed_or_forged_record_is_counted_and_explained(void **state)
 {
     (void)state;
@@ -240,6 +257,7 @@ int main(void)
         SUPPORT_CORE_TEST(a_record_is_dropped_by_the_stamp_it_was_written_with),
         SUPPORT_CORE_TEST(record_from_disk_is_not_written_back),
         SUPPORT_CORE_TEST(edits_and_pauses_are_sent_to_the_runner_at_once),
+        SUPPORT_CORE_TEST(only_a_lifted_pause_is_kept_from_the_runner),
         SUPPORT_CORE_TEST(malformed_or_forged_record_is_counted_and_explained),
         SUPPORT_CORE_TEST(ledger_records_are_rejected),
         SUPPORT_CORE_TEST(record_of_unknown_signer_is_deferred),
