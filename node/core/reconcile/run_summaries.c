@@ -212,6 +212,17 @@ static bool lacks_tasks(const struct history_item *run)
     return false;
 }
 
+// Returns true if a task has a record that ends it without a success.
+static bool has_failed_task(const struct api *api, const struct history_item *run)
+{
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        const enum ledger_status status = api_task_of(api, task).status;
+        if (!task->is_derived && status != LEDGER_OK && status != LEDGER_OPEN)
+            return true;
+    }
+    return false;
+}
+
 // Returns the wall time up to which finished runs are pruned. `deleted_ms` is the highest low-water mark in
 // an answer.
 static int64_t history_start_ms(const struct api *api, const struct job *job, int64_t deleted_ms)
@@ -251,7 +262,7 @@ static bool leave_to_others(struct api *api, const struct answer *answer, struct
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
         if (history_deciding_run(task))
             ended_ms = MAX_OF(ended_ms, history_deciding_run(task)->ended_ms);
-    if (!may_lack_summary(api, job, inquiry, deleted_ms, ended_ms) || item->has_failure ||
+    if (!may_lack_summary(api, job, inquiry, deleted_ms, ended_ms) || has_failed_task(api, run) ||
         written_status(answer, &inquiry->subject) ||
         !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         return true;
@@ -305,7 +316,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     if (outcome.status == LEDGER_OPEN)
         return false;
     // The run lacks a result that its node may have pruned, and the summary may not last either
-    if (outcome.status != LEDGER_OK && !item->has_failure &&
+    if (outcome.status != LEDGER_OK && !has_failed_task(api, run) &&
         item->began_ms <= history_start_ms(api, job, deleted_ms) &&
         completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_PRUNED);
