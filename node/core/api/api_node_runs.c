@@ -156,7 +156,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
             directory_node_joined_ms(node) <= firing.at_ms &&
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
             placement_allows(api->jobs, &run->key, &node->id) &&
-            !(targeted && targeted_chain_excludes(api->jobs, &targeted->body, job, trigger, &node->id)))
+            !(targeted && targeted_chain_excludes(api->jobs, &targeted->body, job, &run->key, &node->id)))
             *APPEND(ids, *ret_count, capacity) = node->id;
     return ids;
 }

@@ -344,14 +344,13 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
 }
 
 // Returns true if the row's chain is limited to some nodes, and this node may not be among them.
-static bool is_left_out(const struct api *api, const struct retired_view *view,
-                        const struct history_item *row)
+static bool is_left_out(const struct api *api, const struct history_item *row)
 {
     const struct table_run_request *request = jobs_find_request(api->jobs, &row->root.request);
+    const struct job *job = jobs_find_incarnation(api->jobs, row->job, row->incarnation);
     return ledger_root_is_targeted(&row->root) &&
-           (!request ||
-            targeted_chain_excludes(api->jobs, &request->body, &view->job,
-                                    &view->definition.triggers[row->key.trigger], &api->self->id));
+           (!request || !job || !job->row ||
+            targeted_chain_excludes(api->jobs, &request->body, job, &row->key, &api->self->id));
 }
 
 static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
@@ -371,7 +370,7 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
             MIN_OF(row->triggered_ms ? row->triggered_ms : history_time_ms(row), view.item->until_ms);
         if (!row->run_count || at_ms <= since_ms || row->incarnation != of->incarnation ||
             row->key.schedule_version != of->schedule_version || row->key.trigger != of->trigger ||
-            run_kind_of_key(&row->key) != RUN_EVENT || is_left_out(api, &view, row))
+            run_kind_of_key(&row->key) != RUN_EVENT || is_left_out(api, row))
             continue;
         // The local disk reaches further back than the page
         was_present |= node_id_equal(&row->key.target, &api->self->id) && at_ms >= inquiry->page_ms &&

@@ -13,11 +13,11 @@ struct run_request;
 // Returns the root of the downstream run that belongs to the `count` results at indexes `chosen` of the view.
 struct ledger_root targeted_chain_root(const struct upstream_trigger *of, const struct completions_view *view,
                                        const size_t *chosen, size_t count);
-// Returns true if the request leaves out `node`, and the trigger of `job` follows that node's own task of the
-// requested job, directly or through other per-node jobs. `trigger` may be of an earlier version, or NULL for
-// a manual run.
+// Returns true if the request leaves out `node`, and the trigger of the `run` of `job` follows that node's
+// own task of the requested job, directly or through other per-node jobs. If edits have made that unknown,
+// returns true for every node that the request leaves out.
 bool targeted_chain_excludes(const struct jobs *jobs, const struct run_request *request,
-                             const struct job *job, const struct definition_trigger *trigger,
+                             const struct job *job, const struct attempts_key *run,
                              const struct node_id *node);
 
 #endif

@@ -125,7 +125,7 @@ static void refuse_findings(const struct control_reply *reply, void *context)
     (void)context;
     for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++)
         if (strstr(reply->is.status.findings[i].subject, "main/"))
-            fail_msg("status reports %s", reply->is.status.findings[i].subject);
+            fail_msg("status reports: %s", reason_text(reply->is.status.findings[i].text).text);
 }
 
 static void refuse_unfinished(const struct control_reply *reply, void *context)
@@ -319,6 +319,23 @@ static void edit_records_the_requested_node_that_has_not_started(void **state)
     scenario_end(sim);
 }
 
+static void rewired_chain_adds_no_nodes_to_a_limited_run(void **state)
+{
+    (void)state;
+    struct sim *sim = define_chain(NULL);
+    request_dump(sim, SECOND, 0);
+    sim_node_kill(sim->nodes[2]);
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "pack", .every_ms = HOURS(24), .spread = DEFINITION_SPREAD_ALL});
+    scenario_define(
+        sim->nodes[0],
+        &(struct sim_job){.name = "seal", .every_ms = HOURS(24), .spread = DEFINITION_SPREAD_ALL});
+    sim_node_start(sim->nodes[2]);
+    assert_finished(sim, 1, 1, 1);
+    scenario_end(sim);
+}
+
 // Every node follows `ship`, so the run of `wipe` waits for the offline one.
 static void single_job_ends_the_limit_to_requested_nodes(void **state)
 {
@@ -429,6 +446,7 @@ int main(void)
         cmocka_unit_test(manual_run_on_one_node_passes_patterns_and_joins),
         cmocka_unit_test(chain_waits_for_every_requested_node),
         cmocka_unit_test(edit_records_the_requested_node_that_has_not_started),
+        cmocka_unit_test(rewired_chain_adds_no_nodes_to_a_limited_run),
         cmocka_unit_test(single_job_ends_the_limit_to_requested_nodes),
         cmocka_unit_test(retry_finishes_a_chain_on_other_nodes),
         cmocka_unit_test(separate_retries_finish_a_chain_on_other_nodes),
