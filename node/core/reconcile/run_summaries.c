@@ -223,6 +223,18 @@ static bool has_failed_task(const struct api *api, const struct history_item *ru
     return false;
 }
 
+// Returns true if every task without a success is on a node that has been in contact since the run began, so
+// that it may have run there.
+static bool may_have_succeeded(const struct api *api, const struct history_item *run)
+{
+    const int64_t began_ms = (int64_t)api->self->now_ms - (api->self->wall_ms - history_time_ms(run));
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
+        if (api_task_of(api, task).status != LEDGER_OK && fleet_is_offline(api->fleet, &task->key.target) &&
+            contact_history_get(api->fleet, &task->key.target).until_ms < began_ms)
+            return false;
+    return !has_failed_task(api, run);
+}
+
 // Returns the wall time up to which finished runs are pruned. `deleted_ms` is the highest low-water mark in
 // an answer.
 static int64_t history_start_ms(const struct api *api, const struct job *job, int64_t deleted_ms)
@@ -316,7 +328,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     if (outcome.status == LEDGER_OPEN)
         return false;
     // The run lacks a result that its node may have pruned, and the summary may not last either
-    if (outcome.status != LEDGER_OK && !has_failed_task(api, run) &&
+    if (outcome.status != LEDGER_OK && may_have_succeeded(api, run) &&
         item->began_ms <= history_start_ms(api, job, deleted_ms) &&
         completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_PRUNED);
