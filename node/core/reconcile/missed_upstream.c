@@ -7,7 +7,7 @@
 //
 // A replica of the upstream job sends every outcome. Any other peer sends those that it has signed, because
 // after a partition no replica may have them. Peers push, because a worker may not query other jobs' history.
-// Source: hinted handoff in DeCandia et al., "Dynamo" (2007), with the ledger in the place of the hints.
+// Source: hinted handoff in DeCandia et al., "Dynamo" (2007), with the stored results as the hints.
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"

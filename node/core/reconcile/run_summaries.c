@@ -327,7 +327,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     }
     if (outcome.status == LEDGER_OPEN)
         return false;
-    // The run lacks a result that its node may have pruned, and the summary may not last either
+    // Report a run older than the history: a missing task may have succeeded and been pruned
     if (outcome.status != LEDGER_OK && may_have_succeeded(api, run) &&
         item->began_ms <= history_start_ms(api, job, deleted_ms) &&
         completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))

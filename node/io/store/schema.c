@@ -182,7 +182,7 @@ static const char *const STEPS[] = {
      " ON CONFLICT (share) DO UPDATE SET size = size + excluded.size; END;"
      "CREATE TRIGGER audit_gone AFTER DELETE ON audit BEGIN"
      " UPDATE audit_share SET size = size - length(old.envelope) - 200 WHERE share = old.share; END;"),
-    // The outcomes of whole runs in the order of their end. With the time first, an insert touches one page.
+    // Serves EFFECT_QUERY_ENDED. The key omits the job, so that new results share the last page.
     "CREATE INDEX item_ended ON item (at) WHERE status > 0 AND +target = x'';",
 };
 
