@@ -26,15 +26,13 @@
 #include "proto/record/ledger_records.h"
 #include "proto/record/signed_envelope.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 struct batch { // items signed together
     enum envelope_kind kind;
     struct row_list items;
-    // True if this record must be stored in the same transaction as the previous one. A claim on disk implies
-    // that all earlier due times were claimed or skipped, so it must never be stored without the records that
-    // cover them.
-    bool joins_previous;
+    bool joins_previous; // the records of one flush share a transaction, unless the disk is full
 };
 
 // job_at() relies on every item starting with its job name.
@@ -242,14 +240,79 @@ static void merge_claims(const struct runs *runs, struct ledger_writer *writer)
     writer->claim_count = kept;
 }
 
+struct decision { // a claim or skip record among the writer's items
+    const struct ledger_occurrence *occurrence;
+    size_t index; // among the claims followed by the skip records
+    size_t round; // in which it is written; even for a claim, odd for a skip record
+};
+
+static int by_job_and_due(const void *left, const void *right)
+{
+    const struct decision *a = left, *b = right;
+    const int64_t a_ms = a->occurrence->due_ms, b_ms = b->occurrence->due_ms;
+    const int order = strcmp(a->occurrence->job, b->occurrence->job);
+    return order          ? order
+           : a_ms != b_ms ? (a_ms > b_ms) - (a_ms < b_ms)
+                          : (a->index > b->index) - (a->index < b->index);
+}
+
+static int by_round(const void *left, const void *right)
+{
+    const struct decision *a = left, *b = right;
+    return a->round != b->round ? (a->round > b->round) - (a->round < b->round)
+                                : (a->index > b->index) - (a->index < b->index);
+}
+
+// Returns the claims and skip records in the order of writing, each in the first round that does not put it
+// before an earlier due time of its job. The caller frees the array.
+static struct decision *order_decisions(const struct ledger_writer *writer)
+{
+    const size_t count = writer->claim_count + writer->skip_count;
+    struct decision *items = base_alloc(count, sizeof *items);
+    for (size_t i = 0; i < count; i++)
+        items[i] = i < writer->claim_count
+                       ? (struct decision){&writer->claims[i].occurrence, i, 0}
+                       : (struct decision){&writer->skips[i - writer->claim_count].occurrence, i, 1};
+    qsort(items, count, sizeof *items, by_job_and_due);
+    for (size_t i = 1; i < count; i++) {
+        const struct decision *before = &items[i - 1];
+        if (before->occurrence->due_ms && strcmp(before->occurrence->job, items[i].occurrence->job) == 0)
+            items[i].round = before->round + (before->round + items[i].round) % 2;
+    }
+    qsort(items, count, sizeof *items, by_round);
+    return items;
+}
+
+// Writes the claims and skip records. Either kind implies, after a restart, that the earlier due times of its
+// trigger have a record. They are therefore written in the order of those times, so that a power cut between
+// two transactions leaves no gap.
+static void write_decisions(struct runs *runs, const struct ledger_writer *writer, uint64_t *ticket)
+{
+    const size_t count = writer->claim_count + writer->skip_count;
+    if (!count)
+        return;
+    AUTO_FREE struct decision *items = order_decisions(writer);
+    AUTO_FREE struct ledger_claim *claims = base_alloc(writer->claim_count + 1, sizeof *claims);
+    AUTO_FREE struct ledger_skip *skips = base_alloc(writer->skip_count + 1, sizeof *skips);
+    for (size_t at = 0; at < count;) {
+        size_t claim_count = 0, skip_count = 0;
+        for (const size_t pair = items[at].round / 2; at < count && items[at].round / 2 == pair; at++)
+            if (items[at].index < writer->claim_count)
+                claims[claim_count++] = writer->claims[items[at].index];
+            else
+                skips[skip_count++] = writer->skips[items[at].index - writer->claim_count];
+        write_all(runs, ENVELOPE_CLAIM, ROW_LIST(EVENT_ROW_CLAIM, claims, claim_count), ticket);
+        write_all(runs, ENVELOPE_SKIP, ROW_LIST(EVENT_ROW_SKIP, skips, skip_count), ticket);
+    }
+}
+
 void ledger_flush(struct runs *runs)
 {
     struct ledger_writer *writer = &runs->ledger->writer;
     uint64_t ticket = 0;
     merge_claims(runs, writer);
     move_causes_to_claims(runs, writer);
-    write_all(runs, ENVELOPE_CLAIM, ROW_LIST(EVENT_ROW_CLAIM, writer->claims, writer->claim_count), &ticket);
-    write_all(runs, ENVELOPE_SKIP, ROW_LIST(EVENT_ROW_SKIP, writer->skips, writer->skip_count), &ticket);
+    write_decisions(runs, writer, &ticket);
     write_all(runs, ENVELOPE_CURSOR, ROW_LIST(EVENT_ROW_CURSOR, writer->cursors, writer->cursor_count),
               &ticket);
     write_all(runs, ENVELOPE_RESULT, ROW_LIST(EVENT_ROW_RESULT, writer->results, writer->result_count),

@@ -2,7 +2,7 @@
 //
 // Records go to disk, to their jobs' replicas (replication/replication.h) and to downstream jobs
 // (sources/job_completions.h). This happens at the end of each step, and before a query or takeover reply
-// that must see them.
+// that must see them. The records are in an order in which any prefix is safe to store alone.
 //
 // When a long queue drains, a signature and a commit per result would cost half as much as the run itself. So
 // while runs are queued, results in quick succession are batched (group commit). This never delays a start.

@@ -300,6 +300,64 @@ static void followers_get_all_of_the_output(void **state)
     scenario_end(sim);
 }
 
+static bool writes_series(struct sim *sim, void *context)
+{
+    (void)context;
+    for (const struct request *request = sim->nodes[0]->disk.in_flight.first; request;
+         request = request->next)
+        if (request->write.joins_previous)
+            return true;
+    return false;
+}
+
+// Cuts the power when only `count` of the ledger records in flight are stored. Returns false if those are
+// all.
+static bool tear_series(struct sim_node *node, size_t count)
+{
+    struct request_list stored = {0};
+    while (node->disk.in_flight.first && count) {
+        count -= node->disk.in_flight.first->write.kind == EFFECT_WRITE_LEDGER;
+        request_add(&stored, request_pop(&node->disk.in_flight));
+    }
+    const bool is_torn = writes_series(node->sim, NULL);
+    request_drop_all(&node->disk.in_flight);
+    request_drop_all(&node->disk.queued);
+    request_move(&stored, &node->disk.in_flight);
+    sim_disk_flush(&node->disk);
+    sim_node_power_cut(node);
+    return is_torn;
+}
+
+// A full disk stores the records of one step in several transactions. The node has no replica, and catches up
+// on due times before, in and after a blackout.
+static void power_cut_between_the_records_of_a_step_hides_no_due_time(void **state)
+{
+    (void)state;
+    static const enum definition_catch_up policies[] = {DEFINITION_CATCH_UP_LAST, DEFINITION_CATCH_UP_ALL};
+    for (size_t i = 0; i < COUNT_OF(policies); i++) {
+        bool is_torn = true;
+        for (size_t count = 1; is_torn; count++) {
+            struct sim *sim = scenario_begin(1, 1, BEGIN);
+            struct sim_node *node = sim->nodes[0];
+            scenario_define(node, &(struct sim_job){.name = "poll",
+                                                    .every_ms = MINUTES(1),
+                                                    .catch_up = policies[i],
+                                                    .blackout_minute = 4,
+                                                    .blackout_ms = MINUTES(2)});
+            sim_run(sim, MINUTES(1));
+            sim_node_power_cut(node);
+            sim_run(sim, MINUTES(7));
+            sim_node_switch_on(node);
+            (void)scenario_wait(sim, writes_series, NULL, MINUTES(2));
+            is_torn = tear_series(node, count);
+            sim_node_switch_on(node);
+            sim_run(sim, MINUTES(3));
+            assert_true(scenario_count(node, "poll", LEDGER_SKIPPED) >= 2);
+            scenario_end(sim);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -313,6 +371,7 @@ int main(void)
         cmocka_unit_test(guard_lifts_when_partitions_heal),
         cmocka_unit_test(one_partition_during_a_sharded_run_does_not_trip_the_guard),
         cmocka_unit_test(output_survives_a_stalled_disk_and_a_crash),
+        cmocka_unit_test(power_cut_between_the_records_of_a_step_hides_no_due_time),
         cmocka_unit_test(followers_get_all_of_the_output),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
