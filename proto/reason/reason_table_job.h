@@ -199,6 +199,9 @@
     ROW(NO_NODE_FOR_REQUEST, NO_NODE, "no node could start it before the run request expired") \
     ROW(EXPIRED_WHILE_OFFLINE, NO_NODE, \
         "its event, run request or upstream result expired while the node was offline") \
+    ROW(REQUESTED_NODES_UNKNOWN, OTHER, \
+        "the job changed before this node started; the run was requested for some nodes only, and it is no " \
+        "longer known whether for this one") \
     ROW(SUSPENDED_TOO_LONG, OTHER, "the job could not run until it was too late") \
     ROW(MACHINE_SUSPENDED, OTHER, "the machine was suspended until it was too late") \
     ROW(TOTAL_LIMIT_BEFORE_START, TOTAL_LIMIT, "its total time limit passed before it could start") \

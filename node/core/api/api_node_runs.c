@@ -118,7 +118,32 @@ struct grouping {
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
     bool is_own_only;    // no task is expected of other nodes
     bool expects_paced;
+    const struct history *history; // the rows that are being grouped, or NULL
 };
+
+// Returns true if `task` has the same place in the retried chain as `run` has in the retry's own chain.
+static bool is_step_of_original(const struct history_item *task, const struct history_item *run)
+{
+    return strcmp(task->job, run->job) == 0 && task->incarnation == run->incarnation &&
+           task->key.trigger == run->key.trigger && task->root.time_ms == run->root.time_ms &&
+           hash_equal(&task->root.cause, &run->root.cause) &&
+           !hash_equal(&task->root.request, &run->root.request);
+}
+
+// Returns true if `run` follows a retry, and the node's task after that retry has succeeded as part of
+// another run. Each node decides by its own history whether it completes the original run (retried_task.h).
+static bool has_completed_original(const struct history *history, const struct history_item *run,
+                                   const struct run_request *request, const struct node_id *node)
+{
+    for (size_t i = 0; history && run_request_is_retry(request) && i < history->count; i++) {
+        const struct history_item *task = &history->items[i];
+        if (node_id_equal(&task->key.target, node) && task->run_count && history_status(task) == LEDGER_OK &&
+            is_step_of_original(task, run) &&
+            history_deciding_run(task)->started_ms >= request->not_before_ms)
+            return true;
+    }
+    return false;
+}
 
 static struct node_id *find_expected(const void *context, const struct history_item *run, size_t *ret_count)
 {
@@ -130,9 +155,9 @@ static struct node_id *find_expected(const void *context, const struct history_i
     struct node_id *ids = NULL;
     size_t capacity = 0;
     *ret_count = 0;
-    const struct table_run_request *targeted = jobs_find_request(api->jobs, &run->root.request);
     if (!job || firing.at_ms <= grouping->complete_ms)
         return NULL;
+    const struct table_run_request *targeted = jobs_find_request(api->jobs, &run->root.request);
     if (ledger_root_is_targeted(&run->root) && !targeted) // the request, which names the nodes, has expired
         return NULL;
     struct jobs_reach reach = jobs_reach_of(api->jobs, job);
@@ -148,6 +173,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
     CLEANUP(run_version_deinit) struct run_version version = {0};
     const struct definition_trigger *trigger = run_version_init_trigger(&version, api->jobs, job, &run->key);
     const bool may_be_local = trigger && (!run->root.time_ms || trigger->all);
+    const struct targeted_step step = {job, trigger, !run_version_is_of_schedule(job, &run->key)};
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
         if (jobs_reaches(&reach, node) &&
             (!grouping->is_own_only || node_id_equal(&node->id, &api->self->id)) &&
@@ -156,7 +182,9 @@ static struct node_id *find_expected(const void *context, const struct history_i
             directory_node_joined_ms(node) <= firing.at_ms &&
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
             placement_allows(api->jobs, &run->key, &node->id) &&
-            !(targeted && targeted_chain_excludes(api->jobs, &targeted->body, job, &run->key, &node->id)))
+            (run->key.trigger == OCCURRENCE_RUN_REQUEST ||
+             targeted_chain_share(api->jobs, &run->root, &step, &node->id) == TARGETED_INCLUDED) &&
+            !(targeted && has_completed_original(grouping->history, run, &targeted->body, &node->id)))
             *APPEND(ids, *ret_count, capacity) = node->id;
     return ids;
 }
@@ -187,9 +215,9 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
                        const struct history_item *wanted)
 {
     // A client that asks for this node's records alone learns nothing about the tasks of the others.
-    const struct grouping grouping = {api,
-                                      answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
-                                      !wanted && fleet_is_worker(api->fleet, &api->self->id), false};
+    const struct grouping grouping = {
+        api, answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
+        !wanted && fleet_is_worker(api->fleet, &api->self->id), .history = history};
     history_group_nodes(history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted});
 }
@@ -197,7 +225,8 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
 void api_group_own_tasks(const struct api *api, struct answer *answer)
 {
     const struct grouping grouping = {api, answer->local ? INT64_MAX : answer->history_end.deleted_ms,
-                                      .is_own_only = true, .expects_paced = true};
+                                      .is_own_only = true, .expects_paced = true,
+                                      .history = &answer->history};
     history_group_nodes(&answer->history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, NULL});
 }

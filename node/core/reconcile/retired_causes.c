@@ -61,8 +61,9 @@ static bool is_in_memory(const struct ingest *ingest, const struct retired_item 
     return job && attempts_is_known(&job->attempts, key);
 }
 
+// Has the cause recorded, unless it has a run. If `excuse` is not NULL, it is skipped for that reason.
 static void add_cause(const struct collection *of, const struct hash *id, struct inquiry_cause cause,
-                      bool is_throttled)
+                      const char *excuse)
 {
     struct retired_item *item = of->item;
     const struct attempts_key key = cause_key(of->ingest->sources, of->former, of->index, id);
@@ -75,10 +76,9 @@ static void add_cause(const struct collection *of, const struct hash *id, struct
     const struct job *current = jobs_find(of->ingest->jobs, item->job);
     const struct ledger_skip end = dropped_end_outcome(item->is_deleted, current && current->spec.is_paused);
     const char *limit = blackout ? due_limit(blackout->limits, cause.at_ms) : NULL;
-    const struct reason throttled = reason_make(REASON_EVENT_THROTTLED, of->trigger->throttle_ms);
     const struct ledger_occurrence run = jobs_occurrence(of->former, &key);
     cause.since_ms = cause.since_ms ? cause.since_ms : cause.at_ms;
-    cause.status = limit || is_throttled ? LEDGER_SKIPPED : end.status;
+    cause.status = limit || excuse ? LEDGER_SKIPPED : end.status;
     // If the schedule's end is unknown, only another node's task shows that it was still in force
     cause.condition = item->is_end_unknown ? INQUIRY_IF_ELSEWHERE
                       : item->is_per_node  ? INQUIRY_IF_NOT_HERE
@@ -86,9 +86,9 @@ static void add_cause(const struct collection *of, const struct hash *id, struct
     cause.origin = INQUIRY_RETIRED;
     hash_index_put(&item->asked, hash, 1);
     inquiry_open_cause(of->ingest->self, &run, &cause,
-                       limit          ? limit
-                       : is_throttled ? throttled.packed
-                                      : end.reason,
+                       limit    ? limit
+                       : excuse ? excuse
+                                : end.reason,
                        of->delay_ms);
     blackout_free(blackout);
 }
@@ -104,7 +104,7 @@ void retired_causes_add(struct ingest *ingest, const struct retired_view *view,
                         const struct attempts_key *key, struct inquiry_cause cause)
 {
     const struct collection of = collection_of(ingest, view, key->trigger);
-    add_cause(&of, &key->cause, cause, false);
+    add_cause(&of, &key->cause, cause, NULL);
 }
 
 // Returns true if the event came after the edit, which may have been within the same millisecond.
@@ -134,6 +134,7 @@ static void collect_events(const struct collection *of)
             started_ms = stamp_wall_ms(event->stamp);
     }
     const uint64_t quiet_ms = of->trigger->quiet_ms, throttle_ms = of->trigger->throttle_ms;
+    const struct reason throttled = reason_make(REASON_EVENT_THROTTLED, throttle_ms);
     for (size_t i = 0; i < count; i++) {
         const int64_t at_ms = stamp_wall_ms(events[i]->stamp);
         if (quiet_ms && i + 1 < count && (uint64_t)(stamp_wall_ms(events[i + 1]->stamp) - at_ms) <= quiet_ms)
@@ -144,7 +145,7 @@ static void collect_events(const struct collection *of)
         add_cause(
             of, &events[i]->id.hash,
             (struct inquiry_cause){.root = {.time_ms = at_ms, .cause = events[i]->id.hash}, .at_ms = at_ms},
-            is_throttled);
+            is_throttled ? throttled.packed : NULL);
     }
 }
 
@@ -156,8 +157,35 @@ static void collect_members(const struct collection *of)
         if (is_in_schedule(of->item, change->at_ms) &&
             triggers_matches_member(of->ingest->self, of->former->former, of->trigger, change))
             add_cause(of, &change->cause,
-                      (struct inquiry_cause){.root.cause = change->cause, .at_ms = change->at_ms}, false);
+                      (struct inquiry_cause){.root.cause = change->cause, .at_ms = change->at_ms}, NULL);
     }
+}
+
+static enum targeted_share find_share(const struct collection *of, const struct ledger_root *root)
+{
+    const struct targeted_step step = {of->former, of->trigger, .is_retired = true};
+    return targeted_chain_share(of->ingest->jobs, root, &step, &of->ingest->self->id);
+}
+
+// Adds this node's task of a dependent run, unless a run request has limited that run to other nodes.
+static void add_dependent_task(const struct collection *of, const struct hash *id, struct inquiry_cause cause,
+                               enum targeted_share share)
+{
+    if (share != TARGETED_LEFT_OUT)
+        add_cause(of, id, cause, share == TARGETED_UNKNOWN ? REASON_CONST(REQUESTED_NODES_UNKNOWN) : NULL);
+}
+
+// Adds the run that the upstream result `item` has triggered. Which record of an upstream run this node
+// follows has changed if the upstream job was edited too, so a summary may be that of a run that left it out.
+static void add_upstream(const struct collection *of, const struct completions_item *item,
+                         const struct completions_found *found)
+{
+    const enum targeted_share share = item->is_summary ? find_share(of, &found->root) : TARGETED_INCLUDED;
+    const bool was_examined = item->arrived_ms && item->arrived_ms < of->item->until_ms;
+    if (share != TARGETED_UNKNOWN || !was_examined)
+        add_dependent_task(of, &found->cause,
+                           (struct inquiry_cause){.root = found->root, .at_ms = item->result.ended_ms},
+                           share);
 }
 
 static void collect_upstream(const struct collection *of)
@@ -174,13 +202,12 @@ static void collect_upstream(const struct collection *of)
     for (size_t i = 0; i < view.count; i++) {
         struct completions_found found;
         const struct upstream_result *result = &view.results[i];
-        if (!view.items[i]->is_recalled && is_in_schedule(of->item, result->ended_ms) &&
-            completions_find(&upstream, &view, i, &found) &&
-            completions_last_end_ms(&view, &found) == result->ended_ms)
-            add_cause(of, &found.cause,
-                      (struct inquiry_cause){.root = upstream_key_of(&upstream, result).root,
-                                             .at_ms = result->ended_ms},
-                      false);
+        if (view.items[i]->is_recalled || !is_in_schedule(of->item, result->ended_ms) ||
+            !completions_find(&upstream, &view, i, &found) ||
+            completions_last_end_ms(&view, &found) != result->ended_ms)
+            continue;
+        found.root = targeted_chain_root(&upstream, &view, found.chosen, found.count);
+        add_upstream(of, view.items[i], &found);
     }
     trigger_free(window);
 }
@@ -228,7 +255,7 @@ static void collect_open_keys(const struct collection *of)
         if (join->keys[i].is_own && joins_is_open(&join->keys[i], of->trigger))
             add_cause(of, &join->keys[i].cause,
                       (struct inquiry_cause){.root = join->keys[i].key.root, .at_ms = of->item->until_ms},
-                      false);
+                      NULL);
     open_search(of, INQUIRY_ENDED_JOIN);
 }
 
@@ -343,16 +370,6 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
     return INQUIRY_ASK;
 }
 
-// Returns true if the row's chain is limited to some nodes, and this node may not be among them.
-static bool is_left_out(const struct api *api, const struct history_item *row)
-{
-    const struct table_run_request *request = jobs_find_request(api->jobs, &row->root.request);
-    const struct job *job = jobs_find_incarnation(api->jobs, row->job, row->incarnation);
-    return ledger_root_is_targeted(&row->root) &&
-           (!request || !job || !job->row ||
-            targeted_chain_excludes(api->jobs, &request->body, job, &row->key, &api->self->id));
-}
-
 static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, struct answer *answer)
 {
     CLEANUP(retired_view_deinit) struct retired_view view = {0};
@@ -362,6 +379,7 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
     const int64_t since_ms =
         MAX_OF(MAX_OF(view.item->since_ms, stamp_wall_ms(view.definition.nodes_since)),
                directory_node_joined_ms(directory_find(&api->self->directory, &api->self->id)));
+    const struct collection collection = collection_of(api->ingest, &view, of->trigger);
     const bool has_more = inquiry_turn_page(inquiry, &answer->history);
     bool was_present = false;
     for (size_t i = 0; i < answer->history.count; i++) {
@@ -370,13 +388,14 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
             MIN_OF(row->triggered_ms ? row->triggered_ms : history_time_ms(row), view.item->until_ms);
         if (!row->run_count || at_ms <= since_ms || row->incarnation != of->incarnation ||
             row->key.schedule_version != of->schedule_version || row->key.trigger != of->trigger ||
-            run_kind_of_key(&row->key) != RUN_EVENT || is_left_out(api, row))
+            run_kind_of_key(&row->key) != RUN_EVENT)
             continue;
         // The local disk reaches further back than the page
         was_present |= node_id_equal(&row->key.target, &api->self->id) && at_ms >= inquiry->page_ms &&
                        at_ms < view.item->until_ms;
-        retired_causes_add(api->ingest, &view, &row->key,
-                           (struct inquiry_cause){.root = row->root, .at_ms = at_ms});
+        add_dependent_task(&collection, &row->key.cause,
+                           (struct inquiry_cause){.root = row->root, .at_ms = at_ms},
+                           find_share(&collection, &row->root));
     }
     if (has_more && !was_present && inquiry->page_ms > since_ms)
         return INQUIRY_ASK;

@@ -7,6 +7,7 @@
 // until they see its summary, in case they become the first or it takes SUMMARIES_STAND_IN_MS.
 #include "crdt/node_directory.h"
 
+#include "crdt/job_table.h"
 #include "node/core/content/task_index.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
@@ -336,12 +337,29 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     return true;
 }
 
+// The queries of one check. After a retry, the nodes that a run lacks may have completed the original run
+// instead (api/api_node_runs.c), which only the job's recent history shows.
+enum { STEP_RUN, STEP_RECENT, STEP_RUN_AGAIN };
+
+static bool needs_next_step(const struct api *api, struct answer *answer, const struct inquiry *inquiry)
+{
+    if (inquiry->subject.due_ms || inquiry->step == STEP_RUN_AGAIN)
+        return false;
+    const struct history_item *run = find_run(api, answer, &inquiry->subject);
+    if (inquiry->step == STEP_RECENT)
+        return !run || api_outcome_of(api, run).status != LEDGER_OK;
+    const struct table_run_request *request = run ? jobs_find_request(api->jobs, &run->root.request) : NULL;
+    return request && run_request_is_retry(&request->body) && run->root.lineage && lacks_tasks(run);
+}
+
 static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
     const struct summaries_item *item = inquiry->detail;
     const struct job *job = jobs_find(api->jobs, inquiry->subject.job);
     if (!item->is_done && job && !job->spec.is_per_node)
         summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_EDITED);
+    if (inquiry->step == STEP_RECENT)
+        query->filter = inquiry_page(inquiry, inquiry->subject.job, api->self->wall_ms);
     query->reach = item->asks_fleet ? QUERY_FLEET : QUERY_LOCAL;
     return !item->is_done && find_job(api, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
 }
@@ -350,6 +368,10 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
 {
     struct summaries_item *item = inquiry->detail;
     const struct job *job = find_job(api, &inquiry->subject);
+    const int64_t deleted_ms = answer->history_end.deleted_ms;
+    if (job && !item->is_done && needs_next_step(api, answer, inquiry))
+        return INQUIRY_ASK;
+    answer->history_end.deleted_ms = deleted_ms;
     item->is_waiting = true;
     item->asks_fleet = false;
     return item->is_done || (job && settle(api, answer, job, inquiry)) ? INQUIRY_SETTLED : INQUIRY_WAIT;

@@ -1,9 +1,10 @@
 #include "node/core/triggers/sources/targeted_chain.h"
 
+#include "crdt/hlc_stamp.h"
+#include "crdt/job_table.h"
 #include "node/core/job/executor_placement.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/node_chain.h"
-#include "node/core/job/run_version.h"
 #include "node/core/triggers/sources/retried_task.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
@@ -38,32 +39,31 @@ struct ledger_root targeted_chain_root(const struct upstream_trigger *of, const 
     return root;
 }
 
-// Returns true if the trigger follows the node's own task of the requested job.
-static bool follows_request(const struct jobs *jobs, const struct run_request *request, const struct job *job,
-                            const struct definition_trigger *trigger, const struct node_id *node)
+// Returns true if the trigger follows the node's own task of the requested job. Without a node, returns true
+// if any chain of per-node jobs leads there.
+static bool follows_request(const struct jobs *jobs, const struct run_request *request,
+                            const struct targeted_step *step, const struct node_id *node)
 {
     char requested[NAME_JOB_SIZE];
-    CLEANUP(node_chain_deinit) struct node_chain chain = {0};
+    CLEANUP(node_chain_deinit)
+    struct node_chain chain = {.at_ms = step->is_retired ? stamp_wall_ms(request->stamp) : 0};
     name_join_job(request->namespace_name, request->name, requested);
-    node_chain_add(&chain, jobs, job, trigger, node);
+    node_chain_add(&chain, jobs, step->job, step->trigger, node);
     return node_chain_has(&chain, jobs_find(jobs, requested));
 }
 
-bool targeted_chain_excludes(const struct jobs *jobs, const struct run_request *request,
-                             const struct job *job, const struct attempts_key *run,
-                             const struct node_id *node)
+enum targeted_share targeted_chain_share(const struct jobs *jobs, const struct ledger_root *root,
+                                         const struct targeted_step *step, const struct node_id *node)
 {
-    CLEANUP(run_version_deinit) struct run_version version = {0};
-    if (node_id_is_among(node, request->targets, request->target_count) ||
-        run->trigger == OCCURRENCE_RUN_REQUEST)
-        return false;
-    const struct definition_trigger *trigger = run_version_init_trigger(&version, jobs, job, run);
-    if (!trigger || follows_request(jobs, request, job, trigger, node))
-        return true;
-    // After an edit, the jobs in between may have changed too. They are relied on only if they still lead
-    // from the request to this job.
-    bool is_intact = run_version_is_of_schedule(job, run);
-    for (size_t i = 0; !is_intact && i < request->target_count; i++)
-        is_intact = follows_request(jobs, request, job, trigger, &request->targets[i]);
-    return !is_intact;
+    if (!ledger_root_is_targeted(root))
+        return TARGETED_INCLUDED;
+    const struct table_run_request *row = jobs_find_request(jobs, &root->request);
+    if (row && node_id_is_among(node, row->body.targets, row->body.target_count))
+        return TARGETED_INCLUDED;
+    if (!row || !step->trigger)
+        return TARGETED_UNKNOWN;
+    if (follows_request(jobs, &row->body, step, node))
+        return TARGETED_LEFT_OUT;
+    return !step->is_retired || follows_request(jobs, &row->body, step, NULL) ? TARGETED_INCLUDED
+                                                                              : TARGETED_UNKNOWN;
 }

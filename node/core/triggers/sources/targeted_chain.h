@@ -8,16 +8,25 @@
 
 #include "node/core/triggers/sources/job_completions.h"
 
-struct run_request;
+struct targeted_step { // a dependent job in the chain; all pointers are borrowed
+    const struct job *job;
+    const struct definition_trigger *trigger; // the one that fired, or NULL if its version is unknown
+    bool is_retired; // an edit has replaced the trigger, and may have changed the jobs before it too
+};
+
+enum targeted_share {
+    TARGETED_INCLUDED, // also if no request limits the run
+    TARGETED_LEFT_OUT,
+    TARGETED_UNKNOWN, // the request has been deleted, or a version of a job in the chain
+};
 
 // Returns the root of the downstream run that belongs to the `count` results at indexes `chosen` of the view.
 struct ledger_root targeted_chain_root(const struct upstream_trigger *of, const struct completions_view *view,
                                        const size_t *chosen, size_t count);
-// Returns true if the request leaves out `node`, and the trigger of the `run` of `job` follows that node's
-// own task of the requested job, directly or through other per-node jobs. If edits have made that unknown,
-// returns true for every node that the request leaves out.
-bool targeted_chain_excludes(const struct jobs *jobs, const struct run_request *request,
-                             const struct job *job, const struct attempts_key *run,
-                             const struct node_id *node);
+// Returns whether `node` takes part in the run of a dependent job that has this root. A node that the request
+// does not name is left out if the trigger follows that node's own task of the requested job, directly or
+// through other per-node jobs.
+enum targeted_share targeted_chain_share(const struct jobs *jobs, const struct ledger_root *root,
+                                         const struct targeted_step *step, const struct node_id *node);
 
 #endif

@@ -84,7 +84,7 @@ static void request_dump(struct sim *sim, unsigned nodes, int64_t root_ms)
                                   .root.time_ms = root_ms};
     for (size_t i = 0; i < NODE_COUNT; i++)
         if (nodes >> i & 1)
-            targets[request.target_count++] = sim->nodes[i]->core->self.id;
+            targets[request.target_count++] = sim->nodes[i]->identity->id;
     qsort(targets, request.target_count, sizeof *targets, by_id);
     struct sim_record record = {0};
     record.id = support_sign_run_request(&sim->fleet->operator_, &request, &record.envelope);
@@ -215,6 +215,27 @@ static void retry_of_a_failure_that_is_only_on_disk_completes_its_run(void **sta
     scenario_end(sim);
 }
 
+// The second node has lost its history, so it starts a new run where the others complete the original one.
+static void retry_that_splits_into_two_runs_finishes_the_chain(void **state)
+{
+    (void)state;
+    for (unsigned nodes = SECOND | THIRD; nodes <= (1 | SECOND | THIRD); nodes++) {
+        struct sim *sim = define_chain("exit=1");
+        scenario_until(sim, "2026-09-22 00:01:00");
+        define_dump(sim, NULL);
+        if (!(nodes & 1))
+            retry_dump_on(sim, 1);
+        restart_all_at(sim, "2026-09-22 23:55:00");
+        scenario_until(sim, "2026-09-23 00:01:00");
+        restart_all_at(sim, "2026-09-23 01:10:00");
+        assert_int_equal(
+            database_execute(&sim->nodes[1]->disk.database, "DELETE FROM item WHERE job = 'main/dump'"), 0);
+        retry_dump_on(sim, nodes);
+        assert_finished(sim, 6, 6, 2);
+        scenario_end(sim);
+    }
+}
+
 static void repeated_retry_runs_the_chain_on_its_node(void **state)
 {
     (void)state;
@@ -319,18 +340,115 @@ static void edit_records_the_requested_node_that_has_not_started(void **state)
     scenario_end(sim);
 }
 
+static void define_daily(struct sim *sim, const char *name, enum definition_spread spread)
+{
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = name, .every_ms = HOURS(24), .spread = spread});
+    sim_run(sim, SECONDS(2));
+}
+
+struct task_search {
+    const struct sim_node *node;
+    enum ledger_status status;
+};
+
+static void find_task(const struct control_reply *reply, void *context)
+{
+    struct task_search *search = context;
+    if (reply->kind == CONTROL_REPLY_RUN && !ledger_root_is_calendar(&reply->is.run.root) &&
+        node_id_equal(&reply->is.run.target, &search->node->core->self.id))
+        search->status = reply->is.run.status;
+}
+
+// Returns the status of the node's task in the requested run of `pack`, or LEDGER_OPEN if it has none.
+static enum ledger_status pack_status(struct sim_node *node)
+{
+    struct task_search search = {node, LEDGER_OPEN};
+    scenario_request(node, &(struct control_request){.kind = CONTROL_RUNS, .job = "main/pack"}, find_task,
+                     &search);
+    return search.status;
+}
+
+// Requests `dump` on the second node, and on the third unless that runs only `pack`. The third is offline.
+static struct sim *begin_limited_run(bool has_follower)
+{
+    struct sim *sim = define_chain(NULL);
+    define_dump_without(sim, has_follower ? "n3" : NULL, NULL);
+    sim_node_kill(sim->nodes[2]);
+    request_dump(sim, has_follower ? SECOND : SECOND | THIRD, 0);
+    return sim;
+}
+
+static void return_third(struct sim *sim)
+{
+    sim_node_start(sim->nodes[2]);
+    sim_run(sim, MINUTES(5));
+}
+
+static void deletion_records_the_requested_node_that_has_not_started(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_limited_run(false);
+    scenario_delete(sim->nodes[0], "pack");
+    return_third(sim);
+    assert_int_equal(pack_status(sim->nodes[2]), LEDGER_CANCELLED);
+    assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OPEN);
+    scenario_end(sim);
+}
+
+static void rewired_chain_records_a_node_that_followed_the_whole_run(void **state)
+{
+    (void)state;
+    struct sim *sim = begin_limited_run(true);
+    define_daily(sim, "pack", DEFINITION_SPREAD_ALL);
+    define_daily(sim, "dump", DEFINITION_SPREAD_ONE);
+    scenario_until(sim, "2026-09-22 01:10:00");
+    return_third(sim);
+    assert_int_equal(pack_status(sim->nodes[2]), LEDGER_MISSED);
+    assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OPEN);
+    scenario_end(sim);
+}
+
+static void delete_dump(struct sim *sim)
+{
+    scenario_delete(sim->nodes[0], "dump");
+}
+
+// Lets a day pass after the request's expiry, so that it is deleted.
+static void outlast_request(struct sim *sim)
+{
+    sim_run(sim, MINUTES(2));
+    for (size_t i = 0; i < 2; i++) {
+        sim_node_set_time_source(sim->nodes[i], true);
+        sim_node_kill(sim->nodes[i]);
+    }
+    scenario_until(sim, "2026-09-23 01:00:00");
+    for (size_t i = 0; i < 2; i++)
+        sim_node_start(sim->nodes[i]);
+    sim_run(sim, MINUTES(10));
+}
+
+static void node_that_may_have_owed_a_task_records_the_doubt(void **state)
+{
+    (void)state;
+    for (int is_late = 0; is_late < 2; is_late++) {
+        struct sim *sim = begin_limited_run(!is_late);
+        define_daily(sim, "pack", DEFINITION_SPREAD_ALL);
+        (is_late ? outlast_request : delete_dump)(sim);
+        return_third(sim);
+        assert_int_equal(pack_status(sim->nodes[2]), LEDGER_SKIPPED);
+        assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OPEN);
+        scenario_end(sim);
+    }
+}
+
 static void rewired_chain_adds_no_nodes_to_a_limited_run(void **state)
 {
     (void)state;
     struct sim *sim = define_chain(NULL);
     request_dump(sim, SECOND, 0);
     sim_node_kill(sim->nodes[2]);
-    scenario_define(
-        sim->nodes[0],
-        &(struct sim_job){.name = "pack", .every_ms = HOURS(24), .spread = DEFINITION_SPREAD_ALL});
-    scenario_define(
-        sim->nodes[0],
-        &(struct sim_job){.name = "seal", .every_ms = HOURS(24), .spread = DEFINITION_SPREAD_ALL});
+    define_daily(sim, "pack", DEFINITION_SPREAD_ALL);
+    define_daily(sim, "seal", DEFINITION_SPREAD_ALL);
     sim_node_start(sim->nodes[2]);
     assert_finished(sim, 1, 1, 1);
     scenario_end(sim);
@@ -446,6 +564,10 @@ int main(void)
         cmocka_unit_test(manual_run_on_one_node_passes_patterns_and_joins),
         cmocka_unit_test(chain_waits_for_every_requested_node),
         cmocka_unit_test(edit_records_the_requested_node_that_has_not_started),
+        cmocka_unit_test(retry_that_splits_into_two_runs_finishes_the_chain),
+        cmocka_unit_test(deletion_records_the_requested_node_that_has_not_started),
+        cmocka_unit_test(rewired_chain_records_a_node_that_followed_the_whole_run),
+        cmocka_unit_test(node_that_may_have_owed_a_task_records_the_doubt),
         cmocka_unit_test(rewired_chain_adds_no_nodes_to_a_limited_run),
         cmocka_unit_test(single_job_ends_the_limit_to_requested_nodes),
         cmocka_unit_test(retry_finishes_a_chain_on_other_nodes),
