@@ -150,6 +150,7 @@ enum effect_query_kind {
     // `since_ms`
     EFFECT_QUERY_JOIN,
     EFFECT_QUERY_ROOT, // returns the outcomes of `job` and `target` whose root may have the time `since_ms`
+    EFFECT_QUERY_ROOT_TASKS, // the same for all targets
     // Returns about `limit` outcomes of whole runs of `job` that were written in [since_ms, until_ms], oldest
     // first. A seek row (ledger/history_seek.h) has the `since_ms` of the next page as `next_ms`, or 0.
     EFFECT_QUERY_ENDED,

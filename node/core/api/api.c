@@ -112,7 +112,9 @@ static void add_summary(struct answer *answer, const struct event_row *row)
 {
     const struct content_ref files =
         row->kind == EVENT_ROW_RESULT ? row->is.result.files : (struct content_ref){0};
-    if ((answer->on_done || files.size_bytes) && answer->summary_count < SUMMARY_COUNT_MAX)
+    const struct ledger_root root = row_root(row);
+    if ((answer->on_done || files.size_bytes || ledger_root_is_targeted(&root)) &&
+        answer->summary_count < SUMMARY_COUNT_MAX)
         *APPEND(answer->summaries, answer->summary_count, answer->summary_capacity) =
             (struct answer_summary){*row_occurrence(row), row_status(row), files};
 }

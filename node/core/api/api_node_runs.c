@@ -118,28 +118,17 @@ struct grouping {
     int64_t complete_ms; // a node's records of runs up to this wall time may be missing from the history
     bool is_own_only;    // no task is expected of other nodes
     bool expects_paced;
-    const struct history *history; // the rows that are being grouped, or NULL
+    const struct answer *answer; // that has the rows, or NULL
 };
 
-// Returns true if `task` has the same place in the retried chain as `run` has in the retry's own chain.
-static bool is_step_of_original(const struct history_item *task, const struct history_item *run)
+// Returns true if the run is known to have succeeded, even if it lacks tasks (reconcile/split_retry.h).
+static bool has_ok_summary(const struct answer *answer, const struct history_item *run)
 {
-    return strcmp(task->job, run->job) == 0 && task->incarnation == run->incarnation &&
-           task->key.trigger == run->key.trigger && task->root.time_ms == run->root.time_ms &&
-           hash_equal(&task->root.cause, &run->root.cause) &&
-           !hash_equal(&task->root.request, &run->root.request);
-}
-
-// Returns true if `run` follows a retry, and the node's task after that retry has succeeded as part of
-// another run. Each node decides by its own history whether it completes the original run (retried_task.h).
-static bool has_completed_original(const struct history *history, const struct history_item *run,
-                                   const struct run_request *request, const struct node_id *node)
-{
-    for (size_t i = 0; history && run_request_is_retry(request) && i < history->count; i++) {
-        const struct history_item *task = &history->items[i];
-        if (node_id_equal(&task->key.target, node) && task->run_count && history_status(task) == LEDGER_OK &&
-            is_step_of_original(task, run) &&
-            history_deciding_run(task)->started_ms >= request->not_before_ms)
+    const struct ledger_occurrence of = attempts_occurrence(run->job, run->incarnation, &run->key);
+    for (size_t i = 0; answer && i < answer->summary_count; i++) {
+        const struct answer_summary *found = &answer->summaries[i];
+        if (found->status == LEDGER_OK &&
+            attempts_series_overlap(&found->run, found->run.due_ms, &of, of.due_ms))
             return true;
     }
     return false;
@@ -159,6 +148,8 @@ static struct node_id *find_expected(const void *context, const struct history_i
         return NULL;
     const struct table_run_request *targeted = jobs_find_request(api->jobs, &run->root.request);
     if (ledger_root_is_targeted(&run->root) && !targeted) // the request, which names the nodes, has expired
+        return NULL;
+    if (targeted && run_request_is_retry(&targeted->body) && has_ok_summary(grouping->answer, run))
         return NULL;
     struct jobs_reach reach = jobs_reach_of(api->jobs, job);
     const struct definition *definition = jobs_definition(api->jobs, job);
@@ -183,8 +174,7 @@ static struct node_id *find_expected(const void *context, const struct history_i
             directory_node_labelled_ms(node, &definition->where) <= firing.at_ms &&
             placement_allows(api->jobs, &run->key, &node->id) &&
             (run->key.trigger == OCCURRENCE_RUN_REQUEST ||
-             targeted_chain_share(api->jobs, &run->root, &step, &node->id) == TARGETED_INCLUDED) &&
-            !(targeted && has_completed_original(grouping->history, run, &targeted->body, &node->id)))
+             targeted_chain_share(api->jobs, &run->root, &step, &node->id) == TARGETED_INCLUDED))
             *APPEND(ids, *ret_count, capacity) = node->id;
     return ids;
 }
@@ -217,7 +207,7 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
     // A client that asks for this node's records alone learns nothing about the tasks of the others.
     const struct grouping grouping = {
         api, answer->local && !wanted ? INT64_MAX : answer->history_end.deleted_ms,
-        !wanted && fleet_is_worker(api->fleet, &api->self->id), .history = history};
+        !wanted && fleet_is_worker(api->fleet, &api->self->id), .answer = answer};
     history_group_nodes(history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, wanted});
 }
@@ -225,8 +215,7 @@ void api_group_history(const struct api *api, const struct answer *answer, struc
 void api_group_own_tasks(const struct api *api, struct answer *answer)
 {
     const struct grouping grouping = {api, answer->local ? INT64_MAX : answer->history_end.deleted_ms,
-                                      .is_own_only = true, .expects_paced = true,
-                                      .history = &answer->history};
+                                      .is_own_only = true, .expects_paced = true, .answer = answer};
     history_group_nodes(&answer->history,
                         &(struct history_nodes){&grouping, find_trigger, is_per_node, find_expected, NULL});
 }
@@ -296,6 +285,8 @@ struct run_outcome api_outcome_of(const struct api *api, const struct history_it
     if (!run->task_count)
         run_outcome_add(&outcome, api_task_of(api, run));
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++)
-        run_outcome_add(&outcome, api_task_of(api, task));
+        if (task->run_count ||
+            reason_code(task->reason) != REASON_REQUESTED_NODES_UNKNOWN) // else none may be owed
+            run_outcome_add(&outcome, api_task_of(api, task));
     return outcome;
 }

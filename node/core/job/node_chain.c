@@ -58,7 +58,8 @@ static void add_direct(struct node_chain *chain, const struct jobs *jobs, const 
         }
         JOBS_FOR_EACH (k, jobs) {
             const struct job *other = jobs->items[k];
-            if ((other->spec.is_per_node || chain->at_ms) &&
+            if ((other->spec.is_per_node ||
+                 (chain->at_ms && stamp_wall_ms(other->spec.since) > chain->at_ms)) &&
                 upstream_is_named(trigger, job->name, other->name, other->spec.is_hook))
                 add_job(chain, jobs, other, node);
         }

@@ -7,13 +7,13 @@
 // until they see its summary, in case they become the first or it takes SUMMARIES_STAND_IN_MS.
 #include "crdt/node_directory.h"
 
-#include "crdt/job_table.h"
 #include "node/core/content/task_index.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/reconcile/inquiry_rule.h"
+#include "node/core/reconcile/split_retry.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/state/self.h"
@@ -93,7 +93,9 @@ static void write_summary(struct api *api, const struct job *job, const struct i
                                    .generation = api->self->generation,
                                    .definition = job->spec.definition_id,
                                    .is_summary = true};
-    // The run ends with its last task, or else when the wait for the missing ones is given up.
+    // The run ends with its last task, or else when the wait for the missing ones is over.
+    if (((const struct summaries_item *)inquiry->detail)->split == SPLIT_SUCCEEDED)
+        result.ended_ms = api->self->wall_ms;
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
         const struct history_run *attempt = history_deciding_run(task);
         int64_t ended_ms = MAX_OF(attempt ? attempt->ended_ms : 0, task->at_ms);
@@ -123,12 +125,15 @@ static bool is_writer(const struct api *api, const struct job *job, enum ledger_
 }
 
 static const struct history_item *find_run(const struct api *api, struct answer *answer,
-                                           const struct ledger_occurrence *of)
+                                           const struct inquiry *inquiry)
 {
+    const struct summaries_item *item = inquiry->detail;
+    const struct ledger_occurrence *of = &inquiry->subject;
     struct history_item wanted = {.incarnation = of->incarnation, .key = attempts_key_of(of, of->due_ms)};
     memcpy(wanted.job, of->job, sizeof wanted.job);
-    // Below another node's low-water mark, the tasks that remain would otherwise pass for the whole run
-    answer->history_end.deleted_ms = 0;
+    // Below another node's low-water mark, the tasks that remain would otherwise pass for the whole run. That
+    // is right only if the others are known to have succeeded.
+    answer->history_end.deleted_ms = item->split == SPLIT_SUCCEEDED ? INT64_MAX : 0;
     api_clip_history(api, &answer->history, of->due_ms - 1, of->due_ms);
     api_group_history(api, answer, &answer->history, &wanted);
     for (size_t i = 0; i < answer->history.count; i++)
@@ -290,7 +295,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
 {
     struct summaries_item *item = inquiry->detail;
     const int64_t deleted_ms = answer->history_end.deleted_ms;
-    const struct history_item *run = find_run(api, answer, &inquiry->subject);
+    const struct history_item *run = find_run(api, answer, inquiry);
     const uint64_t now_ms = api->self->now_ms;
     if (!run)
         return defer_to_earlier_run(api, &answer->history, inquiry) ||
@@ -303,6 +308,10 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     const enum ledger_status written = written_status(answer, &inquiry->subject);
     item->began_ms = history_time_ms(run);
     note_absent_tasks(api, run, item);
+    if (split_retry_is_possible(api, run)) {
+        item->split = SPLIT_CHECKING;
+        item->root_ms = run->root.time_ms;
+    }
     if (outcome.status == LEDGER_OK && !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         return true;
     if (outcome.status != LEDGER_OPEN && outcome.status <= written)
@@ -337,30 +346,17 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     return true;
 }
 
-// The queries of one check. After a retry, the nodes that a run lacks may have completed the original run
-// instead (api/api_node_runs.c), which only the job's recent history shows.
-enum { STEP_RUN, STEP_RECENT, STEP_RUN_AGAIN };
-
-static bool needs_next_step(const struct api *api, struct answer *answer, const struct inquiry *inquiry)
-{
-    if (inquiry->subject.due_ms || inquiry->step == STEP_RUN_AGAIN)
-        return false;
-    const struct history_item *run = find_run(api, answer, &inquiry->subject);
-    if (inquiry->step == STEP_RECENT)
-        return !run || api_outcome_of(api, run).status != LEDGER_OK;
-    const struct table_run_request *request = run ? jobs_find_request(api->jobs, &run->root.request) : NULL;
-    return request && run_request_is_retry(&request->body) && run->root.lineage && lacks_tasks(run);
-}
-
 static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, struct inquiry_query *query)
 {
     const struct summaries_item *item = inquiry->detail;
     const struct job *job = jobs_find(api->jobs, inquiry->subject.job);
     if (!item->is_done && job && !job->spec.is_per_node)
         summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_EDITED);
-    if (inquiry->step == STEP_RECENT)
-        query->filter = inquiry_page(inquiry, inquiry->subject.job, api->self->wall_ms);
     query->reach = item->asks_fleet ? QUERY_FLEET : QUERY_LOCAL;
+    if (item->split == SPLIT_CHECKING)
+        *query = (struct inquiry_query){
+            {.kind = EFFECT_QUERY_ROOT_TASKS, .job = inquiry->subject.job, .since_ms = item->root_ms},
+            QUERY_LOCAL};
     return !item->is_done && find_job(api, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
 }
 
@@ -368,13 +364,17 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
 {
     struct summaries_item *item = inquiry->detail;
     const struct job *job = find_job(api, &inquiry->subject);
-    const int64_t deleted_ms = answer->history_end.deleted_ms;
-    if (job && !item->is_done && needs_next_step(api, answer, inquiry))
-        return INQUIRY_ASK;
-    answer->history_end.deleted_ms = deleted_ms;
+    // The tasks of the original run do not wake this inquiry, so it polls even after a summary of a miss
+    if (item->split == SPLIT_CHECKING) {
+        const struct history_item *run = job ? find_run(api, answer, inquiry) : NULL;
+        const bool is_ok = run && split_retry_has_succeeded(api, &answer->history, run);
+        item->split = is_ok ? SPLIT_SUCCEEDED : SPLIT_UNCHECKED;
+        return is_ok ? INQUIRY_ASK : INQUIRY_WAIT;
+    }
     item->is_waiting = true;
     item->asks_fleet = false;
-    return item->is_done || (job && settle(api, answer, job, inquiry)) ? INQUIRY_SETTLED : INQUIRY_WAIT;
+    const bool is_settled = item->is_done || (job && settle(api, answer, job, inquiry));
+    return item->split == SPLIT_CHECKING ? INQUIRY_ASK : is_settled ? INQUIRY_SETTLED : INQUIRY_WAIT;
 }
 
 const struct inquiry_rule SUMMARY_RULE = {ask, judge, .parallel_count = 1, .wait_min_ms = RECHECK_MS_MIN,

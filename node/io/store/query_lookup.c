@@ -564,6 +564,17 @@ static int answer_cause(struct result_set *set, const struct hash *cause)
                   SQL_VALUES(SQL_HASH(*cause), SQL_HASH(last)));
 }
 
+static int answer_root(struct result_set *set, const struct effect_query *query)
+{
+#define OF_ROOT                                                                                              \
+    "SELECT ledger, position FROM item WHERE job = ?1 AND last >= ?2 - 60000 AND " SCHEMA_HAS_ENDED          \
+    " AND (first = ?2 OR cause IS NOT NULL AND ifnull(root, ?2) = ?2)"
+    if (query->kind == EFFECT_QUERY_ROOT_TASKS)
+        return gather(set, OF_ROOT, SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms)));
+    return gather(set, OF_ROOT " AND target = ?3",
+                  SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms), SQL_NODE(query->target)));
+}
+
 // Collects one node's task of a run with a cause. No index has both, so a small run is searched for the node,
 // and otherwise the node's history for the run.
 static int answer_task(struct result_set *set, const struct effect_query *query)
@@ -614,11 +625,8 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         return outcome ? outcome : answer_cause(set, &query->cause);
     }
     case EFFECT_QUERY_ROOT:
-        return gather(set,
-                      "SELECT ledger, position FROM item WHERE job = ?1 AND last >= ?2 - 60000 AND target = "
-                      "?3 AND " SCHEMA_HAS_ENDED
-                      " AND (first = ?2 OR cause IS NOT NULL AND ifnull(root, ?2) = ?2)",
-                      SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms), SQL_NODE(query->target)));
+    case EFFECT_QUERY_ROOT_TASKS:
+        return answer_root(set, query);
     case EFFECT_QUERY_ENDED:
         return run_seek_ended(set, query);
     case EFFECT_QUERY_JOBS:

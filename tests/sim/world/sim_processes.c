@@ -45,6 +45,8 @@ static struct sim_work work_of(const struct definition *definition)
             work.fails = (uint32_t)number;
         else if (strncmp(word, "failing-node=", 13) == 0)
             work.failing_node = (size_t)number;
+        else if (strncmp(word, "slow-node=", 10) == 0)
+            work.slow_node = (size_t)number;
         else if (strncmp(word, "bad-gpu-node=", 13) == 0)
             work.bad_gpu_node = (size_t)number;
         else if (strncmp(word, "signal=", 7) == 0)
@@ -430,6 +432,8 @@ void sim_processes_spawn(struct sim_runner *runner, const struct check *check)
     sim_after(sim, REPORT_MS, report_started, run,
               (uint64_t)runner->node->index << 32 | (uint32_t)runner->forks);
     uint64_t for_ms = run->work.for_ms + sim_random(sim, run->work.spread_ms + 1);
+    if (run->work.slow_node && run->work.slow_node != runner->node->index + 1)
+        for_ms = 1;
     plan_end(runner, run, for_ms);
     plan_output(runner, run, for_ms);
 }

@@ -27,6 +27,7 @@ struct sim_work {
     int32_t exit_code;     // exit=
     uint32_t fails;        // fails=: number of initial attempts that exit with 1
     size_t failing_node;   // failing-node=: number, from 1, of the node on which every attempt exits with 1
+    size_t slow_node;      // slow-node=: number of the only node on which the duration applies
     size_t bad_gpu_node;  // bad-gpu-node=: number of the node on which every run but the oldest fails at once
     int32_t signal;       // signal=: it dies of this signal
     bool is_oom;          // oom: it is killed at its memory limit

@@ -38,6 +38,9 @@ struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no t
     bool is_done;          // the summary of a success has arrived
     bool has_failure;      // a task has ended with an outcome other than ok
     bool asks_fleet;       // the local records are not enough to decide, so the next query goes to all nodes
+    // For a run that may be one half of a split retry (reconcile/split_retry.h)
+    enum { SPLIT_UNCHECKED, SPLIT_CHECKING, SPLIT_SUCCEEDED } split;
+    int64_t root_ms; // time of the run's root, while that is being checked
 };
 
 struct summaries_search {       // the detail of INQUIRY_SUMMARY_SEARCH; wall times

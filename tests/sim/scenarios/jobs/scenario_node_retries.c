@@ -11,6 +11,8 @@
 static const char *const DUMP[] = {"main/dump"}, *const PACK[] = {"main/pack"}, *const SEAL[] = {"main/seal"};
 static const struct definition_trigger AFTER_DUMP = {.kind = DEFINITION_AFTER, .jobs = DUMP, .job_count = 1};
 static const struct definition_trigger AFTER_PACK = {.kind = DEFINITION_AFTER, .jobs = PACK, .job_count = 1};
+static const struct definition_trigger AFTER_ANY_PACK = {
+    .kind = DEFINITION_AFTER, .jobs = PACK, .job_count = 1, .outcome = DEFINITION_OUTCOME_ANY};
 static const struct definition_trigger AFTER_SEAL = {.kind = DEFINITION_AFTER, .jobs = SEAL, .job_count = 1};
 
 enum { NODE_COUNT = 3, SECOND = 1 << 1, THIRD = 1 << 2 }; // sets of nodes have one bit per node
@@ -219,18 +221,25 @@ static void retry_of_a_failure_that_is_only_on_disk_completes_its_run(void **sta
 static void retry_that_splits_into_two_runs_finishes_the_chain(void **state)
 {
     (void)state;
-    for (unsigned nodes = SECOND | THIRD; nodes <= (1 | SECOND | THIRD); nodes++) {
+    for (int is_late = 0; is_late < 2; is_late++) {
+        const unsigned nodes = SECOND | THIRD | (unsigned)is_late;
         struct sim *sim = define_chain("exit=1");
         scenario_until(sim, "2026-09-22 00:01:00");
         define_dump(sim, NULL);
-        if (!(nodes & 1))
+        if (!is_late)
             retry_dump_on(sim, 1);
         restart_all_at(sim, "2026-09-22 23:55:00");
         scenario_until(sim, "2026-09-23 00:01:00");
         restart_all_at(sim, "2026-09-23 01:10:00");
         assert_int_equal(
             database_execute(&sim->nodes[1]->disk.database, "DELETE FROM item WHERE job = 'main/dump'"), 0);
+        if (is_late) // the third node takes until after the new run's deadline
+            scenario_define(sim->nodes[0], &(struct sim_job){.name = "pack",
+                                                             .waits = &AFTER_DUMP,
+                                                             .spread = DEFINITION_SPREAD_ALL,
+                                                             .work = {"slow-node=3", "for=4200000"}});
         retry_dump_on(sim, nodes);
+        sim_run(sim, is_late ? MINUTES(80) : 0);
         assert_finished(sim, 6, 6, 2);
         scenario_end(sim);
     }
@@ -432,10 +441,13 @@ static void node_that_may_have_owed_a_task_records_the_doubt(void **state)
     (void)state;
     for (int is_late = 0; is_late < 2; is_late++) {
         struct sim *sim = begin_limited_run(!is_late);
+        define_step(sim, "seal", &AFTER_ANY_PACK, NULL);
         define_daily(sim, "pack", DEFINITION_SPREAD_ALL);
         (is_late ? outlast_request : delete_dump)(sim);
         return_third(sim);
         assert_int_equal(pack_status(sim->nodes[2]), LEDGER_SKIPPED);
+        if (!is_late) // later on, `seal` also follows the daily runs
+            assert_int_equal(scenario_starts(sim, "seal"), 1);
         assert_int_equal(pack_status(sim->nodes[0]), LEDGER_OPEN);
         scenario_end(sim);
     }
