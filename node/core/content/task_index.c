@@ -5,6 +5,7 @@
 
 #include "node/core/job/jobs.h"
 #include "node/core/state/self.h"
+#include "node/ledger/history_rows.h"
 #include "node/ledger/run_kind.h"
 #include "proto/record/transient_job.h"
 
@@ -59,6 +60,18 @@ static bool read_name(struct reader *entries, char ret[NAME_SIZE])
     const struct bytes name = reader_bytes(entries, reader_u8(entries));
     snprintf(ret, NAME_SIZE, "%.*s", (int)name.size, name.size ? (const char *)name.data : "");
     return !entries->failed && strlen(ret) == name.size && ret[0] != '.' && !strchr(ret, '/');
+}
+
+struct content_ref task_index_store_run(struct contents *contents, const struct job *job,
+                                        const struct history_item *run)
+{
+    struct task_index index = {.contents = contents, .job = job};
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
+        const struct history_run *attempt = history_deciding_run(task);
+        if (attempt)
+            task_index_add(&index, &task->key.target, &attempt->executor, &attempt->files);
+    }
+    return task_index_store(&index, &run->key, &run->root);
 }
 
 bool task_index_next(struct reader *entries, struct task_index_entry *ret)

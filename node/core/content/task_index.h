@@ -14,6 +14,7 @@
 #include "node/core/content/content.h"
 
 struct attempts_key;
+struct history_item;
 struct ledger_root;
 
 enum { TASK_INDEX_TAG = 'T', TASK_INDEX_SIZE_MAX = 16 * 1024 * 1024 }; // no archive begins with the tag
@@ -36,6 +37,9 @@ void task_index_add(struct task_index *index, const struct node_id *target, cons
 // Stores and frees the index. Returns an empty reference if the run has nothing for a downstream job.
 struct content_ref task_index_store(struct task_index *index, const struct attempts_key *run,
                                     const struct ledger_root *root);
+// Stores the index of a run from a sorted history, whose tasks follow it.
+struct content_ref task_index_store_run(struct contents *contents, const struct job *job,
+                                        const struct history_item *run);
 
 // Reads the next entry. Returns false if it is malformed.
 bool task_index_next(struct reader *entries, struct task_index_entry *ret) WARN_UNUSED;

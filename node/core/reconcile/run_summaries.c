@@ -56,17 +56,6 @@ static bool is_selected(const struct api *api, const struct job *job, const stru
     return node && signer_counts(signer_judge(&now, node, jobs_definition(api->jobs, job), INT64_MAX));
 }
 
-static struct content_ref store_index(struct api *api, const struct job *job, const struct history_item *run)
-{
-    struct task_index index = {.contents = &api->ledger->contents, .job = job};
-    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
-        const struct history_run *attempt = history_deciding_run(task);
-        if (attempt)
-            task_index_add(&index, &task->key.target, &attempt->executor, &attempt->files);
-    }
-    return task_index_store(&index, &run->key, &run->root);
-}
-
 static bool has_files(const struct history_item *run)
 {
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
@@ -105,7 +94,7 @@ static void write_summary(struct api *api, const struct job *job, const struct i
             reason_append(&reason, REASON_CONST(COLLECT_IN_TASK));
     }
     if (is_selected(api, job, &api->self->id)) // no other node may name files
-        result.files = store_index(api, job, run);
+        result.files = task_index_store_run(&api->ledger->contents, job, run);
     else if (has_files(run))
         reason_append(&reason,
                       reason_make(REASON_COLLECT_FAILED, "no node of the job is online to list them").packed);

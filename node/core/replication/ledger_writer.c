@@ -7,6 +7,7 @@
 #include "node/core/state/self.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/circuit_breaker.h"
+#include "node/ledger/run_outcome.h"
 #include "proto/base/limits.h"
 #include "proto/record/incarnation.h"
 #include "proto/record/ledger_records.h"
@@ -58,6 +59,23 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
     attempts_claim(&job->attempts, claim);
 }
 
+// Has a fan-out run checked if the result may contradict its outcome (reconcile/late_tasks.c): a task's
+// success when the run is over, or the run's failure, which may have come from a node that lacked it.
+static void note_late_task(struct jobs *jobs, const struct job *job, const struct ledger_result *result)
+{
+    enum { GATHER_MS = 1000, AGE_MAX_MS = 24 * 3600 * 1000 };
+    struct ledger_occurrence run = result->occurrence;
+    if (!job->spec.fanout_kind || job->spec.fanout_kind == SPREAD_TASKS ||
+        jobs_is_task(job, &run.target) != (result->status == LEDGER_OK))
+        return;
+    run.target = (struct node_id){{0}};
+    const struct attempts_key key = attempts_key_of(&run, run.due_ms);
+    const struct attempts_row *row = attempts_find(&job->attempts, &key);
+    if (row ? ledger_status_is(run_status_so_far(row), LEDGER_IS_PROBLEM)
+            : result->ended_ms > jobs->self->wall_ms - AGE_MAX_MS)
+        inquiry_open(jobs->self, INQUIRY_LATE_TASKS, &run, GATHER_MS, 0);
+}
+
 void ledger_writer_apply_result(struct jobs *jobs, struct job *job, const struct ledger_result *result,
                                 const struct node_id *signer)
 {
@@ -66,6 +84,7 @@ void ledger_writer_apply_result(struct jobs *jobs, struct job *job, const struct
         breaker_result(job->breaker, result);
     outcomes_add_result(jobs, job, result);
     outliers_add_result(jobs, job, result, signer);
+    note_late_task(jobs, job, result);
 }
 
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result)

@@ -25,6 +25,7 @@ enum inquiry_kind {
     INQUIRY_ENDED_JOIN,     // what was a join of that schedule still waiting for?
     INQUIRY_SUMMARY,        // has a run on every node ended, so that its downstream jobs can start?
     INQUIRY_SUMMARY_SEARCH, // which further runs of this job may lack their summary?
+    INQUIRY_LATE_TASKS,     // have all tasks of a failed fan-out run succeeded after all?
     INQUIRY_KIND_COUNT,
 };
 

@@ -259,6 +259,41 @@ static void forged_fanout_claim_blocks_no_rollout(void **state)
     scenario_end(sim);
 }
 
+// The tasks on the far side of a partition are given up, and succeed. Their results reach the owner, or are
+// there before it takes the job over again.
+static void late_successes_raise_a_failed_run(void **state)
+{
+    (void)state;
+    static const char *const work[] = {"main/work"};
+    static const struct definition_trigger after = {.kind = DEFINITION_AFTER, .jobs = work, .job_count = 1};
+    static const struct spread parts[] = {{.kind = SPREAD_SHARDS, .count = 3},
+                                          {.kind = SPREAD_ROLLING, .batch_count = 3, .failed_percent = 100}};
+    for (size_t i = 0; i < 2 * COUNT_OF(parts); i++) {
+        struct sim *sim =
+            begin(3, (struct sim_job){
+                         .parts = parts[i / 2], .on_lost = DEFINITION_ON_LOST_REPORT, .work = {"for=20000"}});
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "next", .waits = &after});
+        scenario_until(sim, "2026-09-22 10:01:05");
+        struct sim_node *owner = scenario_owner(sim, "work"), *other = scenario_other(sim, owner);
+        sim_node_stop(other);
+        sim_run(sim, MINUTES(2));
+        assert_first(sim, LEDGER_FAILED, NULL);
+        for (size_t k = 0; i % 2 && k < sim->node_count; k++)
+            if (sim->nodes[k] != other)
+                sim_node_kill(sim->nodes[k]);
+        sim_node_continue(other);
+        sim_run(sim, SECONDS(10));
+        for (size_t k = 0; i % 2 && k < sim->node_count; k++)
+            if (sim->nodes[k] != other)
+                sim_node_start(sim->nodes[k]);
+        sim_run(sim, MINUTES(2));
+        assert_first(sim, LEDGER_OK, NULL);
+        assert_int_equal(scenario_starts(sim, "work"), 3);
+        assert_int_equal(scenario_starts(sim, "next"), 1);
+        scenario_end(sim);
+    }
+}
+
 // Claims like these came from the other side of a partition, which then gave up the job (seed 1360001018).
 static void late_claims_do_not_reopen_failed_shards(void **state)
 {
@@ -338,6 +373,7 @@ int main(void)
         cmocka_unit_test(rollout_outlasts_its_run_request),
         cmocka_unit_test(tasks_start_once_despite_outcome_from_another_node),
         cmocka_unit_test(forged_fanout_claim_blocks_no_rollout),
+        cmocka_unit_test(late_successes_raise_a_failed_run),
         cmocka_unit_test(late_claims_do_not_reopen_failed_shards),
         cmocka_unit_test(late_claim_does_not_reopen_stopped_rollout),
         cmocka_unit_test(failover_does_not_turn_a_punctual_run_into_a_late_one),
