@@ -151,6 +151,7 @@ static void apply_skip(struct history *history, const struct event_row *row, uin
     if (ledger_root_is_zero(&due->root))
         due->root = skip->root;
     due->triggered_ms = earlier_ms(due->triggered_ms, skip->triggered_ms);
+    due->was_withheld |= reason_code(skip->reason) == REASON_UPSTREAM_TASK_NOT_OK;
     if (!attempts_is_provisional(skip->reason))
         drop_provisional(due);
     else if (due->run_count || (due->skip != LEDGER_OPEN && !attempts_is_provisional(due->reason)))

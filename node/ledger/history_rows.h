@@ -57,7 +57,8 @@ struct history_item {
     int64_t at_ms;
     int64_t triggered_ms;  // the earliest `triggered_ms` of its records, or 0 if none has one
     uint64_t skip_holders; // bit i is set if history.sources[i] stores the skip record
-    bool is_derived;       // no record stands behind this row (history_node_runs.h)
+    bool was_withheld; // a skip record says that the upstream task had not succeeded; a run may have followed
+    bool is_derived;   // no record stands behind this row (history_node_runs.h)
     // For a node's task, the schedule version and trigger under which its run began (history_node_runs.h). If
     // the version is 0, they are those in `key`.
     uint64_t run_schedule_version;

@@ -55,9 +55,13 @@ static void write_success(struct api *api, struct job *job, const struct history
     const struct occurrence_id id = occurrence_id_of(&occurrence);
     const struct run_outcome outcome = api_outcome_of(api, run);
     struct reason reason = run_outcome_explain(&outcome, reason_string(closed->reason, "unit").text);
-    for (size_t i = 1; i <= run->task_count && !collection_failure_find(reason.packed); i++)
-        if (history_deciding_run(&run[i]) && collection_failure_find(history_deciding_run(&run[i])->reason))
+    int64_t ended_ms = closed->ended_ms; // the catch-up window of the downstream jobs counts from the end
+    for (size_t i = 1; i <= run->task_count; i++) {
+        const struct history_run *success = history_deciding_run(&run[i]);
+        ended_ms = MAX_OF(ended_ms, success ? success->ended_ms : 0);
+        if (success && collection_failure_find(success->reason) && !collection_failure_find(reason.packed))
             reason_append(&reason, REASON_CONST(COLLECT_IN_TASK));
+    }
     const struct ledger_result result = {.occurrence = occurrence,
                                          .root = occurrence.due_ms ? (struct ledger_root){0} : run->root,
                                          .run =
@@ -67,7 +71,7 @@ static void write_success(struct api *api, struct job *job, const struct history
                                          .files = task_index_store_run(&api->ledger->contents, job, run),
                                          .reason = reason.packed,
                                          .started_ms = closed->started_ms,
-                                         .ended_ms = MAX_OF(self->wall_ms, closed->ended_ms),
+                                         .ended_ms = ended_ms,
                                          .exit_code = -1,
                                          .count = 1,
                                          .generation = self->generation,

@@ -297,7 +297,8 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     const enum ledger_status written = written_status(answer, &inquiry->subject);
     item->began_ms = history_time_ms(run);
     note_absent_tasks(api, run, item);
-    if (split_retry_is_possible(api, run)) {
+    if (split_retry_is_possible(api, run) &&
+        completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK)) {
         item->split = SPLIT_CHECKING;
         item->root_ms = run->root.time_ms;
     }
@@ -358,7 +359,7 @@ static enum inquiry_next_step judge(struct api *api, struct inquiry *inquiry, st
         const struct history_item *run = job ? find_run(api, answer, inquiry) : NULL;
         const bool is_ok = run && split_retry_has_succeeded(api, &answer->history, run);
         item->split = is_ok ? SPLIT_SUCCEEDED : SPLIT_UNCHECKED;
-        return is_ok ? INQUIRY_ASK : INQUIRY_WAIT;
+        return is_ok || (item->asks_fleet && item->ended_ms) ? INQUIRY_ASK : INQUIRY_WAIT;
     }
     item->is_waiting = true;
     item->asks_fleet = false;

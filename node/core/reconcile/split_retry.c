@@ -3,41 +3,33 @@
 #include "crdt/job_table.h"
 #include "node/core/api/api.h"
 #include "node/core/job/jobs.h"
-#include "node/core/job/node_chain.h"
 #include "node/core/job/run_version.h"
-#include "node/core/triggers/sources/upstream_fan_in.h"
 #include "node/ledger/history_rows.h"
 #include "proto/record/definition.h"
 
-// Returns true if the trigger fires on the retried job's failures too. It then never waits for a retry.
-static bool takes_failures(const struct job *job, const struct definition_trigger *trigger,
-                           const struct job *retried)
-{
-    return trigger->kind == DEFINITION_AFTER && trigger->outcome != DEFINITION_OUTCOME_OK &&
-           upstream_is_named(trigger, job->name, retried->name, retried->spec.is_hook);
-}
+#include <string.h>
 
-// Returns true if the original run of this job had to wait for the retry on the nodes that had failed.
-// Otherwise its tasks may have followed the failure, and say nothing about the retry.
-static bool awaits_retry(const struct jobs *jobs, const struct history_item *run,
-                         const struct run_request *request)
+// Returns true if only a success of the retried job leads to the run's trigger, through a single line of
+// jobs.
+static bool follows_only_success(const struct jobs *jobs, const struct history_item *run,
+                                 const struct run_request *request)
 {
     CLEANUP(run_version_deinit) struct run_version version = {0};
-    CLEANUP(node_chain_deinit) struct node_chain chain = {0};
-    char name[NAME_JOB_SIZE];
-    name_join_job(request->namespace_name, request->name, name);
-    const struct job *job = jobs_find(jobs, run->job), *retried = jobs_find(jobs, name);
-    const struct definition_trigger *trigger = run_version_init_trigger(&version, jobs, job, &run->key);
-    if (!trigger || !retried || takes_failures(job, trigger, retried))
-        return false;
-    node_chain_add(&chain, jobs, job, trigger, NULL);
-    for (size_t i = 0; i < chain.count; i++) {
-        const struct definition *definition = jobs_definition(jobs, chain.items[i]);
-        for (size_t k = 0; k < definition->trigger_count; k++)
-            if (takes_failures(chain.items[i], &definition->triggers[k], retried))
-                return false;
+    char retried[NAME_JOB_SIZE];
+    name_join_job(request->namespace_name, request->name, retried);
+    const struct job *job = jobs_find(jobs, run->job);
+    const struct definition_trigger *trigger =
+        job ? run_version_init_trigger(&version, jobs, job, &run->key) : NULL;
+    // The bound ends the walk in a cycle
+    for (size_t i = 0;
+         i < jobs->count && trigger && trigger->kind == DEFINITION_AFTER && trigger->job_count == 1; i++) {
+        if (strcmp(trigger->jobs[0], retried) == 0)
+            return trigger->outcome == DEFINITION_OUTCOME_OK;
+        job = jobs_find(jobs, trigger->jobs[0]);
+        const struct definition *upstream = job ? jobs_definition(jobs, job) : NULL;
+        trigger = upstream && upstream->trigger_count == 1 ? upstream->triggers : NULL;
     }
-    return true;
+    return false;
 }
 
 bool split_retry_is_possible(const struct api *api, const struct history_item *run)
@@ -46,7 +38,7 @@ bool split_retry_is_possible(const struct api *api, const struct history_item *r
     bool lacks_tasks = false;
     for (size_t i = 1; row && i <= run->task_count; i++)
         lacks_tasks |= run[i].is_derived;
-    return lacks_tasks && run_request_is_retry(&row->body) && awaits_retry(api->jobs, run, &row->body);
+    return lacks_tasks && run_request_is_retry(&row->body);
 }
 
 // Returns true if `task` is a success of the original run that began after the retry was requested. An
@@ -65,13 +57,19 @@ bool split_retry_has_succeeded(const struct api *api, const struct history *hist
                                const struct history_item *run)
 {
     const struct table_run_request *row = jobs_find_request(api->jobs, &run->root.request);
-    for (const struct history_item *task = run + 1; row && task <= run + run->task_count; task++) {
+    if (!row)
+        return false;
+    // Otherwise a task may have followed the failure or another job, unless it is known to have been withheld
+    const bool is_only_path = follows_only_success(api->jobs, run, &row->body);
+    for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
         bool is_ok = history_status(task) == LEDGER_OK;
-        for (size_t i = 0; task->is_derived && !is_ok && i < history->count; i++)
-            is_ok = node_id_equal(&history->items[i].key.target, &task->key.target) &&
-                    has_completed_original(&history->items[i], run, &row->body);
+        for (size_t i = 0; task->is_derived && !is_ok && i < history->count; i++) {
+            const struct history_item *other = &history->items[i];
+            is_ok = node_id_equal(&other->key.target, &task->key.target) &&
+                    (is_only_path || other->was_withheld) && has_completed_original(other, run, &row->body);
+        }
         if (!is_ok)
             return false;
     }
-    return row != NULL;
+    return true;
 }

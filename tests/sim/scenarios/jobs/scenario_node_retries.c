@@ -221,9 +221,14 @@ static void retry_of_a_failure_that_is_only_on_disk_completes_its_run(void **sta
 static void retry_that_splits_into_two_runs_finishes_the_chain(void **state)
 {
     (void)state;
+    static const char *const pattern[] = {"main/du*"};
+    static const struct definition_trigger after_pattern = {
+        .kind = DEFINITION_AFTER, .jobs = pattern, .job_count = 1};
     for (int is_late = 0; is_late < 2; is_late++) {
         const unsigned nodes = SECOND | THIRD | (unsigned)is_late;
         struct sim *sim = define_chain("exit=1");
+        if (!is_late)
+            define_step(sim, "pack", &after_pattern, NULL);
         scenario_until(sim, "2026-09-22 00:01:00");
         define_dump(sim, NULL);
         if (!is_late)
