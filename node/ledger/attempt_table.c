@@ -471,10 +471,12 @@ bool attempts_is_rerun(const struct attempt_table *table, const struct attempts_
 
 const struct attempt *attempts_last_ended(const struct attempts_row *due)
 {
-    for (size_t i = due->attempt_count; i-- > 0;)
-        if (due->attempts[i].status != LEDGER_OPEN)
-            return &due->attempts[i];
-    return NULL;
+    const struct attempt *last = NULL;
+    for (size_t i = due->attempt_count; i-- > 0 && (!last || due->attempts[i].number == last->number);)
+        if (due->attempts[i].status != LEDGER_OPEN &&
+            (!last || (last->status == LEDGER_DENIED && due->attempts[i].has_started)))
+            last = &due->attempts[i];
+    return last;
 }
 
 // Returns true if the occurrence is finished; an abandoned attempt needs no result for that.

@@ -178,7 +178,8 @@ struct attempt *attempts_find_attempt(const struct attempts_row *due, const stru
 const struct attempt *attempts_open_attempt(const struct attempts_row *due);
 // Like attempts_open_attempt(), but considers only attempt numbers above `number`.
 const struct attempt *attempts_open_above(const struct attempts_row *due, uint32_t number);
-// Returns the finished attempt with the highest number, or NULL if none has finished.
+// Returns the finished attempt with the highest number, or NULL if none has finished. A start that was
+// denied as a duplicate does not hide the outcome of the one that ran.
 const struct attempt *attempts_last_ended(const struct attempts_row *due);
 // Returns the unfinished attempt that was dispatched to this node, or NULL if there is none.
 const struct attempt *attempts_find_assigned(const struct attempts_row *due);

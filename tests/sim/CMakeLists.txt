@@ -100,6 +100,10 @@ katydid_test(sim.crossings_hung_task NICE PROGRAM sim_seeds --crossings --seed 1
 katydid_test(sim.crossings_busy_retry NICE PROGRAM sim_seeds --crossings --seed 2000000129 --count 1)
 # With `--busy replace`, the rerun of a lost run meets the run of a later due time.
 katydid_test(sim.crossings_rerun_replaces NICE PROGRAM sim_seeds --crossings --seed 652077 --count 1)
+# The same policy, where a returning node has older due times to catch up on.
+katydid_test(sim.crossings_catch_up_replaces NICE PROGRAM sim_seeds --crossings --seed 1798749095398 --count 1)
+# A node with a restored disk is denied a second start of an attempt whose retry is pending.
+katydid_test(sim.seed_denied_duplicate NICE PROGRAM sim_seeds --seed 1798749315397 --count 1)
 # A node prunes its missed task while another task still runs, so that only successes remain.
 katydid_test(sim.crossings_pruned_miss NICE PROGRAM sim_seeds --crossings --seed 1798711276839 --count 1)
 # A replica is offline at the end of a scheduled rollout, and keeps its claim.

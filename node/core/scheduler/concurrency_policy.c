@@ -189,8 +189,12 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
     size_t due_count = 0;
     for (size_t i = 0; pending->entry && i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
-        due_count += other->start_ms <= schedule->self->wall_ms && !other->entry &&
-                     other->start_ms > pending->start_ms && run_kind_of_key(&other->key) != RUN_BACKFILL;
+        // A catch-up run starts later than one that is on time, but is the older of the two
+        const bool is_later = other->key.due_ms && pending->key.due_ms
+                                  ? other->key.due_ms > pending->key.due_ms
+                                  : other->start_ms > pending->start_ms;
+        due_count += other->start_ms <= schedule->self->wall_ms && !other->entry && is_later &&
+                     run_kind_of_key(&other->key) != RUN_BACKFILL;
     }
     return due_count &&
            job->run_count + job->pending.queued_count >=
