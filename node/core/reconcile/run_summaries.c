@@ -309,6 +309,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     if (left_ms >= 0)
         inquiry_wake(api->self, inquiry, (uint64_t)left_ms + 1);
     if (left_ms >= 0 && (outcome.open_count || outcome.offline_count)) {
+        item->ended_ms = 0;
         // A replica that was offline gets no copy of tasks that are older than the job's history.
         item->asks_fleet = item->absent_ms && api->self->wall_ms - item->absent_ms >= RECHECK_MS_MIN &&
                            is_writer(api, job, LEDGER_OK);

@@ -121,14 +121,16 @@ static bool is_catching_up(const struct schedule *schedule, const struct job *jo
     return false;
 }
 
-// Returns true if the attempt repeats a due time, and a later one is in progress.
+// Returns true if a later due time is in progress. For a first attempt, such as a catch-up run, one that has
+// yet to start does not count.
 static bool follows_later_due(const struct schedule *schedule, const struct job *job,
                               const struct jobs_pending *pending)
 {
-    for (size_t i = 0; pending->attempt > 1 && pending->key.due_ms && i < job->attempts.count; i++) {
+    for (size_t i = 0; pending->key.due_ms && i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         if (due->key.due_ms > pending->key.due_ms && due->key.due_ms <= schedule->self->wall_ms &&
-            !due->skip && attempts_open_attempt(due))
+            !due->skip && attempts_open_attempt(due) &&
+            (pending->attempt > 1 || !jobs_find_pending(job, &due->key)))
             return true;
     }
     return false;

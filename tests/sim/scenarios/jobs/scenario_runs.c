@@ -136,6 +136,26 @@ static void a_busy_job_is_replaced(void **state)
     scenario_end(sim);
 }
 
+static void catch_up_does_not_replace_a_later_run(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    scenario_define(node, &(struct sim_job){.name = "long",
+                                            .every_ms = MINUTES(10),
+                                            .busy = DEFINITION_BUSY_REPLACE,
+                                            .catch_up = DEFINITION_CATCH_UP_ALL,
+                                            .catch_up_spread_ms = MINUTES(2),
+                                            .work = {"for=150000"}});
+    sim_node_power_cut(node);
+    scenario_until(sim, "2026-09-22 10:19:57");
+    sim_node_switch_on(node);
+    scenario_until(sim, "2026-09-22 10:29:00");
+    assert_true(sim->check->starts[0].due_ms > sim->check->starts[1].due_ms);
+    scenario_all(node, "long", LEDGER_OK);
+    scenario_end(sim);
+}
+
 static void busy_job_may_run_concurrently(void **state)
 {
     (void)state;
@@ -245,6 +265,7 @@ int main(void)
         cmocka_unit_test(a_busy_job_skips),
         cmocka_unit_test(a_busy_job_queues_and_catches_up),
         cmocka_unit_test(a_busy_job_is_replaced),
+        cmocka_unit_test(catch_up_does_not_replace_a_later_run),
         cmocka_unit_test(busy_job_may_run_concurrently),
         cmocka_unit_test(a_run_that_takes_too_long_is_ended),
         cmocka_unit_test(output_is_kept_to_the_byte),
