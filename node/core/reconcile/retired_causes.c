@@ -61,7 +61,8 @@ static bool is_in_memory(const struct ingest *ingest, const struct retired_item 
     return job && attempts_is_known(&job->attempts, key);
 }
 
-// Has the cause recorded, unless it has a run. If `excuse` is not NULL, it is skipped for that reason.
+// Opens an inquiry that writes a skip record for the cause, unless it has a run. If `excuse` is not NULL, the
+// record is `skipped` with that packed reason.
 static void add_cause(const struct collection *of, const struct hash *id, struct inquiry_cause cause,
                       const char *excuse)
 {
@@ -175,8 +176,9 @@ static void add_dependent_task(const struct collection *of, const struct hash *i
         add_cause(of, id, cause, share == TARGETED_UNKNOWN ? REASON_CONST(REQUESTED_NODES_UNKNOWN) : NULL);
 }
 
-// Adds the run that the upstream result `item` has triggered. Which record of an upstream run this node
-// follows has changed if the upstream job was edited too, so a summary may be that of a run that left it out.
+// Records the run that the upstream result `item` has triggered. After an edit of the upstream job, this node
+// may follow summaries instead of its own tasks, so a summary counts only if the request included this node.
+// A summary that arrived before the edit was examined then, and leaves no doubt to record.
 static void add_upstream(const struct collection *of, const struct completions_item *item,
                          const struct completions_found *found)
 {

@@ -120,8 +120,8 @@ static const struct history_item *find_run(const struct api *api, struct answer 
     const struct ledger_occurrence *of = &inquiry->subject;
     struct history_item wanted = {.incarnation = of->incarnation, .key = attempts_key_of(of, of->due_ms)};
     memcpy(wanted.job, of->job, sizeof wanted.job);
-    // Below another node's low-water mark, the tasks that remain would otherwise pass for the whole run. That
-    // is right only if the others are known to have succeeded.
+    // Ignore the low-water marks, or the tasks that remain would pass for the whole run. Once a split retry
+    // has succeeded, expect no further tasks.
     answer->history_end.deleted_ms = item->split == SPLIT_SUCCEEDED ? INT64_MAX : 0;
     api_clip_history(api, &answer->history, of->due_ms - 1, of->due_ms);
     api_group_history(api, answer, &answer->history, &wanted);

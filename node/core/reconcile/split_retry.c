@@ -9,8 +9,8 @@
 
 #include <string.h>
 
-// Returns true if only a success of the retried job leads to the run's trigger, through a single line of
-// jobs.
+// Returns true if a success of the retried job is the only way to trigger the run: each job in between has
+// one trigger, which names one upstream job.
 static bool follows_only_success(const struct jobs *jobs, const struct history_item *run,
                                  const struct run_request *request)
 {
@@ -41,8 +41,8 @@ bool split_retry_is_possible(const struct api *api, const struct history_item *r
     return lacks_tasks && run_request_is_retry(&row->body);
 }
 
-// Returns true if `task` is a success of the original run that began after the retry was requested. An
-// earlier one followed an earlier retry.
+// Returns true if `task` belongs to the original run, has succeeded, and started after the retry was
+// requested. A task that started before that cannot have followed this retry.
 static bool has_completed_original(const struct history_item *task, const struct history_item *run,
                                    const struct run_request *request)
 {
@@ -59,7 +59,7 @@ bool split_retry_has_succeeded(const struct api *api, const struct history *hist
     const struct table_run_request *row = jobs_find_request(api->jobs, &run->root.request);
     if (!row)
         return false;
-    // Otherwise a task may have followed the failure or another job, unless it is known to have been withheld
+    // With several paths, a task counts only if a skip record shows that it waited for a retry
     const bool is_only_path = follows_only_success(api->jobs, run, &row->body);
     for (const struct history_item *task = run + 1; task <= run + run->task_count; task++) {
         bool is_ok = history_status(task) == LEDGER_OK;

@@ -16,8 +16,8 @@ struct history_item;
 
 // Returns true if the run lacks tasks that may have joined the original run.
 bool split_retry_is_possible(const struct api *api, const struct history_item *run);
-// Returns true if every node has succeeded in one of the two runs. `history` has the job's outcomes with the
-// run's root.
+// Returns true if every node of `run` has succeeded, in `run` or in the original run. `history` must hold the
+// job's outcomes that share the root of `run`.
 bool split_retry_has_succeeded(const struct api *api, const struct history *history,
                                const struct history_item *run);
 

@@ -59,8 +59,8 @@ void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct le
     attempts_claim(&job->attempts, claim);
 }
 
-// Has a fan-out run checked if the result may contradict its outcome (reconcile/late_tasks.c): a task's
-// success when the run is over, or the run's failure, which may have come from a node that lacked it.
+// Opens an inquiry (reconcile/late_tasks.c) if the tasks of a failed fan-out run may all have succeeded. That
+// can follow from a task's late success, or from a failure of the run that was written without that success.
 static void note_late_task(struct jobs *jobs, const struct job *job, const struct ledger_result *result)
 {
     enum { GATHER_MS = 1000, AGE_MAX_MS = 24 * 3600 * 1000 };

@@ -283,9 +283,9 @@ static struct decision *order_decisions(const struct ledger_writer *writer)
     return items;
 }
 
-// Writes the claims and skip records. Either kind implies, after a restart, that the earlier due times of its
-// trigger have a record. They are therefore written in the order of those times, so that a power cut between
-// two transactions leaves no gap.
+// Writes the claims and skip records. After a restart, either kind advances the schedule cursor past all
+// earlier due times. So no claim is written before an earlier skip record of its job, nor the other way
+// round, and a power cut between two transactions leaves no gap.
 static void write_decisions(struct runs *runs, const struct ledger_writer *writer, uint64_t *ticket)
 {
     const size_t count = writer->claim_count + writer->skip_count;
