@@ -17,6 +17,8 @@
 #include "tests/sim/world/sim_fleet.h"
 #include "tests/sim/world/sim_malicious.h"
 
+#include <string.h>
+
 static const struct sim_job pulse = {.name = "pulse", .every_ms = SECONDS(5), .work = {"for=300"}};
 static const struct sim_job each = {
     .name = "pulse", .every_ms = SECONDS(5), .spread = DEFINITION_SPREAD_ALL, .work = {"for=300"}};
@@ -303,9 +305,44 @@ static void latest_due_time_runs_after_step_or_suspend(void **state)
     }
 }
 
+static void find_job_finding(const struct control_reply *reply, void *is_found)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++)
+        *(bool *)is_found |= strcmp(reply->is.status.findings[i].subject, "main/next") == 0;
+}
+
+// A node that is cut off accepts its clock, so the result of its run has a date six days ahead.
+static void failure_under_a_date_far_ahead_is_in_status(void **state)
+{
+    (void)state;
+    static const char *const first[] = {"main/first"};
+    static const struct definition_trigger after = {.kind = DEFINITION_AFTER, .jobs = first, .job_count = 1};
+    struct sim *sim = scenario_begin(1, 3, "2026-09-22 10:00:00");
+    bool is_found = false;
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "first",
+                                                     .at_ms = scenario_time("2026-09-22 10:01:00"),
+                                                     .node = "n3",
+                                                     .work = {"for=60000"}});
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "next", .waits = &after, .node = "n3", .work = {"exit=1"}});
+    scenario_until(sim, "2026-09-22 10:01:05");
+    scenario_partition(sim, 3, 4);
+    sim_node_step_clock(sim->nodes[2], (int64_t)HOURS(144));
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "next"), 1);
+    sim_node_step_clock(sim->nodes[2], -(int64_t)HOURS(144));
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(5));
+    scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_STATUS, .job = "", .run = ""},
+                     find_job_finding, &is_found);
+    assert_true(is_found);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(failure_under_a_date_far_ahead_is_in_status),
         cmocka_unit_test(skip_record_for_next_minute_is_undone),
         cmocka_unit_test(skip_record_from_wrong_clock_stops_no_run_after_restart),
         cmocka_unit_test(node_unsure_of_time_hands_no_job_over),

@@ -3,6 +3,7 @@
 #include "tests/sim/world/scenario.h"
 
 #include "node/core/core_state.h"
+#include "node/core/job/owner_ranking.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/sim_malicious.h"
 
@@ -294,6 +295,55 @@ static void late_successes_raise_a_failed_run(void **state)
     }
 }
 
+// The only copy of a shard's success is on a node that stays off for two days.
+static void success_that_arrives_after_days_raises_its_run(void **state)
+{
+    (void)state;
+    static const char *const work[] = {"main/work"};
+    static const struct definition_trigger after = {.kind = DEFINITION_AFTER, .jobs = work, .job_count = 1};
+    struct sim *sim = begin(5, (struct sim_job){.parts = {.kind = SPREAD_SHARDS, .count = 5},
+                                                .on_lost = DEFINITION_ON_LOST_REPORT,
+                                                .work = {"for=20000"}});
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "next", .waits = &after, .catch_up_within_ms = HOURS(72)});
+    scenario_until(sim, "2026-09-22 10:01:19");
+    struct sim_node *other = NULL;
+    for (size_t i = 0; i < sim->node_count; i++) {
+        struct jobs *jobs = &sim->nodes[i]->core->jobs;
+        other = owner_is_replica(jobs, jobs_find(jobs, "main/work")) ? other : sim->nodes[i];
+    }
+    assert_non_null(other);
+    scenario_partition(sim, 1U << other->index, 31 ^ 1U << other->index);
+    sim_run(sim, SECONDS(3));
+    sim_node_kill(other);
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(2));
+    assert_first(sim, LEDGER_FAILED, NULL);
+    for (size_t i = 0; i < sim->node_count; i++) {
+        sim_node_set_time_source(sim->nodes[i], true);
+        if (sim->nodes[i] != other)
+            sim_node_kill(sim->nodes[i]);
+    }
+    sim_run(sim, HOURS(48));
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->nodes[i] != other)
+            sim_node_start(sim->nodes[i]);
+    sim_run(sim, MINUTES(1));
+    struct sim_job job = sim_jobs_find(sim, "work")->job;
+    job.work[0] = NULL;
+    job.at_ms = 0;
+    job.every_ms = SECONDS(2);
+    job.not_after_ms = sim_wall_ms(sim) + (int64_t)MINUTES(3);
+    scenario_define(scenario_other(sim, NULL), &job);
+    sim_run(sim, MINUTES(4));
+    const size_t later_count = scenario_starts(sim, "next");
+    assert_true(later_count > JOBS_SETTLED_KEEP_COUNT);
+    sim_node_start(other);
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "next"), later_count + 1);
+    scenario_end(sim);
+}
+
 // Claims like these came from the other side of a partition, which then gave up the job (seed 1360001018).
 static void late_claims_do_not_reopen_failed_shards(void **state)
 {
@@ -374,6 +424,7 @@ int main(void)
         cmocka_unit_test(tasks_start_once_despite_outcome_from_another_node),
         cmocka_unit_test(forged_fanout_claim_blocks_no_rollout),
         cmocka_unit_test(late_successes_raise_a_failed_run),
+        cmocka_unit_test(success_that_arrives_after_days_raises_its_run),
         cmocka_unit_test(late_claims_do_not_reopen_failed_shards),
         cmocka_unit_test(late_claim_does_not_reopen_stopped_rollout),
         cmocka_unit_test(failover_does_not_turn_a_punctual_run_into_a_late_one),
