@@ -32,81 +32,162 @@ static void add_derived(struct history *history, const struct history_item *like
     *APPEND(history->items, history->count, history->capacity) = row;
 }
 
-// Orders rows by what fired them, whatever their schedule version and trigger.
-static int compare_causes(const struct history_item *a, const struct history_item *b)
+// --- tasks on both sides of an edit ---
+
+enum link_by { BY_LINEAGE, BY_CAUSE, BY_TRIGGER }; // each divides the groups of the one before
+
+struct link {
+    uint64_t group; // hash of what the tasks of one run share
+    struct history_item *task;
+};
+
+static uint64_t group_of(const struct history_item *task, enum link_by by)
 {
-    int order = memcmp(&a->key.cause, &b->key.cause, HASH_SIZE);
+    const struct ledger_root *root = &task->root;
+    const struct attempts_key key = {.cause = task->key.cause,
+                                     .trigger = by == BY_TRIGGER ? task->key.trigger : 0};
+    if (by != BY_LINEAGE || !root->lineage)
+        return attempts_key_hash(task->job, task->incarnation, &key);
+    const uint64_t parts[] = {short_hash(root->request.b, bytes_of_text(task->job)), task->incarnation,
+                              root->lineage, (uint64_t)root->time_ms};
+    return short_hash(root->cause.b, bytes_of(parts, sizeof parts));
+}
+
+// Returns true if the row only says that the task has not started under this id. It may do so under another.
+static bool is_placeholder(const struct history_item *task)
+{
+    const enum reason_code code = reason_code(task->reason);
+    return !task->run_count && (attempts_is_provisional(task->reason) || code == REASON_TRIGGERS_EDITED ||
+                                code == REASON_EXPIRED_WHILE_OFFLINE);
+}
+
+static int compare_versions(const struct attempts_key *a, const struct attempts_key *b)
+{
+    const int order = ORDER_OF(a->schedule_version, b->schedule_version);
+    return order ? order : memcmp(&a->cause, &b->cause, sizeof a->cause);
+}
+
+static int by_group_and_node(const void *left, const void *right)
+{
+    const struct link *a = left, *b = right;
+    int order = ORDER_OF(a->group, b->group);
     if (!order)
-        order = strcmp(a->job, b->job);
-    return order ? order : (a->incarnation > b->incarnation) - (a->incarnation < b->incarnation);
+        order = memcmp(&a->task->key.target, &b->task->key.target, sizeof(struct node_id));
+    if (!order)
+        order = is_placeholder(b->task) - is_placeholder(a->task);
+    return order ? order : compare_versions(&a->task->key, &b->task->key);
 }
 
-static int by_cause_and_node(const void *left, const void *right)
+static void sort_into_groups(struct link *links, size_t count, enum link_by by)
 {
-    const struct history_item *a = *(struct history_item *const *)left,
-                              *b = *(struct history_item *const *)right;
-    const int order = compare_causes(a, b);
-    return order ? order : memcmp(&a->key.target, &b->key.target, sizeof a->key.target);
+    for (size_t i = 0; i < count; i++)
+        links[i].group = group_of(links[i].task, by);
+    qsort(links, count, sizeof *links, by_group_and_node);
 }
 
-static int by_trigger_and_node(const void *left, const void *right)
+static size_t group_end(const struct link *links, size_t count, size_t first)
 {
-    const int order = (*(struct history_item *const *)left)->key.trigger -
-                      (*(struct history_item *const *)right)->key.trigger;
-    return order ? order : by_cause_and_node(left, right);
+    size_t end = first;
+    while (end < count && links[end].group == links[first].group)
+        end++;
+    return end;
 }
 
-// Assigns tasks, sorted by node, to the run of the earliest. Returns false if they belong to several runs,
-// because a node has two of them, or two triggers of that schedule version have fired.
-static bool link_tasks(struct history_item **tasks, size_t count)
+static bool is_last_of_node(const struct link *links, size_t count, size_t at)
 {
-    const struct attempts_key *earliest = &tasks[0]->key;
-    bool is_one_run = true;
-    for (size_t i = 1; i < count; i++)
-        if (tasks[i]->key.schedule_version < earliest->schedule_version)
-            earliest = &tasks[i]->key;
+    return at + 1 == count || !node_id_equal(&links[at].task->key.target, &links[at + 1].task->key.target);
+}
+
+// Returns the key of the task that names a sorted group's run. Returns NULL if there are several runs,
+// because a node has two tasks, or two triggers of one schedule version have fired.
+static const struct attempts_key *find_run_key(const struct link *links, size_t count,
+                                               const struct history_nodes *nodes)
+{
+    const struct attempts_key *earliest = &links[count - 1].task->key;
+    bool has_one_cause = true;
     for (size_t i = 0; i < count; i++) {
-        const struct attempts_key *key = &tasks[i]->key;
-        is_one_run &=
-            (!i || !node_id_equal(&tasks[i - 1]->key.target, &key->target)) &&
-            (key->schedule_version != earliest->schedule_version || key->trigger == earliest->trigger);
+        const struct attempts_key *key = &links[i].task->key;
+        if (is_last_of_node(links, count, i))
+            earliest = compare_versions(key, earliest) < 0 ? key : earliest;
+        else if (!is_placeholder(links[i].task) || compare_versions(key, &links[i + 1].task->key) == 0)
+            return NULL;
     }
     for (size_t i = 0; i < count; i++) {
-        tasks[i]->run_schedule_version = is_one_run ? earliest->schedule_version : 0;
-        tasks[i]->run_trigger = earliest->trigger;
+        const struct attempts_key *key = &links[i].task->key;
+        if (key->schedule_version == earliest->schedule_version && key->trigger != earliest->trigger)
+            return NULL;
+        has_one_cause &= hash_equal(&key->cause, &earliest->cause);
     }
-    return is_one_run;
+    return has_one_cause || nodes->follows_edit(nodes->context, links->task) ? earliest : NULL;
 }
 
-static void link_by_trigger(struct history_item **tasks, size_t count)
+// Makes a run of each of the sorted groups, or else divides the group further. Placeholders that another row
+// has replaced are marked as derived.
+static void link_groups(struct link *links, size_t count, enum link_by by, const struct history_nodes *nodes)
 {
-    qsort(tasks, count, sizeof *tasks, by_trigger_and_node);
-    for (size_t first = 0, end = 0; first < count; first = end) {
-        while (end < count && tasks[end]->key.trigger == tasks[first]->key.trigger)
-            end++;
-        (void)link_tasks(tasks + first, end - first);
+    for (size_t first = 0, end; first < count; first = end) {
+        end = group_end(links, count, first);
+        const struct attempts_key *run = find_run_key(links + first, end - first, nodes);
+        for (size_t i = first; run && i < end; i++) {
+            struct history_item *task = links[i].task;
+            task->is_derived = !is_last_of_node(links, end, i);
+            task->run_schedule_version = compare_versions(&task->key, run) ? run->schedule_version : 0;
+            task->run_trigger = run->trigger;
+            task->run_cause = run->cause;
+        }
+        if (run || by == BY_TRIGGER)
+            continue;
+        const enum link_by finer = by == BY_LINEAGE ? BY_CAUSE : BY_TRIGGER;
+        sort_into_groups(links + first, end - first, finer);
+        link_groups(links + first, end - first, finer, nodes);
     }
 }
 
-// Assigns the tasks with the same cause to one run, or else to one run per trigger.
+// Returns the group by lineage of tasks with one cause. Only started ones count, because a join gets its
+// lineage at the start. 1.0 records none. If the tasks disagree, they stay by themselves.
+static uint64_t common_group(const struct link *links, size_t count)
+{
+    uint64_t common = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!links[i].task->root.lineage || !links[i].task->run_count)
+            continue;
+        const uint64_t group = group_of(links[i].task, BY_LINEAGE);
+        if (common && group != common)
+            return links->group;
+        common = group;
+    }
+    return common ? common : group_of(links->task, BY_LINEAGE);
+}
+
+static void sort_by_lineage(struct link *links, size_t count)
+{
+    sort_into_groups(links, count, BY_CAUSE);
+    for (size_t first = 0, end; first < count; first = end) {
+        end = group_end(links, count, first);
+        const uint64_t group = common_group(links + first, end - first);
+        for (size_t i = first; i < end; i++)
+            links[i].group = group;
+    }
+    qsort(links, count, sizeof *links, by_group_and_node);
+}
+
 static void link_across_edits(struct history *history, const struct history_nodes *nodes)
 {
-    AUTO_FREE struct history_item **tasks = base_alloc(history->count + 1, sizeof *tasks);
+    AUTO_FREE struct link *links = base_alloc(history->count + 1, sizeof *links);
     size_t count = 0;
     for (size_t i = 0; i < history->count; i++) {
         struct history_item *row = &history->items[i];
+        row->run_schedule_version = 0;
         if (run_kind_of_key(&row->key) == RUN_EVENT && run_target_of(&row->key.target) != RUN_ANY_NODE &&
             nodes->is_per_node(nodes->context, row))
-            tasks[count++] = row;
+            links[count++].task = row;
     }
-    qsort(tasks, count, sizeof *tasks, by_cause_and_node);
-    for (size_t first = 0, end = 0; first < count; first = end) {
-        while (end < count && compare_causes(tasks[first], tasks[end]) == 0)
-            end++;
-        if (!link_tasks(tasks + first, end - first))
-            link_by_trigger(tasks + first, end - first);
-    }
+    sort_by_lineage(links, count);
+    link_groups(links, count, BY_LINEAGE, nodes);
+    history_keep(history, is_recorded, NULL);
 }
+
+// --- derived rows ---
 
 // Adds a row for each run in which some node started a task. The history must be sorted by run.
 static void add_runs(struct history *history, const struct history_nodes *nodes)

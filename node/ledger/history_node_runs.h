@@ -5,7 +5,8 @@
 //
 // Nodes that follow their own upstream tasks fire at different times, so an edit of the triggers can fall
 // between them. Their tasks then differ in schedule version, and perhaps in the number of the trigger. They
-// form one run under the earliest version.
+// form one run under the earliest version. That number is part of the causes further down the chain, so there
+// the tasks are matched by their root and lineage (struct ledger_root) instead.
 #ifndef NODE_LEDGER_HISTORY_NODE_RUNS_H
 #define NODE_LEDGER_HISTORY_NODE_RUNS_H
 
@@ -18,6 +19,7 @@ struct history_nodes {
     // Returns the nodes that should have a task in `run`, as an array that the caller frees.
     struct node_id *(*find_expected)(const void *context, const struct history_item *run, size_t *ret_count);
     const struct history_item *wanted; // a run to list even if it has fewer than two tasks, or NULL
+    history_filter *follows_edit;      // true if an edit may have given the row's run several causes
 };
 
 // Adds the derived rows, replacing any from an earlier call, and sorts the history. A run with a single task

@@ -247,6 +247,7 @@ struct attempts_key history_run_key(const struct history_item *row)
     if (row->run_schedule_version) {
         key.schedule_version = row->run_schedule_version;
         key.trigger = row->run_trigger;
+        key.cause = row->run_cause;
     }
     return key;
 }
@@ -262,8 +263,8 @@ static int compare_parent(const struct history_item *left, const struct history_
     if (order)
         return order;
     if (left->key.schedule_version == right->key.schedule_version &&
-        left->key.trigger == right->key.trigger &&
-        left->run_schedule_version == right->run_schedule_version && left->run_trigger == right->run_trigger)
+        left->key.trigger == right->key.trigger && !left->run_schedule_version &&
+        !right->run_schedule_version)
         return memcmp(&left->key.cause, &right->key.cause, HASH_SIZE); // the usual case, without the copies
     const struct attempts_key left_key = history_run_key(left), right_key = history_run_key(right);
     return attempts_key_compare(&left_key, &right_key);

@@ -92,6 +92,7 @@ static const enum message_type HISTORY_TYPES[] = {
     [EFFECT_QUERY_SEGMENTS] = MESSAGE_QUERY_OUTPUT,
     [EFFECT_QUERY_EVENT_LOG] = MESSAGE_QUERY_EVENT_LOG,
     [EFFECT_QUERY_CAUSE] = MESSAGE_QUERY_CAUSE,
+    [EFFECT_QUERY_ROOT_TASKS] = MESSAGE_QUERY_CAUSE,
 };
 
 static bool looks_for_runs(enum effect_query_kind kind)
@@ -183,7 +184,8 @@ static bool may_be_large(const struct ingest *ingest, const struct answer *answe
 {
     if (query->kind == EFFECT_QUERY_RUNS && query->limit > PARALLEL_LIMIT_MAX && !answer->on_done)
         return true;
-    return (looks_for_runs(query->kind) || query->kind == EFFECT_QUERY_CAUSE) &&
+    return (looks_for_runs(query->kind) || query->kind == EFFECT_QUERY_CAUSE ||
+            query->kind == EFFECT_QUERY_ROOT_TASKS) &&
            worker_are_many(ingest->jobs, NULL);
 }
 

@@ -9,6 +9,7 @@
 
 #include "node/core/content/task_index.h"
 #include "node/core/ingest/ingest.h"
+#include "node/core/job/chain_edits.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/membership/fleet_membership.h"
@@ -36,15 +37,22 @@ static struct job *find_job(const struct api *api, const struct ledger_occurrenc
     return job && job->row && job->spec.is_per_node && owner_is_replica(api->jobs, job) ? job : NULL;
 }
 
-// Returns the highest status among the summaries that the run has already.
-static enum ledger_status written_status(const struct answer *answer, const struct ledger_occurrence *run)
+static bool is_summary_of(const struct answer_summary *summary, const struct history_item *row)
+{
+    struct ledger_occurrence run = attempts_occurrence(row->job, row->incarnation, &row->key);
+    run.target = (struct node_id){{0}};
+    return attempts_series_overlap(&summary->run, summary->run.due_ms, &run, run.due_ms);
+}
+
+// Returns the highest status among the summaries that the run has already. Before all its tasks were known,
+// it may have had the id of any one of them (history_node_runs.h).
+static enum ledger_status written_status(const struct answer *answer, const struct history_item *run)
 {
     enum ledger_status status = LEDGER_OPEN;
-    for (size_t i = 0; i < answer->summary_count; i++) {
-        const struct answer_summary *found = &answer->summaries[i];
-        if (attempts_series_overlap(&found->run, found->run.due_ms, run, run->due_ms))
-            status = MAX_OF(status, found->status);
-    }
+    for (size_t i = 0; i < answer->summary_count; i++)
+        for (const struct history_item *row = run; row <= run + run->task_count; row++)
+            if ((row == run || row->run_schedule_version) && is_summary_of(&answer->summaries[i], row))
+                status = MAX_OF(status, answer->summaries[i].status);
     return status;
 }
 
@@ -131,24 +139,23 @@ static const struct history_item *find_run(const struct api *api, struct answer 
     return NULL;
 }
 
-// Lists the run that the item's tasks belong to, if it began under an earlier schedule (history_node_runs.h).
+// Lists the run that the item's tasks belong to, if an edit has given it another id (history_node_runs.h).
 // Returns true in that case.
-static bool defer_to_earlier_run(struct api *api, const struct history *history,
-                                 const struct inquiry *inquiry)
+static bool defer_to_linked_run(struct api *api, const struct history *history, const struct inquiry *inquiry)
 {
     struct summaries_item *item = inquiry->detail;
-    const struct attempts_key key = attempts_key_of(&inquiry->subject, inquiry->subject.due_ms);
+    const struct ledger_occurrence *of = &inquiry->subject;
+    struct attempts_key key = attempts_key_of(of, of->due_ms);
+    item->absent_ms = 0;
     for (size_t i = 0; i < history->count; i++) {
         const struct history_item *task = &history->items[i];
-        struct attempts_key own = task->key;
-        struct ledger_occurrence run = inquiry->subject;
-        own.target = key.target;
-        run.schedule_version = history_run_key(task).schedule_version;
-        run.trigger = history_run_key(task).trigger;
-        if (run.schedule_version == key.schedule_version || task->incarnation != run.incarnation ||
-            strcmp(task->job, run.job) != 0 || attempts_key_compare(&own, &key) != 0)
+        key.target = task->key.target;
+        if (!task->run_schedule_version || task->incarnation != of->incarnation ||
+            strcmp(task->job, of->job) != 0 || attempts_key_compare(&task->key, &key) != 0)
             continue;
-        summaries_note(api->ingest->sources, &run, item->has_failure ? LEDGER_FAILED : LEDGER_OK);
+        key = history_run_key(task);
+        summaries_open(api->self, attempts_occurrence(of->job, of->incarnation, &key))->has_failure |=
+            item->has_failure;
         return true;
     }
     return false;
@@ -270,8 +277,7 @@ static bool leave_to_others(struct api *api, const struct answer *answer, struct
         if (history_deciding_run(task))
             ended_ms = MAX_OF(ended_ms, history_deciding_run(task)->ended_ms);
     if (!may_lack_summary(api, job, inquiry, deleted_ms, ended_ms) || has_failed_task(api, run) ||
-        written_status(answer, &inquiry->subject) ||
-        !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
+        written_status(answer, run) || !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         return true;
     if (outcome.open_count || self->wall_ms < ended_ms + SUMMARIES_LATE_MS)
         return false;
@@ -287,14 +293,21 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     const struct history_item *run = find_run(api, answer, inquiry);
     const uint64_t now_ms = api->self->now_ms;
     if (!run)
-        return defer_to_earlier_run(api, &answer->history, inquiry) ||
+        return defer_to_linked_run(api, &answer->history, inquiry) ||
                (!answer->unreachable_count && now_ms - inquiry->woken_ms > RECHECK_MS_MAX);
     item->is_watched |= deleted_ms < history_time_ms(run);
+    if (!item->is_by_root && chain_edits_may_split(api->jobs, run)) {
+        item->is_by_root = true;
+        item->root_ms = run->root.time_ms;
+        item->began_ms = history_time_ms(run);
+        inquiry_wake(api->self, inquiry, 0);
+        return false;
+    }
     if (!item->is_watched && lacks_tasks(run))
         return leave_to_others(api, answer, inquiry, run, deleted_ms);
     const struct run_outcome outcome = api_outcome_of(api, run);
     const int64_t left_ms = api_run_deadline_ms(api, run) - api->self->wall_ms;
-    const enum ledger_status written = written_status(answer, &inquiry->subject);
+    const enum ledger_status written = written_status(answer, run);
     item->began_ms = history_time_ms(run);
     note_absent_tasks(api, run, item);
     if (split_retry_is_possible(api, run) &&
@@ -343,11 +356,9 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
     const struct job *job = jobs_find(api->jobs, inquiry->subject.job);
     if (!item->is_done && job && !job->spec.is_per_node)
         summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_EDITED);
-    query->reach = item->asks_fleet ? QUERY_FLEET : QUERY_LOCAL;
-    if (item->split == SPLIT_CHECKING)
-        *query = (struct inquiry_query){
-            {.kind = EFFECT_QUERY_ROOT_TASKS, .job = inquiry->subject.job, .since_ms = item->root_ms},
-            QUERY_LOCAL};
+    query->reach = item->asks_fleet && item->split != SPLIT_CHECKING ? QUERY_FLEET : QUERY_LOCAL;
+    if (item->is_by_root || item->split == SPLIT_CHECKING)
+        inquiry_add_root(&query->filter, item->root_ms, item->began_ms);
     return !item->is_done && find_job(api, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
 }
 

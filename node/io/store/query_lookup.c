@@ -567,12 +567,17 @@ static int answer_cause(struct result_set *set, const struct hash *cause)
 static int answer_root(struct result_set *set, const struct effect_query *query)
 {
 #define OF_ROOT                                                                                              \
-    "SELECT ledger, position FROM item WHERE job = ?1 AND last >= ?2 - 60000 AND " SCHEMA_HAS_ENDED          \
-    " AND (first = ?2 OR cause IS NOT NULL AND ifnull(root, ?2) = ?2)"
-    if (query->kind == EFFECT_QUERY_ROOT_TASKS)
-        return gather(set, OF_ROOT, SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms)));
-    return gather(set, OF_ROOT " AND target = ?3",
-                  SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms), SQL_NODE(query->target)));
+    "SELECT ledger, position FROM item WHERE job = ?1 AND last >= ?2 - 60000"                                \
+    " AND (first = ?3 OR cause IS NOT NULL AND ifnull(root, ?3) = ?3)"
+    if (query->kind == EFFECT_QUERY_ROOT)
+        return gather(set, OF_ROOT " AND target = ?4 AND " SCHEMA_HAS_ENDED,
+                      SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms),
+                                 SQL_NUMBER(query->root_ms), SQL_NODE(query->target)));
+    const int outcome = answer_cause(set, &query->cause);
+    return outcome ? outcome
+                   : gather(set, OF_ROOT " AND cause IS NOT ?4",
+                            SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(query->since_ms),
+                                       SQL_NUMBER(query->root_ms), SQL_HASH(query->cause)));
 }
 
 // Collects one node's task of a run with a cause. No index has both, so a small run is searched for the node,

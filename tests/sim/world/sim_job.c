@@ -207,9 +207,10 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
     struct definition definition = {
         .namespace_name = "main",
         .authority_number = 1,
-        .triggers = &shape->trigger,
-        .trigger_count = !job->batch.count &&
-                         (job->every_ms || !(transient_is_job(job->name) || is_on_request(job->name))),
+        .triggers = job->more_wait_count ? job->waits : &shape->trigger,
+        .trigger_count = job->more_wait_count +
+                         (!job->batch.count &&
+                          (job->every_ms || !(transient_is_job(job->name) || is_on_request(job->name)))),
         .zone = job->zone ? job->zone : "UTC",
         .argv = shape->argv,
         .argument_count = 1,

@@ -27,6 +27,7 @@ struct sim_job {
     uint64_t expires_ms; // deadline for at_ms, or 0 for none
     int64_t anchor_ms;
     const struct definition_trigger *waits; // event trigger, instead of a schedule
+    size_t more_wait_count;                 // further triggers in the array `waits`
     const int64_t *due_ms;                  // for cron: all due times during the scenario, ascending
     size_t due_count;
     const char *zone;                   // NULL for UTC

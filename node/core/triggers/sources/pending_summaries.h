@@ -40,7 +40,8 @@ struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no t
     bool asks_fleet;       // the local records are not enough to decide, so the next query goes to all nodes
     // For a run that may be one half of a split retry (reconcile/split_retry.h)
     enum { SPLIT_UNCHECKED, SPLIT_CHECKING, SPLIT_SUCCEEDED } split;
-    int64_t root_ms; // time of the run's root, while that is being checked
+    bool is_by_root; // after an edit, its tasks may have several causes (ledger/history_node_runs.h)
+    int64_t root_ms; // time of the run's root, once either needs it
 };
 
 struct summaries_search {       // the detail of INQUIRY_SUMMARY_SEARCH; wall times

@@ -92,6 +92,7 @@ bool retried_task_recall(struct trigger_sources *sources)
                                             .kind = EFFECT_QUERY_ROOT,
                                             .job = item->occurrence.job,
                                             .target = item->occurrence.target,
+                                            .root_ms = item->result.root.time_ms,
                                             .since_ms = item->result.root.time_ms});
     }
     return ledger_root_is_zero(&store->recalling);

@@ -28,8 +28,11 @@ struct ledger_root targeted_chain_root(const struct upstream_trigger *of, const 
         root.lineage = ledger_lineage_after(of->downstream, 0, &root.cause);
     if (!view->is_per_node)
         return root;
-    if (!of->trigger->all)
-        root.request = request_of(view, retried_task_origin(of, view, chosen[0]));
+    if (!of->trigger->all) { // a task that follows a retry may complete the original run
+        const struct completions_item *origin = retried_task_origin(of, view, chosen[0]);
+        root.request = request_of(view, origin);
+        root.lineage = origin->result.root.lineage;
+    }
     // A join has one run per key, so only the request that began the chain limits it, and a retry does not
     for (size_t i = 0; of->trigger->all && i < count; i++) {
         const struct hash request = request_of(view, view->items[chosen[i]]);
