@@ -152,8 +152,7 @@ enum effect_query_kind {
     // Returns the outcomes of `job` and `target` from about `since_ms` on whose root may have the time
     // `root_ms`
     EFFECT_QUERY_ROOT,
-    // The same for all targets, with claims and the rows of EFFECT_QUERY_CAUSE. Peers are asked only for
-    // those.
+    // The same for all targets, with claims and the rows of EFFECT_QUERY_CAUSE
     EFFECT_QUERY_ROOT_TASKS,
     // Returns about `limit` outcomes of whole runs of `job` that were written in [since_ms, until_ms], oldest
     // first. A seek row (ledger/history_seek.h) has the `since_ms` of the next page as `next_ms`, or 0.

@@ -12,6 +12,11 @@ static bool is_recorded(const void *context, const struct history_item *row)
     return !row->is_derived;
 }
 
+void history_drop_derived(struct history *history)
+{
+    history_keep(history, is_recorded, NULL);
+}
+
 static bool is_not_lone_run(const void *wanted, const struct history_item *row)
 {
     return !row->is_derived || row->is_task || row->task_count > 1 ||
@@ -67,6 +72,14 @@ static int compare_versions(const struct attempts_key *a, const struct attempts_
     return order ? order : memcmp(&a->cause, &b->cause, sizeof a->cause);
 }
 
+// Returns true if `a` rather than `b` names their run. The first task does, so that later ones change no id.
+static bool precedes(const struct history_item *a, const struct history_item *b)
+{
+    if (a->key.schedule_version == b->key.schedule_version && history_time_ms(a) != history_time_ms(b))
+        return history_time_ms(a) < history_time_ms(b);
+    return compare_versions(&a->key, &b->key) < 0;
+}
+
 static int by_group_and_node(const void *left, const void *right)
 {
     const struct link *a = left, *b = right;
@@ -103,22 +116,22 @@ static bool is_last_of_node(const struct link *links, size_t count, size_t at)
 static const struct attempts_key *find_run_key(const struct link *links, size_t count,
                                                const struct history_nodes *nodes)
 {
-    const struct attempts_key *earliest = &links[count - 1].task->key;
+    const struct history_item *first = links[count - 1].task;
     bool has_one_cause = true;
     for (size_t i = 0; i < count; i++) {
         const struct attempts_key *key = &links[i].task->key;
         if (is_last_of_node(links, count, i))
-            earliest = compare_versions(key, earliest) < 0 ? key : earliest;
+            first = precedes(links[i].task, first) ? links[i].task : first;
         else if (!is_placeholder(links[i].task) || compare_versions(key, &links[i + 1].task->key) == 0)
             return NULL;
     }
     for (size_t i = 0; i < count; i++) {
         const struct attempts_key *key = &links[i].task->key;
-        if (key->schedule_version == earliest->schedule_version && key->trigger != earliest->trigger)
+        if (key->schedule_version == first->key.schedule_version && key->trigger != first->key.trigger)
             return NULL;
-        has_one_cause &= hash_equal(&key->cause, &earliest->cause);
+        has_one_cause &= hash_equal(&key->cause, &first->key.cause);
     }
-    return has_one_cause || nodes->follows_edit(nodes->context, links->task) ? earliest : NULL;
+    return has_one_cause || nodes->follows_edit(nodes->context, links->task) ? &first->key : NULL;
 }
 
 // Makes a run of each of the sorted groups, or else divides the group further. Placeholders that another row
@@ -178,13 +191,14 @@ static void link_across_edits(struct history *history, const struct history_node
     for (size_t i = 0; i < history->count; i++) {
         struct history_item *row = &history->items[i];
         row->run_schedule_version = 0;
+        row->is_task = false;
         if (run_kind_of_key(&row->key) == RUN_EVENT && run_target_of(&row->key.target) != RUN_ANY_NODE &&
             nodes->is_per_node(nodes->context, row))
             links[count++].task = row;
     }
     sort_by_lineage(links, count);
     link_groups(links, count, BY_LINEAGE, nodes);
-    history_keep(history, is_recorded, NULL);
+    history_drop_derived(history);
 }
 
 // --- derived rows ---
@@ -228,7 +242,7 @@ static void add_absent_tasks(struct history *history, size_t at, const struct hi
 
 void history_group_nodes(struct history *history, const struct history_nodes *nodes)
 {
-    history_keep(history, is_recorded, NULL);
+    history_drop_derived(history);
     link_across_edits(history, nodes);
     history_sort_by_run(history);
     const size_t recorded_count = history->count;

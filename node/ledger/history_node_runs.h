@@ -25,5 +25,7 @@ struct history_nodes {
 // Adds the derived rows, replacing any from an earlier call, and sorts the history. A run with a single task
 // stays a plain row, and so do due times at which no node started anything.
 void history_group_nodes(struct history *history, const struct history_nodes *nodes);
+// Removes the derived rows. Call it before adding further records to a grouped history.
+void history_drop_derived(struct history *history);
 
 #endif

@@ -20,6 +20,8 @@
 #include "node/core/job/worker_scope.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/query/history_query.h"
+#include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/state/self.h"
@@ -224,6 +226,24 @@ void api_group_own_tasks(const struct api *api, struct answer *answer)
                                       .is_own_only = true, .expects_paced = true, .answer = answer};
     history_group_nodes(&answer->history, &(struct history_nodes){&grouping, find_trigger, is_per_node,
                                                                   find_expected, NULL, follows_edit});
+}
+
+bool api_query_split_run(struct api *api, struct answer *answer, const struct history_item *run)
+{
+    const struct job *job = find_job(api, run);
+    bool lacks_start = false;
+    for (size_t i = 1; i <= run->task_count; i++)
+        lacks_start |= !run[i].run_count;
+    if (!job || !lacks_start || answer->split_root.lineage || !run->root.lineage ||
+        !chain_edits_may_split(api->jobs, run))
+        return false;
+    struct effect_query query = {.job = answer->split_job, .cause = run->key.cause};
+    query_add_root(&query, run->root.time_ms, history_time_ms(run));
+    memcpy(answer->split_job, run->job, sizeof answer->split_job);
+    answer->split_root = run->root;
+    history_drop_derived(&answer->history);
+    peer_query_fleet(api->ingest, answer, &query);
+    return true;
 }
 
 uint32_t api_count_offline(const struct api *api, const struct job *job)

@@ -555,7 +555,8 @@ void api_why_done(struct api *api, struct answer *answer)
     api_sort_history(api, answer, &answer->history);
     const struct history_item *due = choose_due(api, answer);
     if (answer->stage == ANSWER_GATHERING) {
-        if (due ? api_query_live_copy(api, answer) : query_later_runs(api, answer))
+        if (due ? api_query_live_copy(api, answer) || api_query_split_run(api, answer, due)
+                : query_later_runs(api, answer))
             return;
         if (!answer->at_ms) {
             answer->at_ms = newest_ms(api, answer, due);

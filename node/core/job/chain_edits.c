@@ -8,9 +8,20 @@
 #include "node/ledger/history_rows.h"
 #include "proto/base/time_units.h"
 
+#include <string.h>
+
 static bool was_edited_since(const struct job *job, int64_t since_ms)
 {
     return job->spec.schedule_version > 1 && stamp_wall_ms(job->spec.since) > since_ms;
+}
+
+// Two patterns are assumed to overlap.
+static bool may_overlap(const struct definition_trigger *trigger, const char *pattern)
+{
+    for (size_t i = 0; strpbrk(pattern, "*?[") && i < trigger->job_count; i++)
+        if (strpbrk(trigger->jobs[i], "*?["))
+            return true;
+    return upstream_is_named(trigger, "", pattern, false);
 }
 
 static bool has_overlapping_triggers(const struct definition *definition)
@@ -19,7 +30,7 @@ static bool has_overlapping_triggers(const struct definition *definition)
     for (size_t i = 0; i < definition->trigger_count; i++)
         for (size_t k = 0; k < definition->trigger_count; k++)
             for (size_t n = 0; i != k && n < triggers[k].job_count; n++)
-                if (upstream_is_named(&triggers[i], "", triggers[k].jobs[n], false))
+                if (may_overlap(&triggers[i], triggers[k].jobs[n]))
                     return true;
     return false;
 }
@@ -43,5 +54,5 @@ bool chain_edits_may_split(const struct jobs *jobs, const struct history_item *r
             return false;
         was_edited |= was_edited_since(chain.items[i], since_ms);
     }
-    return was_edited;
+    return was_edited && !has_overlapping_triggers(jobs_definition(jobs, job));
 }

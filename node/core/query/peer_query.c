@@ -134,6 +134,10 @@ static struct message_query message_of(const struct effect_query *query)
                                     .filter = query->filter,
                                     .known_digest = query->known_digest,
                                     .failed = query->failed};
+    if (query->kind == EFFECT_QUERY_ROOT_TASKS) {
+        message.first_segment = 1;
+        message.until_ms = query->root_ms;
+    }
     snprintf(message.job, sizeof message.job, "%s", query->job);
     memcpy(message.run_prefix, query->run_prefix, sizeof message.run_prefix);
     return message;
@@ -463,6 +467,9 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
     if (is_shown_all(ingest, incoming)) {
         query.filter = message->filter;
         query.known_digest = message->known_digest;
+        query.root_ms = message->until_ms;
+        if (kind == EFFECT_QUERY_CAUSE && message->first_segment == 1)
+            query.kind = EFFECT_QUERY_ROOT_TASKS;
     }
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
     add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);

@@ -59,14 +59,6 @@ bool inquiry_turn_page(struct inquiry *inquiry, struct history *history)
     return inquiry->page_ms > 0;
 }
 
-void inquiry_add_root(struct effect_query *filter, int64_t root_ms, int64_t near_ms)
-{
-    enum { NEAR_MS = 3600 * 1000 };
-    filter->kind = EFFECT_QUERY_ROOT_TASKS;
-    filter->root_ms = root_ms;
-    filter->since_ms = root_ms ? root_ms : near_ms - NEAR_MS;
-}
-
 bool inquiry_may_close(const struct jobs *jobs, const struct job *job, int64_t at_ms,
                        struct reason *ret_doubt)
 {

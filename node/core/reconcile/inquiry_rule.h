@@ -40,9 +40,6 @@ struct effect_query inquiry_page(const struct inquiry *inquiry, const char *job,
 // Advances past the page in `history`. Returns false, and goes back to the first page, if it was the last.
 // Pages overlap.
 bool inquiry_turn_page(struct inquiry *inquiry, struct history *history);
-// Extends a query by cause to the job's tasks on the local disk whose root has the time `root_ms`. Roots
-// without a time cannot be told apart there, so for 0 it reads only from an hour before wall time `near_ms`.
-void inquiry_add_root(struct effect_query *filter, int64_t root_ms, int64_t near_ms);
 // Returns false while an offline node may have started a run of the job from wall time `at_ms`. Sets
 // `*ret_doubt` if that will never be known.
 bool inquiry_may_close(const struct jobs *jobs, const struct job *job, int64_t at_ms,

@@ -162,7 +162,7 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
         return INQUIRY_SETTLED;
     query->filter.cause = of->run.cause;
     if (may_be_split(api, of))
-        inquiry_add_root(&query->filter, of->cause.root.time_ms, of->cause.at_ms);
+        query_add_root(&query->filter, of->cause.root.time_ms, of->cause.at_ms);
     return of->cause.origin == INQUIRY_UNSEEN &&
                    inquiry_awaits_replica(api->jobs, job_of(api, of), of->cause.at_ms)
                ? INQUIRY_WAIT

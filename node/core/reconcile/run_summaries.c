@@ -44,16 +44,18 @@ static bool is_summary_of(const struct answer_summary *summary, const struct his
     return attempts_series_overlap(&summary->run, summary->run.due_ms, &run, run.due_ms);
 }
 
-// Returns the highest status among the summaries that the run has already. Before all its tasks were known,
-// it may have had the id of any one of them (history_node_runs.h).
-static enum ledger_status written_status(const struct answer *answer, const struct history_item *run)
+// Returns the run's summary with the highest status, or NULL. Before all its tasks were known, the run may
+// have had the id of any one of them (history_node_runs.h).
+static const struct answer_summary *find_summary(const struct answer *answer, const struct history_item *run)
 {
-    enum ledger_status status = LEDGER_OPEN;
-    for (size_t i = 0; i < answer->summary_count; i++)
+    const struct answer_summary *best = NULL;
+    for (size_t i = 0; i < answer->summary_count; i++) {
+        const struct answer_summary *summary = &answer->summaries[i];
         for (const struct history_item *row = run; row <= run + run->task_count; row++)
-            if ((row == run || row->run_schedule_version) && is_summary_of(&answer->summaries[i], row))
-                status = MAX_OF(status, answer->summaries[i].status);
-    return status;
+            if ((row == run || row->run_schedule_version) && is_summary_of(summary, row))
+                best = best && best->status >= summary->status ? best : summary;
+    }
+    return best;
 }
 
 static bool is_selected(const struct api *api, const struct job *job, const struct node_id *id)
@@ -74,16 +76,18 @@ static bool has_files(const struct history_item *run)
     return false;
 }
 
+// Writes the run's summary as occurrence `as`, from which the downstream runs get their cause.
 static void write_summary(struct api *api, const struct job *job, const struct inquiry *inquiry,
-                          const struct history_item *run, const struct run_outcome *outcome)
+                          const struct history_item *run, const struct ledger_occurrence *as)
 {
-    const struct occurrence_id id = occurrence_id_of(&inquiry->subject);
-    struct reason reason = run_outcome_explain(outcome, "nodes");
-    struct ledger_result result = {.occurrence = inquiry->subject,
+    const struct occurrence_id id = occurrence_id_of(as);
+    const struct run_outcome outcome = api_outcome_of(api, run);
+    struct reason reason = run_outcome_explain(&outcome, "nodes");
+    struct ledger_result result = {.occurrence = *as,
                                    .root = inquiry->subject.due_ms ? (struct ledger_root){0} : run->root,
                                    .run = run_id_of(&id, &api->self->id, api->self->generation, 1),
                                    .attempt = 1,
-                                   .status = outcome->status,
+                                   .status = outcome.status,
                                    .reason = reason.packed,
                                    .exit_code = -1,
                                    .count = 1,
@@ -277,7 +281,7 @@ static bool leave_to_others(struct api *api, const struct answer *answer, struct
         if (history_deciding_run(task))
             ended_ms = MAX_OF(ended_ms, history_deciding_run(task)->ended_ms);
     if (!may_lack_summary(api, job, inquiry, deleted_ms, ended_ms) || has_failed_task(api, run) ||
-        written_status(answer, run) || !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
+        find_summary(answer, run) || !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         return true;
     if (outcome.open_count || self->wall_ms < ended_ms + SUMMARIES_LATE_MS)
         return false;
@@ -307,7 +311,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
         return leave_to_others(api, answer, inquiry, run, deleted_ms);
     const struct run_outcome outcome = api_outcome_of(api, run);
     const int64_t left_ms = api_run_deadline_ms(api, run) - api->self->wall_ms;
-    const enum ledger_status written = written_status(answer, run);
+    const struct answer_summary *written = find_summary(answer, run);
     item->began_ms = history_time_ms(run);
     note_absent_tasks(api, run, item);
     if (split_retry_is_possible(api, run) &&
@@ -317,7 +321,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
     }
     if (outcome.status == LEDGER_OK && !completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         return true;
-    if (outcome.status != LEDGER_OPEN && outcome.status <= written)
+    if (outcome.status != LEDGER_OPEN && written && outcome.status <= written->status)
         return true;
     if (left_ms >= 0)
         inquiry_wake(api->self, inquiry, (uint64_t)left_ms + 1);
@@ -346,7 +350,7 @@ static bool settle(struct api *api, struct answer *answer, const struct job *job
         item->began_ms <= history_start_ms(api, job, deleted_ms) &&
         completions_is_awaited(api->ingest->sources, job->name, LEDGER_OK))
         summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_PRUNED);
-    write_summary(api, job, inquiry, run, &outcome);
+    write_summary(api, job, inquiry, run, written ? &written->run : &inquiry->subject);
     return true;
 }
 
@@ -358,7 +362,7 @@ static enum inquiry_next_step ask(struct api *api, struct inquiry *inquiry, stru
         summaries_give_up(api->ingest->sources, inquiry, REASON_SUMMARY_EDITED);
     query->reach = item->asks_fleet && item->split != SPLIT_CHECKING ? QUERY_FLEET : QUERY_LOCAL;
     if (item->is_by_root || item->split == SPLIT_CHECKING)
-        inquiry_add_root(&query->filter, item->root_ms, item->began_ms);
+        query_add_root(&query->filter, item->root_ms, item->began_ms);
     return !item->is_done && find_job(api, &inquiry->subject) ? INQUIRY_ASK : INQUIRY_SETTLED;
 }
 

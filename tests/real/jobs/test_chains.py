@@ -320,6 +320,24 @@ class ThreeNodes(three_nodes.ThreeNodeCase):
         third = next(other.name for other in self.nodes if other.name not in ("bert", left_out))
         self.assertEqual(outcomes(node.ask("run", "some", "--on", third, "--wait", "--chain")), {"each": "ok", "end": "ok"})
 
+    def test_run_that_spans_a_moved_dependency_is_shown_and_retried_whole(self):
+        node, each = self.nodes[0], ("--spread", "all")
+        node.add("cut", "--every", "30d", *each, "--shell", "test $KATYDID_NODE != bert -o $KATYDID_CAUSE = retry")
+        node.add("fold", "--cron", "0 0 29 2 *", "--after", "cut", *each, "--", "true")
+        node.add("glue", "--after", "fold", *each, "--shell", "test $KATYDID_CAUSE = retry")
+        node.add("post", "--after", "glue", "--", "true")
+        for other in self.nodes:
+            fleet.wait_until(lambda: any(job["name"] == "post" for job in other.ask("jobs")), 20, "the job has arrived")
+        node.run("run", "cut", "--wait", status=fleet.FAILED)
+        tasks = lambda: sorted(task["outcome"] or "" for task in node.ask("why", "glue").get("tasks") or [])
+        fleet.wait_until(lambda: tasks() == ["failed", "failed", "skipped"], 20, "the others have passed `fold`")
+        node.run("set", "fold", "--unset", "cron")
+        for other in self.nodes:
+            fleet.wait_until(lambda: other.ask("show", "fold")["version"] == 2, 20, "the edit has arrived")
+        node.run("retry", "cut", "--wait")
+        fleet.wait_until(lambda: tasks() == ["failed"] * 3, 20, "bert's task has joined the run")
+        self.assertEqual(outcomes(node.ask("retry", "glue", "--wait", "--chain")), {"post": "ok"})
+
     def test_retry_on_several_nodes_avoids_those_that_succeeded(self):
         node, seen = self.nodes[0], self.fleet.path("spread")
         names = sorted(other.name for other in self.nodes)

@@ -1,5 +1,6 @@
 #include "node/cli/commands/jobs/run_chain.h"
 
+#include "node/calendar/due_times.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/run_search.h"
 #include "node/cli/client/upstream_runs.h"
@@ -90,6 +91,15 @@ static bool is_resumable(const struct control_run *row, int64_t retried_ms)
            row->ended_ms >= retried_ms;
 }
 
+// Returns true if the row comes from the step's trigger. An edit may have moved a job's only dependency.
+static bool has_trigger(const struct step *step, const struct control_run *row)
+{
+    const bool is_dependent =
+        row->trigger != OCCURRENCE_RUN_REQUEST && !hash_equal(&row->cause, &row->root.cause);
+    return row->trigger == step->occurrence.trigger ||
+           (is_dependent && due_count_kind(step->job->definition, DEFINITION_AFTER) == 1);
+}
+
 // Finds the history row of a step. The row is valid until the next request.
 static bool find_row(const struct chain *chain, const struct step *step, struct control_run *ret_row)
 {
@@ -106,7 +116,7 @@ static bool find_row(const struct chain *chain, const struct step *step, struct 
         const bool is_resumed =
             !ledger_root_is_zero(&step->resumed) && row->root.time_ms == step->resumed.time_ms &&
             hash_equal(&row->root.cause, &step->resumed.cause) && is_resumable(row, chain->first_ms);
-        if (is_found || row->is_task || row->trigger != occurrence->trigger ||
+        if (is_found || row->is_task || !has_trigger(step, row) ||
             !(is_resumed || hash_equal(&row->cause, &occurrence->cause)))
             continue;
         is_found = true;
@@ -237,6 +247,7 @@ static bool poll_steps(struct chain *chain)
                        reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = row},
                                   "job,run,outcome,reason,reason_code,node,exit_code"),
                        print_run(&row));
+            step->occurrence.trigger = (uint16_t)row.trigger;
             expect_downstream(chain, step->job, step->occurrence, &row);
         } else if ((status != COMMAND_DONE && status != COMMAND_PARTIAL) ||
                    (!is_found && clock_now_ms() > step->deadline_ms)) {

@@ -72,11 +72,14 @@ static void count_run(const struct control_reply *reply, void *context)
 
 static void assert_one_run(struct sim *sim, const char *job, enum ledger_status status)
 {
-    struct listing listing = {0};
-    scenario_request(sim->nodes[1], &(struct control_request){.kind = CONTROL_RUNS, .job = job}, count_run,
-                     &listing);
-    assert_int_equal(listing.count, 1);
-    assert_int_equal(listing.status, status);
+    for (uint32_t limit = 1; limit <= 10; limit += 9) { // with a limit of 1, the first query finds half of it
+        struct listing listing = {0};
+        scenario_request(sim->nodes[1],
+                         &(struct control_request){.kind = CONTROL_RUNS, .job = job, .limit = limit},
+                         count_run, &listing);
+        assert_int_equal(listing.count, 1);
+        assert_int_equal(listing.status, status);
+    }
 }
 
 static void refuse_findings(const struct control_reply *reply, void *context)
