@@ -72,7 +72,7 @@ static int compare_versions(const struct attempts_key *a, const struct attempts_
     return order ? order : memcmp(&a->cause, &b->cause, sizeof a->cause);
 }
 
-// Returns true if `a` rather than `b` names their run. The first task does, so that later ones change no id.
+// Returns true if task `a` is earlier than `b`. A run has the id of its earliest task, so the id is stable.
 static bool precedes(const struct history_item *a, const struct history_item *b)
 {
     if (a->key.schedule_version == b->key.schedule_version && history_time_ms(a) != history_time_ms(b))
@@ -111,8 +111,8 @@ static bool is_last_of_node(const struct link *links, size_t count, size_t at)
     return at + 1 == count || !node_id_equal(&links[at].task->key.target, &links[at + 1].task->key.target);
 }
 
-// Returns the key of the task that names a sorted group's run. Returns NULL if there are several runs,
-// because a node has two tasks, or two triggers of one schedule version have fired.
+// Returns the key under which the tasks, sorted by node, form one run. Returns NULL if a node has two tasks,
+// if two triggers of one schedule version have fired, or if the causes differ and no edit explains that.
 static const struct attempts_key *find_run_key(const struct link *links, size_t count,
                                                const struct history_nodes *nodes)
 {
@@ -135,7 +135,7 @@ static const struct attempts_key *find_run_key(const struct link *links, size_t 
 }
 
 // Makes a run of each of the sorted groups, or else divides the group further. Placeholders that another row
-// has replaced are marked as derived.
+// has replaced are marked as derived, so that the caller drops them.
 static void link_groups(struct link *links, size_t count, enum link_by by, const struct history_nodes *nodes)
 {
     for (size_t first = 0, end; first < count; first = end) {

@@ -5,8 +5,8 @@
 //
 // Nodes that follow their own upstream tasks fire at different times, so an edit of the triggers can fall
 // between them. Their tasks then differ in schedule version, and perhaps in the number of the trigger. They
-// form one run under the earliest version. That number is part of the causes further down the chain, so there
-// the tasks are matched by their root and lineage (struct ledger_root) instead.
+// form one run under the earliest version. A trigger's number is part of the causes further down the chain,
+// so there the tasks are matched by their root and lineage (struct ledger_root) instead.
 #ifndef NODE_LEDGER_HISTORY_NODE_RUNS_H
 #define NODE_LEDGER_HISTORY_NODE_RUNS_H
 

@@ -143,8 +143,8 @@ static const struct history_item *find_run(const struct api *api, struct answer 
     return NULL;
 }
 
-// Lists the run that the item's tasks belong to, if an edit has given it another id (history_node_runs.h).
-// Returns true in that case.
+// Returns true if the subject's tasks belong to a run with another id after an edit (history_node_runs.h),
+// and opens the summary inquiry of that run.
 static bool defer_to_linked_run(struct api *api, const struct history *history, const struct inquiry *inquiry)
 {
     struct summaries_item *item = inquiry->detail;

@@ -41,7 +41,7 @@ struct summaries_item { // the detail of INQUIRY_SUMMARY, whose subject has no t
     // For a run that may be one half of a split retry (reconcile/split_retry.h)
     enum { SPLIT_UNCHECKED, SPLIT_CHECKING, SPLIT_SUCCEEDED } split;
     bool is_by_root; // after an edit, its tasks may have several causes (ledger/history_node_runs.h)
-    int64_t root_ms; // time of the run's root, once either needs it
+    int64_t root_ms; // time of the run's root, set together with SPLIT_CHECKING or `is_by_root`
 };
 
 struct summaries_search {       // the detail of INQUIRY_SUMMARY_SEARCH; wall times

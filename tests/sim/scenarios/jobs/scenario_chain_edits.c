@@ -16,7 +16,7 @@
     }
 
 static const char *const STEPS[] = {"main/tick", "main/dump", "main/pack", "main/seal"};
-// Of each array, `pack` has the second trigger at first, and gains the first or third by the edit.
+// Triggers for `pack`, which starts with [1]. An edit to [0..1] moves the dependency; [1..2] does not.
 static const struct definition_trigger PLAIN[] = {UNUSED_EVENT, AFTER(&STEPS[1], .job_count = 1),
                                                   UNUSED_EVENT};
 static const struct definition_trigger JOIN[] = {UNUSED_EVENT, AFTER(STEPS, .job_count = 2, .all = true),
