@@ -1,6 +1,8 @@
-# packages.cmake - the libraries from Debian packages, found with pkg-config.
+# packages.cmake - the libraries of the system, found with pkg-config.
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
+# The system's interpreter comes first, because it can import the distribution's python3-* packages.
+find_program(PYTHON python3 HINTS /usr/bin NO_CMAKE_FIND_ROOT_PATH)
 
 # Defines the target PkgConfig::NAME. With KATYDID_STATIC, or in a program that has the property of that name, it uses the
 # first static archive found, if any, because each shared library costs memory for relocations and time at startup.
@@ -44,5 +46,8 @@ else()
 endif()
 
 if(KATYDID_TESTS)
-    pkg_check_modules(cmocka REQUIRED IMPORTED_TARGET cmocka)
+    pkg_check_modules(cmocka IMPORTED_TARGET cmocka)
+    if(NOT cmocka_FOUND OR NOT PYTHON)
+        message(FATAL_ERROR "the tests need cmocka and python3: install them, or configure with -DKATYDID_TESTS=OFF")
+    endif()
 endif()

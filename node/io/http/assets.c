@@ -17,8 +17,8 @@ bool assets_serve(struct http_client *client, const struct http_request *request
         return false;
     if (!asset->path)
         http_refuse(client, 404,
-                    "this katydid was built without the web page; install a package, or rebuild with npm "
-                    "available. The API is described at /openapi.json");
+                    "this katydid was built without the web page; install a package, or rebuild with "
+                    "python3 and network access. The API is described at /openapi.json");
     else if (asset->is_gzipped && !accepts_gzip(request->accept_encoding))
         http_refuse(client, 406, "this file is only available gzip-compressed; send Accept-Encoding: gzip");
     else

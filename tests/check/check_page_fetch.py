@@ -1,0 +1,57 @@
+# check_page_fetch.py - the build unpacks a library of the web page only if it has the hash of the lock file.
+import base64
+import hashlib
+import pathlib
+import sys
+import tarfile
+import tempfile
+import unittest
+
+import tree
+
+sys.path.insert(0, f"{tree.ROOT}/tools/cmake")
+import page
+
+
+class Fetch(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.folder = pathlib.Path(folder.name)
+        self.archive = self.folder / "@scope/plot/-/plot-1.2.3.tgz"
+        self.archive.parent.mkdir(parents=True)
+
+    def publish(self, name):
+        """Writes a package with one file, and returns its hash."""
+        with tarfile.open(self.archive, "w:gz") as archive:
+            archive.add(__file__, f"package/{name}")
+        return "sha512-" + base64.b64encode(hashlib.sha512(self.archive.read_bytes()).digest()).decode()
+
+    def fetch(self, integrity):
+        page.fetch_package(self.folder.as_uri(), self.folder, "node_modules/@scope/plot", {"version": "1.2.3", "integrity": integrity})
+
+    def files(self):
+        return [path.name for path in self.folder.rglob("*.js")]
+
+    def test_a_fetched_package_needs_no_registry_until_the_lock_changes(self):
+        integrity = self.publish("old.js")
+        self.fetch(integrity)
+        self.archive.unlink()
+        self.fetch(integrity)
+        self.assertRaises(SystemExit, self.fetch, "sha512-other")
+        self.assertEqual(self.files(), ["old.js"])
+        self.fetch(self.publish("new.js"))
+        self.assertEqual(self.files(), ["new.js"])
+
+    def test_a_changed_package_is_refused(self):
+        integrity = self.publish("old.js")
+        self.publish("new.js")
+        self.assertRaises(SystemExit, self.fetch, integrity)
+        self.assertEqual(self.files(), [])
+
+    def test_files_stay_in_their_package(self):
+        self.assertRaises(SystemExit, self.fetch, self.publish("../beside.js"))
+        self.assertEqual(self.files(), [])
+
+
+unittest.main()
