@@ -49,7 +49,7 @@ static uint16_t *lcs_table(const struct lines *before, const struct lines *after
     return length;
 }
 
-static void print_lines(const struct lines *old, const struct lines *new, FILE *out)
+static void print_line_diff(const struct lines *old, const struct lines *new, FILE *out)
 {
     uint16_t *length = lcs_table(old, new);
     size_t width = new->count + 1, i = 0, j = 0;
@@ -73,7 +73,7 @@ void diff_print(struct bytes before, struct bytes after, FILE *out)
     while (before.size || after.size) {
         before = split(before, old);
         after = split(after, new);
-        print_lines(old, new, out);
+        print_line_diff(old, new, out);
     }
     free(old);
     free(new);

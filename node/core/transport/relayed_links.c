@@ -12,7 +12,7 @@
 
 // --- choosing a relay ---
 
-enum evidence { // best first
+enum relay_evidence { // best first
     WORKED_FOR_NODE,
     MONITOR, // of a hidden node, which keeps a link to it (gossip/monitors.h)
     WORKED_FOR_OTHERS,
@@ -26,11 +26,12 @@ enum evidence { // best first
 
 struct candidate {
     struct node_id id;
-    enum evidence evidence;
+    enum relay_evidence evidence;
     uint64_t order; // among candidates with the same evidence, the lowest is first
 };
 
-static enum evidence evidence_for(const struct net *net, const struct node_id *id, const struct node_id *node)
+static enum relay_evidence evidence_for(const struct net *net, const struct node_id *id,
+                                        const struct node_id *node)
 {
     const struct path *path = paths_find(net, id);
     const struct node_id to_node = paths_known_relay(net, node), to_id = paths_known_relay(net, id);

@@ -466,7 +466,7 @@ static void print_revoked(const struct revoking *revoking)
         print_line("kept      its existing pauses, resumes and deletions");
 }
 
-static int revoke(const struct command_line *line, struct revoking *revoking)
+static int run_revocation(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
     RETURN_IF_ERROR(session_open(line, session));
@@ -516,7 +516,7 @@ int key_revoke(const struct command_line *line)
                   "adopted", revoking.adopts, "not_adopted", revoking.not_adopted, "secrets",
                   revoking.secrets, "rotate", revoking.rotate, "nodes", revoking.revocation.nodes, "batches",
                   revoking.batches, "execs", revoking.execs);
-    int status = revoke(line, &revoking);
+    int status = run_revocation(line, &revoking);
     json_decref(revoking.result);
     free(revoking.revocation.keep);
     free(revoking.adoptions);

@@ -10,7 +10,7 @@
 #include "node/calendar/cron_field.h"
 #include "node/calendar/text/phrase.h"
 
-static const struct range {
+static const struct field_range {
     const char *what;
     long low, high;
     const char *names; // concatenated three-letter names
@@ -26,7 +26,7 @@ static const struct range {
 struct field {
     const struct crontab_dialect *dialect;
     enum cron_field_kind kind;
-    struct range range;
+    struct field_range range;
     const char *written;
     uint64_t values;  // bit n is set if the field matches value n
     bool is_full;     // matches every value

@@ -10,7 +10,7 @@
 
 #define DIGITS "0123456789"
 
-static const struct range {
+static const struct field_range {
     enum cron_field_kind kind;
     uint64_t low, high;
     const char *names; // concatenated three-letter names
@@ -34,7 +34,7 @@ static bool read_number(const char *text, uint64_t *ret_number)
     return arena_text_number(text + (*text == '+'), INT64_MAX, ret_number);
 }
 
-static bool read_value(const struct range *range, const char *text, uint64_t *ret_value)
+static bool read_value(const struct field_range *range, const char *text, uint64_t *ret_value)
 {
     for (size_t i = 0; strlen(text) == 3 && range->names[3 * i]; i++)
         if (strncasecmp(text, &range->names[3 * i], 3) == 0) {
@@ -54,7 +54,7 @@ static char *split(char *text, char separator)
 }
 
 // Adds one item of a list, FIRST[-LAST][/STEP], to `field`. Returns false if it is invalid.
-static bool read_item(const struct range *range, char *item, struct field *field)
+static bool read_item(const struct field_range *range, char *item, struct field *field)
 {
     const char *step_text = split(item, '/'), *last_text = split(item, '-');
     const bool is_star = strcmp(item, "*") == 0 || strcmp(item, "?") == 0;
@@ -75,7 +75,7 @@ static bool read_item(const struct range *range, char *item, struct field *field
 
 // Returns true if katydid reads `text` as the same values. In a day field, a star would also make both day
 // fields necessary, whereas Kubernetes is content with either.
-static bool means_the_same(const struct range *range, const char *text, const struct field *field)
+static bool means_the_same(const struct field_range *range, const char *text, const struct field *field)
 {
     struct cron_field ours = {0};
     struct trigger_error error;
@@ -87,7 +87,7 @@ static bool means_the_same(const struct range *range, const char *text, const st
 }
 
 // Appends the field in katydid's syntax. Returns false if it is invalid or empty.
-static bool convert_field(const struct range *range, const char *text, struct buffer *out)
+static bool convert_field(const struct field_range *range, const char *text, struct buffer *out)
 {
     AUTO_FREE char *list = base_copy_text(text);
     struct field field = {0};

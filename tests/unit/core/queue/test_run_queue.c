@@ -273,7 +273,7 @@ static struct sim {
     uint64_t now_ms;
     int64_t capacity[KIND_COUNT];
     size_t count, freeze_count;
-    struct run {
+    struct model_run {
         struct queue_entry *entry; // NULL if this array slot is unused
         enum queue_state state;
         int64_t demand[KIND_COUNT];
@@ -283,12 +283,12 @@ static struct sim {
 } sim;
 
 #define EACH_RUN(run)                                                                                        \
-    for (struct run *run = sim.runs; run < sim.runs + RUN_COUNT_MAX; run++)                                  \
+    for (struct model_run *run = sim.runs; run < sim.runs + RUN_COUNT_MAX; run++)                            \
         if (run->entry)
 
 static uint64_t random_state = 88172645463325252u;
 
-static uint32_t random_below(int64_t bound)
+static uint32_t draw_below(int64_t bound)
 {
     random_state ^= random_state << 13;
     random_state ^= random_state >> 7;
@@ -311,24 +311,24 @@ static void begin_sim(const char *discipline)
 {
     struct resources_item items[KIND_COUNT];
     sim = (struct sim){.now_ms = 1, .capacity = {0, 4, 1024, 16, 2}};
-    sim.capacity[0] = 1 + random_below(6);
+    sim.capacity[0] = 1 + draw_below(6);
     const struct resources capacity = list_of(sim.capacity, items);
     queue_deinit(&queue);
     queue_init(&queue, &capacity);
     support_queue_choose(&queue, discipline, sim.now_ms);
 }
 
-static struct run *add_run(const int64_t demand[KIND_COUNT], struct queue_params params)
+static struct model_run *add_run(const int64_t demand[KIND_COUNT], struct queue_params params)
 {
     struct resources_item items[KIND_COUNT];
     const struct resources list = list_of(demand, items);
-    struct run *run = sim.runs;
+    struct model_run *run = sim.runs;
     while (run->entry)
         run++;
     params.due_ms = (int64_t)sim.now_ms;
-    *run = (struct run){.entry = queue_add(&queue, &params, &list, sim.now_ms),
-                        .left_ms = random_below(4) ? params.length_ms : 1 + random_below(400),
-                        .is_firm = params.preemptible == DEFINITION_PREEMPTIBLE_NO};
+    *run = (struct model_run){.entry = queue_add(&queue, &params, &list, sim.now_ms),
+                              .left_ms = draw_below(4) ? params.length_ms : 1 + draw_below(400),
+                              .is_firm = params.preemptible == DEFINITION_PREEMPTIBLE_NO};
     memcpy(run->demand, demand, sizeof run->demand);
     run->entry->owner = run;
     sim.count++;
@@ -338,14 +338,14 @@ static struct run *add_run(const int64_t demand[KIND_COUNT], struct queue_params
 static void add_random_run(bool is_small)
 {
     int64_t demand[KIND_COUNT] = {1, 0, 1, 0, 0};
-    struct queue_params params = {.length_ms = 1 + random_below(60)};
-    params.priority = (uint8_t)random_below(101);
-    params.preemptible = (enum definition_preemptible)random_below(3);
+    struct queue_params params = {.length_ms = 1 + draw_below(60)};
+    params.priority = (uint8_t)draw_below(101);
+    params.preemptible = (enum definition_preemptible)draw_below(3);
     for (int kind = 0; kind < KIND_COUNT; kind++)
-        if (kind != PROCESSES && random_below(3) == 0)
-            demand[kind] = is_small ? kind != GPU : 1 + random_below(sim.capacity[kind]);
-    if (!is_small && random_below(3) == 0) { // key 1 has a quota; key 2 has other limits
-        const uint8_t key = (uint8_t)(1 + random_below(2));
+        if (kind != PROCESSES && draw_below(3) == 0)
+            demand[kind] = is_small ? kind != GPU : 1 + draw_below(sim.capacity[kind]);
+    if (!is_small && draw_below(3) == 0) { // key 1 has a quota; key 2 has other limits
+        const uint8_t key = (uint8_t)(1 + draw_below(2));
         params.quota = (struct queue_quota){true, {{key}}, key == 1 ? QUOTA : 0};
         demand[0] = MIN_OF(demand[0], MAX_OF(sim.capacity[0] - 1, 1));
         demand[0] = key == 1 ? MIN_OF(demand[0], (int64_t)QUOTA) : demand[0];
@@ -354,7 +354,7 @@ static void add_random_run(bool is_small)
         add_run(demand, params);
 }
 
-static void remove_run(struct run *run)
+static void remove_run(struct model_run *run)
 {
     queue_remove(&queue, run->entry);
     run->entry = NULL;
@@ -384,7 +384,7 @@ static void check_quotas(uint8_t key)
     assert_true(key == 0 || used[1] + used[2] <= MAX_OF(sim.capacity[0] - 1, 1));
 }
 
-static void check_move(enum queue_move move, struct run *run)
+static void check_move(enum queue_move move, struct model_run *run)
 {
     static const enum queue_state FROM[] = {
         [QUEUE_START] = QUEUE_WAITING, [QUEUE_FREEZE] = QUEUE_RUNNING, [QUEUE_THAW] = QUEUE_FROZEN};
@@ -421,10 +421,10 @@ static void pass_time(uint64_t max_ms)
 {
     uint64_t span_ms = MIN_OF(max_ms, queue.next_move_ms - sim.now_ms);
     for (size_t i = 0; i < queue.running_count; i++)
-        span_ms = MIN_OF(span_ms, ((struct run *)queue.running[i]->owner)->left_ms);
+        span_ms = MIN_OF(span_ms, ((struct model_run *)queue.running[i]->owner)->left_ms);
     sim.now_ms += span_ms;
     // Asking before the deadline must yield no move
-    if (sim.now_ms < queue.next_move_ms && random_below(4) == 0) {
+    if (sim.now_ms < queue.next_move_ms && draw_below(4) == 0) {
         queue.next_move_ms = 0;
         assert_move(sim.now_ms, QUEUE_NONE, NULL);
     }
@@ -440,17 +440,17 @@ static void pass_time(uint64_t max_ms)
 
 static void perturb(void)
 {
-    struct run *run = &sim.runs[random_below((int64_t)sim.count + 1) % RUN_COUNT_MAX];
-    uint32_t what = random_below(16);
+    struct model_run *run = &sim.runs[draw_below((int64_t)sim.count + 1) % RUN_COUNT_MAX];
+    uint32_t what = draw_below(16);
     if (what == 0) {
-        support_queue_choose(&queue, DISCIPLINES[random_below(COUNT_OF(DISCIPLINES))], sim.now_ms);
+        support_queue_choose(&queue, DISCIPLINES[draw_below(COUNT_OF(DISCIPLINES))], sim.now_ms);
     } else if (what == 1) {
-        sim.capacity[PROCESSES] = random_below(2) ? 1024 : 1 + random_below(8);
+        sim.capacity[PROCESSES] = draw_below(2) ? 1024 : 1 + draw_below(8);
         queue_set_processes(&queue, (uint32_t)sim.capacity[PROCESSES]);
     } else if (what < 4 && run->entry) {
         remove_run(run);
     } else if (what < 6 && run->entry && run->state == QUEUE_WAITING) {
-        queue_adopt(&queue, run->entry, random_below(200), sim.now_ms);
+        queue_adopt(&queue, run->entry, draw_below(200), sim.now_ms);
         run->state = QUEUE_RUNNING;
     }
 }
@@ -462,7 +462,7 @@ static void predict(void)
     forecast_init(&forecast, &queue, sim.now_ms);
     assert_int_equal(forecast.count, sim.count);
     for (const struct forecast_item *item = forecast.items; item < forecast.items + forecast.count; item++) {
-        struct run *run = item->entry->owner;
+        struct model_run *run = item->entry->owner;
         assert_true(item->end_ms && item->behind != item->entry);
         run->left_ms = queue_entry_left_ms(run->entry, sim.now_ms);
         run->foreseen_end_ms = item->end_ms;
@@ -477,11 +477,11 @@ static void random_operations_never_overcommit_and_match_forecast(void **state)
     for (size_t i = 0; i < 600; i++) {
         begin_sim(DISCIPLINES[i % COUNT_OF(DISCIPLINES)]);
         for (int step = 0; step < 100; step++) {
-            for (uint32_t count = random_below(i % 5 ? 2 : 3); count; count--)
+            for (uint32_t count = draw_below(i % 5 ? 2 : 3); count; count--)
                 add_random_run(false);
             perturb();
             make_moves();
-            pass_time(random_below(40));
+            pass_time(draw_below(40));
         }
         for (predict(); sim.count; pass_time(100000))
             make_moves();
@@ -498,7 +498,7 @@ static void a_large_demand_does_not_starve(void **state)
     for (size_t i = 0; i < 100; i++) {
         begin_sim(DISCIPLINES[i % FAIR_COUNT]);
         const int64_t all[KIND_COUNT] = {sim.capacity[0], 4, 1, i % 3 ? 0 : 16, 2};
-        const struct run *large = NULL;
+        const struct model_run *large = NULL;
         for (int step = 0; !large || large->state == QUEUE_WAITING; step++) {
             assert_true(sim.now_ms < 10000);
             pass_time(step ? 100000 : 0);
