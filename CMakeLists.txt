@@ -7,19 +7,26 @@ set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/tools/cmake")
 
+if(NOT CMAKE_BUILD_TYPE)
+    set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release, RelWithDebInfo or MinSizeRel" FORCE)
+endif()
+
 option(KATYDID_SANITIZE "address and undefined behaviour sanitizers" OFF)
 option(KATYDID_TRAP "report undefined behaviour with only a stack trace; faster" OFF)
 option(KATYDID_TESTING "test hooks: clock offset, hostile network process, crash points" OFF)
 option(KATYDID_STATIC "link all libraries statically, except the C library" OFF)
 option(KATYDID_TESTS "build the tests" ON)
-option(KATYDID_SHARED_PROGRAMS "link the tests into a few programs, instead of one per file" OFF)
+option(KATYDID_SHARED_PROGRAMS "link the tests into a few programs, instead of one per file" ON)
+option(KATYDID_PRECOMPILE "precompile the common headers of each layer" OFF)
 option(KATYDID_WERROR "treat warnings as errors" OFF)
 option(KATYDID_COVERAGE "line coverage for gcovr" OFF)
 option(KATYDID_FUZZ "libFuzzer drivers (clang only)" OFF)
+set(KATYDID_TEST_PARTS default CACHE STRING "the parts of the suite that ctest knows: a list of default, slow and nightly")
 set(KATYDID_COLD_FLAGS "" CACHE STRING "flags for files that take longer to compile than the tests spend in them")
 
 include(build_flags) # the interface target `build_flags`: warning, hardening and sanitizer flags
 include(packages) # system libraries, as PkgConfig:: targets
+include(precompiled) # precompile()
 include(protobuf) # protobuf_c_library(): compiles generated code without our warning flags
 
 # One static library per layer, lowest first. A layer may use only the libraries it links; tests/check/ verifies this
@@ -46,7 +53,13 @@ target_link_libraries(core PUBLIC crdt gossip proto)
 include(page) # the web page, as the library `page`
 
 file(GLOB_RECURSE io_sources CONFIGURE_DEPENDS node/os/*.c node/runner/*.c node/io/*.c)
-add_library(io STATIC ${io_sources})
+# The tests spend much time in these files of `io`, so they do not get KATYDID_COLD_FLAGS.
+file(GLOB_RECURSE io_hot_sources CONFIGURE_DEPENDS node/io/store/*.c node/runner/masking/*.c)
+list(REMOVE_ITEM io_sources ${io_hot_sources})
+add_library(io_hot OBJECT ${io_hot_sources})
+target_compile_definitions(io_hot PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
+target_link_libraries(io_hot PRIVATE core PkgConfig::uv PkgConfig::sqlite)
+add_library(io STATIC ${io_sources} $<TARGET_OBJECTS:io_hot>)
 target_compile_definitions(io PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
 # The agent distrusts a clock that is earlier than the build time (node/core/clock/clock_trust.h). Reproducible builds set that
 # time with SOURCE_DATE_EPOCH.
@@ -64,19 +77,23 @@ add_library(cli STATIC ${cli_sources})
 target_compile_definitions(cli PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
 target_link_libraries(cli PUBLIC core io PRIVATE PkgConfig::yaml PkgConfig::jansson)
 
-set(cold_sources ${io_sources} ${cli_sources})
-list(FILTER cold_sources EXCLUDE REGEX "/node/(io/store|runner/masking)/")
-set_source_files_properties(${cold_sources} PROPERTIES COMPILE_OPTIONS "${KATYDID_COLD_FLAGS}")
+target_compile_options(io PRIVATE ${KATYDID_COLD_FLAGS})
+target_compile_options(cli PRIVATE ${KATYDID_COLD_FLAGS})
+foreach(layer proto crdt gossip core io cli)
+    precompile(${layer} ${layer})
+endforeach()
+precompile(io_hot store)
 
 add_executable(katydid node/main.c)
 target_compile_definitions(katydid PRIVATE _GNU_SOURCE)
 target_link_libraries(katydid PRIVATE cli io)
-set_target_properties(katydid PROPERTIES KATYDID_STATIC ${KATYDID_SANITIZE}) # the tests start it thousands of times
+set_target_properties(katydid PROPERTIES KATYDID_STATIC ${KATYDID_TESTING}) # the tests start it thousands of times
 
 include(install)
 
 if(KATYDID_TESTS)
     enable_testing()
-    add_subdirectory(tests/bench)
-    add_subdirectory(tests)
+    add_subdirectory(tests/bench EXCLUDE_FROM_ALL)
+    add_custom_target(test_programs ALL) # what the registered tests need
+    add_subdirectory(tests EXCLUDE_FROM_ALL)
 endif()

@@ -5,32 +5,37 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+  schedule:
+    - cron: "17 2 * * *"
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.ref }}-${{ github.event_name }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   test:
     name: Debian ${{ matrix.debian }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
         debian: [12, 13]
     container:
       image: debian:${{ matrix.debian }}
-      # The tests create network and mount namespaces, loop devices and cgroups, and skip those cases without
+      # The tests create network and mount namespaces, loop devices and cgroups, which needs
       # --privileged. --init reaps the processes that they orphan.
       options: --privileged --init
     env:
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 500M
     steps:
+      # Without git, the checkout is an archive, from which no earlier release can be built.
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates ccache git
+      - run: git config --global --add safe.directory "$PWD"
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
@@ -41,4 +46,21 @@ jobs:
           key: ccache-debian-${{ matrix.debian }}-${{ github.sha }}
           restore-keys: ccache-debian-${{ matrix.debian }}-
       - name: Install packages, build and test
+        if: github.event_name != 'schedule'
         run: .ci/run
+      - name: Run the nightly part
+        if: github.event_name == 'schedule'
+        run: tools/test --nightly --strict
+
+  unprivileged:
+    name: Without root or network
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container:
+      image: debian:13
+      options: --privileged --init # for the network namespace
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: tools/install-packages default && tools/checks/unprivileged

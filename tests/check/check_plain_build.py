@@ -5,8 +5,10 @@ import tempfile
 
 import tree
 
+tree.need("ninja")
 with tempfile.TemporaryDirectory() as folder:
-    subprocess.run(["cmake", "--preset", "release", "-B", folder], cwd=tree.ROOT, check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(["cmake", "--preset", "release", "-DKATYDID_PAGE=OFF", "-B", folder],
+                   cwd=tree.ROOT, check=True, stdout=subprocess.DEVNULL)
     inputs = subprocess.run(["ninja", "-C", folder, "-t", "inputs", "all"], check=True, capture_output=True, text=True).stdout.split()
 if "katydid" not in inputs:
     sys.exit("the release preset does not build katydid")

@@ -1,6 +1,6 @@
 # check_tidy.py - clang-tidy's bug checks, as chosen in .clang-tidy, find nothing in the product.
 #
-#   check_tidy.py BUILD_DIR [FILE...]
+#   check_tidy.py BUILD_DIR [--recent | FILE...]
 #
 # $CLANG_TIDY names another version of the program. The check first proves on planted bugs that it can fail.
 import concurrent.futures
@@ -12,6 +12,7 @@ import tempfile
 import check_clang
 import tree
 
+PROGRAM = os.environ.get("CLANG_TIDY", "clang-tidy")
 PRODUCT = ("proto/", "crdt/", "gossip/", "node/")
 # The static analyzer's default of 225,000 nodes per function would take many times as long.
 ANALYZER = ["-Xclang", "-analyzer-config", "-Xclang", "mode=shallow,max-nodes=10000"]
@@ -28,7 +29,7 @@ int planted(char *p, const char *a, const char *b)
 def findings_in(paths, flags):
     # Runs clang-tidy on the files. Drops -W and -f flags: check_clang.py covers warnings, and sanitizers do not matter.
     flags = [flag for flag in flags if not flag.startswith(("-W", "-f"))]
-    result = subprocess.run([os.environ.get("CLANG_TIDY", "clang-tidy"), "--quiet",
+    result = subprocess.run([PROGRAM, "--quiet",
                              f"--config-file={tree.ROOT}/.clang-tidy", *paths, "--", *flags, *ANALYZER],
                             capture_output=True, text=True, check=False)
     return (result.stdout or result.stderr or f"{paths}: exit status {result.returncode}") if result.returncode else ""
@@ -42,15 +43,15 @@ def self_test(flags):
         assert check in findings, f"{check} missed a planted bug:\n{findings}"
 
 
-def main(build, *chosen):
-    files = check_clang.compile_flags(build)
-    paths = [os.path.abspath(path) for path in chosen]
-    paths = paths or [path for path in files if os.path.relpath(path, tree.ROOT).startswith(PRODUCT)]
-    self_test(files[paths[0]])
+def main(build, *arguments):
+    tree.need(PROGRAM)
+    files = check_clang.choose({path: flags for path, flags in check_clang.compile_flags(build).items()
+                                if os.path.relpath(path, tree.ROOT).startswith(PRODUCT)}, arguments)
+    self_test(files[min(files)])
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        batches = check_clang.batches({path: files[path] for path in paths})
+        batches = check_clang.batches(files)
         findings = list(filter(None, pool.map(lambda batch: findings_in(*batch), batches)))
-    tree.end("tidy", findings, len(paths))
+    tree.end("tidy", findings, len(files))
 
 
 main(*sys.argv[1:])

@@ -1,5 +1,6 @@
 # tree.py - lists and reads the project's source files for the checks.
 import os
+import shutil
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -22,6 +23,17 @@ def text_of(path):
 
 def lines_of(path):
     return text_of(path).splitlines()
+
+
+def skip(reason):
+    print(reason)
+    sys.exit(77)
+
+
+def need(program):
+    """Skips the check if the program is missing."""
+    if not shutil.which(program):
+        skip(f"needs the program {program}")
 
 
 def end(name, violations, checked):

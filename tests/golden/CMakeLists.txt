@@ -2,6 +2,6 @@
 add_executable(golden_samples samples.c sample_messages.c)
 target_compile_definitions(golden_samples PRIVATE _GNU_SOURCE)
 target_link_libraries(golden_samples PRIVATE unit_support)
-katydid_test(real.golden NEEDS katydid golden_samples COMMAND ${python} "${CMAKE_CURRENT_SOURCE_DIR}/golden.py")
 set(environment KATYDID_BINARY=$<TARGET_FILE:katydid> KATYDID_PATIENCE=4 PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/real/lib)
-set_tests_properties(real.golden PROPERTIES ENVIRONMENT "${environment}")
+katydid_test(real.golden NEEDS katydid golden_samples COMMAND ${python} "${CMAKE_CURRENT_SOURCE_DIR}/golden.py"
+             ENVIRONMENT ${environment})

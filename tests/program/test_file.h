@@ -6,14 +6,17 @@
 
 #include "tests/program/program.h"
 
-static int test_file_main(void);
+__attribute__((unused)) static int test_file_main(void);
 
-__attribute__((constructor)) static void test_file_register(void)
-{
-    static struct program_file file = {.path = __BASE_FILE__, .run = test_file_main};
-    program_add(&file);
-}
-
-#define main test_file_main
+// Expands within `int main(void)`. Only there is __BASE_FILE__ the test file, since this header is
+// precompiled.
+#define main                                                                                                 \
+    test_file_main(void);                                                                                    \
+    __attribute__((constructor)) static void test_file_register(void)                                        \
+    {                                                                                                        \
+        static struct program_file file = {.path = __BASE_FILE__, .run = test_file_main};                    \
+        program_add(&file);                                                                                  \
+    }                                                                                                        \
+    static int test_file_main
 
 #endif

@@ -19,8 +19,8 @@ file(GLOB_RECURSE cases CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" t
 foreach(source ${cases})
     test_name(name "${source}" test ${cases})
     katydid_test(real.${name} ${options_${name}} NEEDS katydid attacker_tool
-                 COMMAND ${python} "${CMAKE_SOURCE_DIR}/tests/${source}")
-    set_tests_properties(real.${name} PROPERTIES ENVIRONMENT "${environment}")
+                 COMMAND ${python} "${CMAKE_SOURCE_DIR}/tests/${source}"
+                 ENVIRONMENT ${environment})
 endforeach()
-katydid_test(real.doctor_slow NEEDS katydid COMMAND ${python} "${CMAKE_CURRENT_SOURCE_DIR}/cli/test_doctor.py")
-set_tests_properties(real.doctor_slow PROPERTIES ENVIRONMENT "${environment};KATYDID_SLOW_CASES=1")
+katydid_test(real.doctor_slow NEEDS katydid COMMAND ${python} "${CMAKE_CURRENT_SOURCE_DIR}/cli/test_doctor.py"
+             ENVIRONMENT ${environment} KATYDID_SLOW_CASES=1)

@@ -7,6 +7,7 @@ list(FILTER sim_sources EXCLUDE REGEX
 add_library(sim STATIC ${sim_sources})
 target_link_libraries(sim PUBLIC unit_support io core PkgConfig::sqlite PkgConfig::cmocka)
 target_compile_definitions(sim PUBLIC _GNU_SOURCE)
+precompile(sim sim)
 set(files append_log_open append_log_append append_log_append_buffered append_log_sync append_log_replace
           checksummed_file_write checksummed_file_read) # the runner's files are in memory (world/sim_files.h)
 list(TRANSFORM files PREPEND "LINKER:--wrap=")
@@ -25,7 +26,6 @@ foreach(source ${scenarios})
         test_program(command sim.${name} ${source} scenario_${name} scenarios sim_fast_crypto)
     endif()
     katydid_test(sim.${name} NICE PROGRAM ${command})
-    set_source_files_properties(../${source} PROPERTIES COMPILE_OPTIONS -Og) # the time is spent in the libraries
 endforeach()
 target_link_options(scenario_repair PRIVATE LINKER:--wrap=links_send) # counts the messages sent
 target_link_options(scenario_catch_up PRIVATE LINKER:--wrap=links_send LINKER:--wrap=envelope_verify)
@@ -173,6 +173,16 @@ katydid_test(sim.crossings_aged_event NICE PROGRAM sim_seeds --crossings --seed 
 katydid_test(sim.bursts_aged_rerun NICE PROGRAM sim_seeds --bursts --seed 46220 --count 1)
 # A rollout hangs, and changes its owner twice.
 katydid_test(sim.crossings_hung_rollout NICE PROGRAM sim_seeds --crossings --seed 16077 --count 1)
+# A sample of each kind for the default part, and new seeds for the nightly part.
+function(seed_tests name first_seed sample_count nightly_count)
+    katydid_test(sim.${name}_sample NICE PROGRAM sim_seeds ${ARGN} --seed ${first_seed} --count ${sample_count})
+    katydid_test(sim.${name}_nightly NICE PROGRAM sim_seeds ${ARGN} --count ${nightly_count} --go-on --parallel 2
+                 ENVIRONMENT $<$<BOOL:${KATYDID_SANITIZE}>:SIM_SANITIZE=1>)
+endfunction()
+seed_tests(seeds 51 4 50)
+seed_tests(crossings 51 10 100 --crossings)
+seed_tests(bursts 73 8 144 --bursts)
+seed_tests(voting 21 1 20 --at-most-once)
 katydid_test(sim.replay NICE PROGRAM sim_seeds --seed 1 --count 5 --twice)
 if(KATYDID_TESTING) # every record, message and reply must be the same when all wording is scrambled
     katydid_test(sim.scrambled NICE PROGRAM sim_seeds --seed 11 --count 5 --twice --scramble)
@@ -216,9 +226,10 @@ set(bounded crdt node/calendar node/ledger node/core node/io/store node/runner/a
             node/runner/secrets node/runner/trust node/runner/watch)
 list(TRANSFORM bounded REPLACE ".+" "${CMAKE_SOURCE_DIR}/\\0/*.c")
 file(GLOB_RECURSE bounded_sources CONFIGURE_DEPENDS ${bounded})
-add_executable(sim_tiny EXCLUDE_FROM_ALL random/seeds.c ${sim_sources} ${bounded_sources})
+add_executable(sim_tiny random/seeds.c ${sim_sources} ${bounded_sources})
 target_compile_definitions(sim_tiny PRIVATE KATYDID_TINY)
 target_compile_options(sim_tiny PRIVATE -Og) # compiling takes longer than the tests below
+precompile(sim_tiny tiny)
 target_link_libraries(sim_tiny PRIVATE random_runs)
 katydid_test(sim.tiny NICE PROGRAM sim_tiny --seed 1 --count 20 --parallel 2)
 # A node returns after the upstream results for its task, or for its join, have left memory.

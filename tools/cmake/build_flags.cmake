@@ -12,7 +12,7 @@ target_compile_options(build_flags INTERFACE
 target_compile_definitions(build_flags INTERFACE _TIME_BITS=64 _FILE_OFFSET_BITS=64)
 target_link_options(build_flags INTERFACE -Wl,--gc-sections)
 # Output parameters are written only on success, which causes false positives in optimized gcc builds. clang's
-# -Wsometimes-uninitialized and the dev preset's sanitizers check for the same mistakes.
+# -Wsometimes-uninitialized and the sanitizers check for the same mistakes.
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
     target_compile_options(build_flags INTERFACE -Wno-maybe-uninitialized)
 endif()
@@ -27,7 +27,7 @@ endforeach()
 
 if(KATYDID_SANITIZE)
     target_compile_options(build_flags INTERFACE -fsanitize=address,undefined -fno-omit-frame-pointer
-        -fno-sanitize-recover=all -Og) # without -Og the simulator is twice as slow
+        -fno-sanitize-recover=all)
     # Tests start the program thousands of times; -no-pie avoids relocating megabytes of sanitizer metadata each time.
     target_link_options(build_flags INTERFACE -fsanitize=address,undefined -no-pie)
     if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # clang's default; saves binding thousands of symbols at each start
@@ -40,17 +40,19 @@ if(KATYDID_SANITIZE)
         add_library(sanitizer_options OBJECT tests/program/sanitizer_options.c)
         target_link_libraries(build_flags INTERFACE $<TARGET_OBJECTS:sanitizer_options>)
     endif()
-    check_linker_flag(C -fuse-ld=mold has_mold)
-    if(has_mold)
-        target_link_options(build_flags INTERFACE -fuse-ld=mold)
-    endif()
 elseif(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-    target_compile_options(build_flags INTERFACE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
+    target_compile_options(build_flags INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
         -fstack-clash-protection -fPIE)
     target_link_options(build_flags INTERFACE -pie -Wl,-z,relro,-z,now)
     check_linker_flag(C "LINKER:--fatal-warnings,-z,pack-relative-relocs" packs_relocations)
     if(packs_relocations) # every process reads all relocations at startup
         target_link_options(build_flags INTERFACE LINKER:-z,pack-relative-relocs)
+    endif()
+endif()
+if(KATYDID_TESTING) # these builds link a hundred programs
+    check_linker_flag(C -fuse-ld=mold has_mold)
+    if(has_mold)
+        target_link_options(build_flags INTERFACE -fuse-ld=mold)
     endif()
 endif()
 if(KATYDID_COVERAGE)

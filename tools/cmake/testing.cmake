@@ -1,13 +1,18 @@
 # testing.cmake - registers tests with ctest and assigns each to a part of the suite (see tools/test).
-set(python /usr/bin/python3 -B) # Debian's interpreter, which can import the python3-* packages
+set(python "${PYTHON}" -X "pycache_prefix=${CMAKE_BINARY_DIR}/pycache")
+find_program(PRLIMIT prlimit)
+set(test_file_flags -O0 ${KATYDID_COLD_FLAGS}) # tests spend their time in the libraries
+if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+    set(test_file_flags -Og -g1) # _FORTIFY_SOURCE needs some optimization
+endif()
 
 # Reads tests/long_tests.txt into long_tests (the names) and long_<name> (part, build, seconds).
 set(long_table "${CMAKE_SOURCE_DIR}/tests/long_tests.txt")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${long_table}")
 file(STRINGS "${long_table}" rows REGEX "^[^#]")
 foreach(row ${rows})
-    if(NOT row MATCHES "^([^ ]+) +(default|slow) +(dev|release) +([0-9]+)$")
-        message(FATAL_ERROR "tests/long_tests.txt: expected `TEST default|slow dev|release SECONDS`: ${row}")
+    if(NOT row MATCHES "^([^ ]+) +(default|slow|nightly) +(dev|release) +([0-9]+)$")
+        message(FATAL_ERROR "tests/long_tests.txt: expected `TEST default|slow|nightly dev|release SECONDS`: ${row}")
     endif()
     list(APPEND long_tests ${CMAKE_MATCH_1})
     set(long_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} ${CMAKE_MATCH_3} ${CMAKE_MATCH_4})
@@ -23,11 +28,13 @@ function(check_long_tests)
     endforeach()
 endfunction()
 
-# Sets `area`, `part`, `build` and `seconds` for a test: from its row in the table, or else by its area.
+# Sets `area`, `part`, `build` and `seconds` for a test: from its row in the table, or else by its name.
 macro(classify_test name)
     string(REGEX MATCH "^[a-z]+" area ${name})
     if(DEFINED long_${name})
         set(row ${long_${name}})
+    elseif("${name}" MATCHES "_(slow|nightly)(_[0-9]+)?$")
+        set(row ${CMAKE_MATCH_1} dev 0)
     elseif(area MATCHES "^(unit|sim)$")
         set(row quick dev 0)
     else()
@@ -35,6 +42,18 @@ macro(classify_test name)
     endif()
     list(POP_FRONT row part build seconds)
 endmacro()
+
+# Prepares a program for many test files (tests/program/test_file.h).
+function(share_program program)
+    target_link_libraries(${program} PRIVATE shared_program)
+    if(KATYDID_PRECOMPILE)
+        string(REGEX MATCH "^(scenario|unit_core|unit)" headers ${program})
+        precompile(${program} ${headers})
+        target_precompile_headers(${program} PRIVATE <tests/program/test_file.h>)
+    else()
+        target_compile_options(${program} PRIVATE "SHELL:-include tests/program/test_file.h")
+    endif()
+endfunction()
 
 # test_program(ret_command AREA.NAME SOURCE OWN SHARED LIBRARY...)
 #
@@ -54,29 +73,35 @@ function(test_program ret_command name source own shared)
     endif()
     if(NOT TARGET ${program})
         add_executable(${program})
-        target_link_libraries(${program} PRIVATE ${ARGN} $<$<BOOL:${arguments}>:shared_program>)
+        target_compile_options(${program} PRIVATE ${test_file_flags})
+        target_link_libraries(${program} PRIVATE ${ARGN})
+        if(arguments)
+            share_program(${program})
+        endif()
     endif()
     target_sources(${program} PRIVATE "${path}")
     set(${ret_command} ${program} ${arguments} PARENT_SCOPE)
 endfunction()
 
-# katydid_test(AREA.NAME {PROGRAM target [argument...] | COMMAND word...} [NEEDS target...] [NICE | ALONE])
+# katydid_test(AREA.NAME {PROGRAM target [argument...] | COMMAND word...} [NEEDS target...] [NICE | ALONE]
+#              [ENVIRONMENT NAME=VALUE...])
 #
-# Adds the test, and a build target of the same name that builds only what the test needs. The test is labelled
-# with its area, its part (default or slow), `quick` if tools/test --quick runs it, and `release` if it uses the
+# Adds a build target that builds only what the test needs, and the test if its part is in KATYDID_TEST_PARTS. It is labelled
+# with its area, its part, `quick` if tools/test --quick runs it, and `release` if it uses the
 # release build that $KATYDID_RELEASE names. NICE is for tests that only compute: real agents get the CPU first, and
 # the limit is on the CPU time of each process instead of on wall time. Beside an ALONE test, only NICE ones run.
 #
 # tools/test provides three resources: a test of real agents takes a slot of `fleets`, and any other one of `cpus`.
 # Of the 1000 slots of `priority`, a NICE test takes none, an ALONE test all, and any other test one.
 function(katydid_test name)
-    cmake_parse_arguments(PARSE_ARGV 1 test "NICE;ALONE" "" "PROGRAM;COMMAND;NEEDS")
+    cmake_parse_arguments(PARSE_ARGV 1 test "NICE;ALONE" "" "PROGRAM;COMMAND;NEEDS;ENVIRONMENT")
     classify_test(${name})
     set(labels ${area} ${part} ${build})
     set(limit_s 900)
     if(part STREQUAL "quick")
+        set(part default)
         list(APPEND labels default)
-    elseif(part STREQUAL "slow")
+    elseif(NOT part STREQUAL "default")
         set(limit_s 3000)
     endif()
     set(resources cpus:1)
@@ -94,8 +119,8 @@ function(katydid_test name)
             set(test_COMMAND sh -c "exec \"\${KATYDID_RELEASE:-$0}/${path}\" \"$@\"" "${CMAKE_BINARY_DIR}" ${test_PROGRAM})
         endif()
     endif()
-    if(test_NICE)
-        list(PREPEND test_COMMAND nice -n 19 prlimit --cpu=${limit_s}:)
+    if(test_NICE AND PRLIMIT)
+        list(PREPEND test_COMMAND nice -n 19 "${PRLIMIT}" --cpu=${limit_s}:)
         set(limit_s 0)
     elseif(test_ALONE) # starts first, while there are NICE tests to use the CPUs
         math(EXPR seconds "${seconds} + 1000")
@@ -103,12 +128,18 @@ function(katydid_test name)
     else()
         string(APPEND resources ,priority:1)
     endif()
-    add_test(NAME ${name} COMMAND ${test_COMMAND})
-    set_tests_properties(${name} PROPERTIES LABELS "${labels}" COST ${seconds} TIMEOUT ${limit_s} SKIP_RETURN_CODE 77
-                                            RESOURCE_GROUPS ${resources})
     add_custom_target(${name})
     if(test_NEEDS)
         add_dependencies(${name} ${test_NEEDS})
+    endif()
+    if(NOT part IN_LIST KATYDID_TEST_PARTS)
+        return()
+    endif()
+    add_test(NAME ${name} COMMAND ${test_COMMAND})
+    set_tests_properties(${name} PROPERTIES LABELS "${labels}" COST ${seconds} TIMEOUT ${limit_s} SKIP_RETURN_CODE 77
+                                            RESOURCE_GROUPS ${resources} ENVIRONMENT "${test_ENVIRONMENT}")
+    if(test_NEEDS)
+        add_dependencies(test_programs ${test_NEEDS})
     endif()
 endfunction()
 

@@ -132,7 +132,7 @@ class Demo:
         self.step("Apply a job file on one node; it is signed and replicated to the others")
         path = os.path.join(self.folder, "first.yaml")
         with open(EXAMPLE, encoding="utf-8") as source, open(path, "w", encoding="utf-8") as target:
-            target.write(scaled(source.read(), self.options.speed))
+            target.write(scaled(source.read(), self.options.speed).replace("/tmp/katydid-first", self.directory("files")))
         user = subprocess.run(["id", "-un"], capture_output=True, text=True, check=True).stdout.strip()
         self.print_indented(self.katydid("anna", "apply", path, "--user", user).stdout)
         self.jobs = self.wait_until(lambda: self.known_everywhere(), 15, "every node knows every job")
@@ -151,7 +151,9 @@ class Demo:
 
     def outcomes(self):
         self.step("The jobs run, and every result is recorded")
-        self.wait_until(lambda: len(self.ended("anna", "task-1")) >= 3 and self.ended("anna", "backup-etc") and
+        for job in ("backup-etc", "disk-space"):  # their first due time may be half a minute away
+            self.katydid("anna", "run", job)
+        self.wait_until(lambda: len(self.ended("anna", "task-1")) >= 2 and self.ended("anna", "backup-etc") and
                    len({row["node"] for row in self.ended("anna", "disk-space")}) == 3, 60,
                    "runs of task-1, backup-etc, and of disk-space on every node")
         self.print_indented(self.katydid("anna", "runs", "--limit", "8").stdout)

@@ -141,6 +141,6 @@ def build(work, target, *goals):
     shell.say(f"{target.name}: {' '.join(goals) if len(goals) < 4 else f'{len(goals)} programs'}")
     pkg_config = {"PKG_CONFIG_LIBDIR": f"{sysroot}/usr/lib/pkgconfig"}
     shell.run("cmake", "-S", shell.ROOT, "-B", folder, *options_of(work, target), "-DCMAKE_INSTALL_PREFIX=/usr",
-              "-DKATYDID_PAGE=ON", **pkg_config)
+              "-DKATYDID_PAGE=ON", "-DKATYDID_SHARED_PROGRAMS=OFF", **pkg_config)
     shell.run("ninja", f"-j{shell.JOBS}", "-k0", "-C", folder, *goals, **pkg_config)
     return folder

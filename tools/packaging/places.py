@@ -43,12 +43,12 @@ class Chroot:
         shell.make_once(self.top, SUITES[self.name], self.bootstrap)
         shell.say(f"{self.name}: packages")
         shell.run(*self.prefix, "tools/install-packages", "build")
-        shell.run(*self.prefix, "apt-get", "install", "-y", "--no-install-recommends", "libcmocka-dev", "adduser")
+        shell.run(*self.prefix, "apt-get", "install", "-y", "--no-install-recommends", "adduser")
 
     def build(self, *goals):
         shell.say(f"{self.name}: {len(goals)} programs")
         shell.run(*self.prefix, "cmake", "-S", ".", "-B", self.folder, "-GNinja", "-DCMAKE_BUILD_TYPE=Debug",
-                  "-DCMAKE_C_FLAGS_DEBUG=-O0", "-DKATYDID_WERROR=ON")
+                  "-DCMAKE_C_FLAGS_DEBUG=-O0", "-DKATYDID_WERROR=ON", "-DKATYDID_SHARED_PROGRAMS=OFF")
         shell.run(*self.prefix, "ninja", f"-j{shell.JOBS}", "-C", self.folder, *goals)
         return self.folder
 

@@ -35,9 +35,9 @@ def run(*words, cwd=None, **variables):
     return answer.stdout
 
 
-def install_packages(part):
-    """Installs the missing packages of one section of tools/packages."""
-    print(run(ROOT / "tools/install-packages", part), end="", flush=True)
+def install_packages(*sections):
+    """Installs the missing packages of these sections of tools/packages."""
+    print(run(ROOT / "tools/install-packages", *sections), end="", flush=True)
 
 
 def digest_of(path):
