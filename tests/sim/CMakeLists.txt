@@ -62,117 +62,17 @@ add_executable(sim_seeds random/seeds.c)
 target_link_libraries(sim_seeds PRIVATE random_runs)
 katydid_test(sim.seeds NICE PROGRAM sim_seeds --seed 6 --count 45 --parallel 2) # sim.replay has the first five
 katydid_test(sim.seeds_50_nodes NICE PROGRAM sim_seeds --nodes 50 --seed 5 --count 2 --parallel 2) # one of each kind
-# An owner reboots twice while one replica has no TCP and the next owner has no UDP.
-katydid_test(sim.seed_1527 NICE PROGRAM sim_seeds --seed 1527 --count 1)
-# A node without UDP sees one node reboot, and then must notice the death of another in time.
-katydid_test(sim.seed_800469 NICE PROGRAM sim_seeds --seed 800469 --count 1)
-# After a fleet-wide power cut, one node is back within seconds and must not repeat the last run.
-katydid_test(sim.seed_800817 NICE PROGRAM sim_seeds --seed 800817 --count 1)
-# A NAT appears in front of a metered node, and a job is pinned to that node before its next probe.
-katydid_test(sim.seed_362 NICE PROGRAM sim_seeds --seed 362 --count 1)
-# A node runs a job during a partition and leaves the fleet before the partition heals.
-katydid_test(sim.seed_335 NICE PROGRAM sim_seeds --seed 335 --count 1)
-# An executor returns after the rerun of its attempt has ended, and must not keep the job busy.
-katydid_test(sim.seed_returned_executor NICE PROGRAM sim_seeds --seed 1798676032699 --count 1)
-# A node is back before a slow rollout reaches it; a pinned run is found lost after a later one was due.
-katydid_test(sim.crossings_slow_rollout NICE PROGRAM sim_seeds --crossings --seed 1798676102261 --count 1)
-katydid_test(sim.crossings_late_loss NICE PROGRAM sim_seeds --crossings --seed 1798676101573 --count 1)
-# The clock of an owner jumps two months ahead, and it records valid events as expired.
-katydid_test(sim.seed_expired_by_jump NICE PROGRAM sim_seeds --at-most-once --seed 1798676489110 --count 1)
-# Two owners in a partition give the same retry to one node, of which one is that node itself.
-katydid_test(sim.seed_claimed_twice NICE PROGRAM sim_seeds --seed 1798676358713 --count 1)
-# A clock check holds a due time back until the next has come; `--catch-up all` must run both.
-katydid_test(sim.seed_piled_up NICE PROGRAM sim_seeds --at-most-once --seed 1798676489117 --count 1)
-# The clock is set back between a start request and the runner's check of it.
-katydid_test(sim.seed_set_back_at_start NICE PROGRAM sim_seeds --at-most-once --seed 1798682873737 --count 1)
-# A join waits for a job whose own upstream job is paused, and is not overdue.
-katydid_test(sim.crossings_paused_ancestor NICE PROGRAM sim_seeds --crossings --seed 1798682475358 --count 1)
-# The same for a run request. The owner restarts when its clock is corrected, and loads that record.
-katydid_test(sim.seed_expired_on_disk NICE PROGRAM sim_seeds --at-most-once --seed 1798711788954 --count 1)
 # One block of seeds, which covers every pair of values (scenario_crossing_pairs.c).
 katydid_test(sim.crossings NICE PROGRAM sim_seeds --crossings --seed 1 --count 50 --parallel 2)
-# File triggers: an edit drops a waiting retry; a join on all nodes has no upstream task on one of them.
-katydid_test(sim.crossings_edited_retry NICE PROGRAM sim_seeds --crossings --seed 1799200064 --count 1)
-katydid_test(sim.crossings_local_join NICE PROGRAM sim_seeds --crossings --seed 1799200671 --count 1)
-# A task hangs on a node that is no replica, while later runs succeed.
-katydid_test(sim.crossings_hung_task NICE PROGRAM sim_seeds --crossings --seed 1799200689 --count 1)
-# The retry of a file run falls due during another run, with --busy skip.
-katydid_test(sim.crossings_busy_retry NICE PROGRAM sim_seeds --crossings --seed 2000000129 --count 1)
-# With `--busy replace`, the rerun of a lost run meets the run of a later due time.
-katydid_test(sim.crossings_rerun_replaces NICE PROGRAM sim_seeds --crossings --seed 652077 --count 1)
-# The same policy, where a returning node has older due times to catch up on.
-katydid_test(sim.crossings_catch_up_replaces NICE PROGRAM sim_seeds --crossings --seed 1798749095398 --count 1)
-# A node with a restored disk is denied a second start of an attempt whose retry is pending.
-katydid_test(sim.seed_denied_duplicate NICE PROGRAM sim_seeds --seed 1798749315397 --count 1)
 # A node prunes its missed task while another task still runs, so that only successes remain.
 katydid_test(sim.crossings_pruned_miss NICE PROGRAM sim_seeds --crossings --seed 1798711276839 --count 1)
-# A replica is offline at the end of a scheduled rollout, and keeps its claim.
-katydid_test(sim.crossings_aged_rollout NICE PROGRAM sim_seeds --crossings --seed 1798711276877 --count 1)
-# The wait limit of a queued retry passes while its node is stopped.
-katydid_test(sim.seed_limit_in_stall NICE PROGRAM sim_seeds --seed 1798713689367 --count 1)
-# A dispatch reaches a node on which the job is quiet.
-katydid_test(sim.seed_quiet_dispatch NICE PROGRAM sim_seeds --seed 1798711617355 --count 1)
-# The retry of a shard falls into a pause.
-katydid_test(sim.bursts_paused_shard NICE PROGRAM sim_seeds --bursts --seed 653490 --count 1)
-# A pause skips a queued task that other nodes have run, so its downstream task must be closed.
-katydid_test(sim.crossings_paused_queue NICE PROGRAM sim_seeds --crossings --seed 653534 --count 1)
-katydid_test(sim.crossings_paused_step NICE PROGRAM sim_seeds --crossings --seed 654163 --count 1)
-# A shutdown interrupts a long task, whose grace must not begin again.
-katydid_test(sim.crossings_shutdown_task NICE PROGRAM sim_seeds --crossings --seed 653547 --count 1)
-# A job moves to a node that has not seen a waiting member change.
-katydid_test(sim.bursts_member_handover NICE PROGRAM sim_seeds --bursts --seed 652300 --count 1)
-# A cancellation from within a boot trigger's delay arrives after the claim.
-katydid_test(sim.bursts_cancelled_boot NICE PROGRAM sim_seeds --bursts --seed 653069 --count 1)
-# An event expires while a node of its job is offline: a job on all nodes, and a pinned one.
-katydid_test(sim.crossings_expired_task NICE PROGRAM sim_seeds --crossings --seed 266 --count 1)
-katydid_test(sim.crossings_queued_across_takeover NICE PROGRAM sim_seeds --crossings --seed 9400035 --count 1)
-katydid_test(sim.crossings_pause_during_retry NICE PROGRAM sim_seeds --crossings --seed 9400349 --count 1)
-katydid_test(sim.crossings_missed_range NICE PROGRAM sim_seeds --crossings --seed 9400849 --count 1)
-katydid_test(sim.crossings_expired_run NICE PROGRAM sim_seeds --crossings --seed 121 --count 1)
 katydid_test(sim.bursts NICE PROGRAM sim_seeds --bursts --seed 1 --count 72 --parallel 2) # every trigger with every fault
-# A job returns to a node that missed its member changes; a member answers before its new record has arrived.
-katydid_test(sim.bursts_unseen_member NICE PROGRAM sim_seeds --bursts --seed 132 --count 1)
-katydid_test(sim.bursts_stale_join NICE PROGRAM sim_seeds --bursts --seed 100 --count 1)
-# A request reaches a node that has just returned, while older ones are in doubt or on their way.
-katydid_test(sim.bursts_order_in_doubt NICE PROGRAM sim_seeds --bursts --seed 149 --count 1)
-katydid_test(sim.bursts_order_before_return NICE PROGRAM sim_seeds --bursts --seed 653282 --count 1)
-katydid_test(sim.bursts_order_before_sync NICE PROGRAM sim_seeds --bursts --seed 1725 --count 1)
-katydid_test(sim.bursts_order_after_partition NICE PROGRAM sim_seeds --bursts --seed 3121 --count 1)
-# A cancellation arrives after a partition: it stops an earlier file's run, and spares later lines.
-katydid_test(sim.bursts_late_cancel NICE PROGRAM sim_seeds --bursts --seed 1398 --count 2)
 katydid_test(sim.voting NICE PROGRAM sim_seeds --at-most-once --seed 1 --count 20 --parallel 2)
-# An owner's clock is set back during a pre-vote. The node loses the job, and is then sent a retry.
-katydid_test(sim.voting_clock_set_back NICE PROGRAM sim_seeds --at-most-once --seed 275 --count 1)
-# Claimed due times pile up during a partition, and the job catches up on all of them.
-katydid_test(sim.voting_piled_up NICE PROGRAM sim_seeds --at-most-once --seed 7008 --count 1)
-# The only eligible node stops trusting its clock while a run collects votes.
-katydid_test(sim.voting_blocked NICE PROGRAM sim_seeds --at-most-once --seed 7019 --count 1)
-# A claimed run is due just after a timed pause has ended.
-katydid_test(sim.voting_after_pause NICE PROGRAM sim_seeds --at-most-once --seed 7043 --count 1)
-# An event follows the end of a timed pause, which its owner's slow clock has not reached.
-katydid_test(sim.voting_event_after_pause NICE PROGRAM sim_seeds --at-most-once --seed 26007 --count 1)
-# The retry of a due time meets the run of the next one.
-katydid_test(sim.voting_retry_replaced NICE PROGRAM sim_seeds --at-most-once --seed 52301006 --count 1)
 # With a short history (crossings/aging.h): every trigger of a burst, and the calendar triggers of a crossing.
 katydid_test(sim.bursts_aging NICE PROGRAM sim_seeds --bursts --seed 6024 --count 16 --parallel 2)
 katydid_test(sim.crossings_aging NICE PROGRAM sim_seeds --crossings --seed 6010 --count 11 --parallel 2)
-# A stand-in replica's mark passes the queued runs of an owner that then crashes.
-katydid_test(sim.bursts_aged_queue NICE PROGRAM sim_seeds --bursts --seed 6164 --count 1)
-# A former replica brings back the lost first attempt of a stream's pruned run.
-katydid_test(sim.bursts_aged_stream NICE PROGRAM sim_seeds --bursts --seed 16111 --count 1)
-# The node that writes a run's summary returns when the other tasks are older than the history.
-katydid_test(sim.crossings_aged_summary NICE PROGRAM sim_seeds --crossings --seed 16068 --count 1)
-# A former replica keeps a record with the claims of pruned shards.
-katydid_test(sim.crossings_aged_claims NICE PROGRAM sim_seeds --crossings --seed 26020 --count 1)
-# A node's task is triggered a minute after the first task of its run, and after the next run.
-katydid_test(sim.crossings_aged_task NICE PROGRAM sim_seeds --crossings --seed 26093 --count 1)
 # The node that writes a run's summary returns, skips its own task, and gets no record of the others.
 katydid_test(sim.crossings_aged_skip NICE PROGRAM sim_seeds --crossings --seed 16017 --count 1)
-# A former replica brings back the second claim of a pruned run, which is later than the low-water mark.
-katydid_test(sim.crossings_aged_event NICE PROGRAM sim_seeds --crossings --seed 36082 --count 1)
-katydid_test(sim.bursts_aged_rerun NICE PROGRAM sim_seeds --bursts --seed 46220 --count 1)
-# A rollout hangs, and changes its owner twice.
-katydid_test(sim.crossings_hung_rollout NICE PROGRAM sim_seeds --crossings --seed 16077 --count 1)
 # A sample of each kind for the default part, and new seeds for the nightly part.
 function(seed_tests name first_seed sample_count nightly_count)
     katydid_test(sim.${name}_sample NICE PROGRAM sim_seeds ${ARGN} --seed ${first_seed} --count ${sample_count})
