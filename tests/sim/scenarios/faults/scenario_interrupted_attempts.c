@@ -1,6 +1,8 @@
 // scenario_interrupted_attempts.c - retries and dispatched attempts whose nodes stall, die or lose records.
 #include "tests/sim/scenarios/faults/staged_faults.h"
 
+#include "tests/sim/world/sim_votes.h"
+
 // Due at 10:01, when its first attempt fails on n1. The retry follows 20 s later.
 static const struct sim_job FAILS_ONCE = {.name = "work",
                                           .every_ms = HOURS(1),
@@ -157,6 +159,46 @@ static void idle_job_wakes_up_for_an_attempt_that_its_node_cannot_run(void **sta
     scenario_end(sim);
 }
 
+// n2 loses the job while it waits for binding votes, and is the executor of a manual run when that wait ends.
+// It may ask for votes again only for the manual run.
+static void former_owner_gives_up_its_run_although_it_is_sent_another(void **state)
+{
+    (void)state;
+    enum { LAST_THREE_NODES = 0x1c, LATENCY_MS = 100 };
+    struct sim_job job = {.name = "work",
+                          .every_ms = HOURS(1),
+                          .anchor_ms = MINUTES(2),
+                          .prefer = "n2",
+                          .guarantee = DEFINITION_AT_MOST_ONCE,
+                          .max_parallel = 2,
+                          .work = {"for=100"}};
+    struct sim *sim = scenario_begin(1, 5, AT("10:00:00"));
+    struct sim_node *successor = sim->nodes[0], *former = sim->nodes[1];
+    submit(successor, sim_votes_sign_list(successor, LAST_THREE_NODES, false));
+    scenario_until(sim, AT("10:00:50"));
+    scenario_define(successor, &job);
+    sim->net->min_ms = sim->net->max_ms = LATENCY_MS;
+    await_start_request(sim, MINUTES(2));
+    sim_run(sim, LATENCY_MS * 5 / 2); // the requests for binding votes are on their way
+    // The voters must seem alive, or the wait would end before the takeover does.
+    sim_net_block_tcp(sim, 3);
+    sim_net_block_tcp(sim, 4);
+    job.prefer = "n1";
+    scenario_define(successor, &job);
+    sim_run(sim, SECONDS(1));
+    submit(successor, sim_job_run_on(sim, "work", &former->identity->id));
+    sim_run(sim, SECONDS(40));
+    assert_int_equal(count_runs(successor, LEDGER_LOST), 1);
+    assert_int_equal(scenario_starts(sim, "work"), 0);
+    sim_net_heal_all(sim);
+    assert_ptr_equal(await_start(sim, MINUTES(1)), former);
+    sim_run(sim, SECONDS(30));
+    assert_int_equal(scenario_starts(sim, "work"), 1);
+    assert_int_equal(count_runs(successor, LEDGER_OK), 1);
+    assert_int_equal(count_runs(successor, LEDGER_LOST), 1);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -166,6 +208,7 @@ int main(void)
         cmocka_unit_test(wait_limit_of_a_retry_passes_while_its_node_is_stopped),
         cmocka_unit_test(total_limit_of_a_retry_passes_just_after_its_node_continues),
         cmocka_unit_test(idle_job_wakes_up_for_an_attempt_that_its_node_cannot_run),
+        cmocka_unit_test(former_owner_gives_up_its_run_although_it_is_sent_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
