@@ -37,9 +37,9 @@ class Chaos(unittest.TestCase):
     def check_found(self, rule, falsify):
         """Checks that `falsify` adds violations of `rule`. Faults are removed first, so that none can excuse them."""
         self.evidence["faults"] = []
-        before = list(rule(self.evidence))
+        before = chaos_rules.violations_of(rule, self.evidence)
         falsify()
-        self.assertGreater(len(list(rule(self.evidence))), len(before))
+        self.assertGreater(len(chaos_rules.violations_of(rule, self.evidence)), len(before))
 
     def repeat_a_run(self):
         first = first_execution(self.evidence, "on-request")
@@ -59,7 +59,7 @@ class Chaos(unittest.TestCase):
         self.evidence["executions"] = [execution for execution in self.evidence["executions"] if execution["due"] == first["due"]]
         for delay, count in ((9, 0), (11, 1)):
             self.evidence["faults"] = [{"is_condition": False, "begin": first["ended"] + delay, "end": first["ended"] + 70}]
-            self.assertEqual(len(list(chaos_rules.repeated_runs(self.evidence))), count)
+            self.assertEqual(len(chaos_rules.violations_of(chaos_rules.repeated_runs, self.evidence)), count)
 
     def test_an_unlisted_duplicate_is_found(self):
         self.check_found(chaos_rules.unlisted_duplicates, self.repeat_a_run()[1])
@@ -109,7 +109,7 @@ class Chaos(unittest.TestCase):
         for outcome, attempt, delay, count in (("failed", 2, 1, 0), ("failed", 1, 1, 1), ("failed", 2, -1, 1), ("ok", 2, 1, 1), (None, 2, 1, 1)):
             self.evidence["executions"] = [{**first, "outcome": outcome, "attempt": 1, "started": 0, "ended": 5},
                                            {**first, "attempt": attempt, "started": 5 + delay}]
-            self.assertEqual(len(list(chaos_rules.second_starts(self.evidence))), count)
+            self.assertEqual(len(chaos_rules.violations_of(chaos_rules.second_starts, self.evidence)), count)
 
     def test_a_second_start_of_an_event_under_another_due_time_is_found(self):
         first = first_execution(self.evidence, "voted-event")
@@ -144,7 +144,7 @@ class Chaos(unittest.TestCase):
         self.evidence.update(begin=ordinary["due"] - 1, end=ordinary["due"] + 1)
         for executions, count in (([ordinary], 0), ([{**ordinary, "node": "n2"}], 1), ([ordinary, voted], 1)):
             self.evidence["executions"] = executions
-            self.assertEqual(len(list(chaos_rules.minority_errors(self.evidence))), count)
+            self.assertEqual(len(chaos_rules.violations_of(chaos_rules.minority_errors, self.evidence)), count)
 
 
 if __name__ == "__main__":

@@ -27,6 +27,7 @@ import history
 import network
 import processes
 import released
+from chaos_excuses import Excuse
 from chaos_network import FilteredNetwork
 from chaos_transfers import Transfers
 from chaos_workload import Workload, read_witness
@@ -212,6 +213,8 @@ def report(title, evidence):
     for rule, messages in found.items():
         lines.append(f"  {rule.replace('_', ' ')}: {len(messages) or 'none'}")
         lines += [f"    {message}" for message in messages[:12]]
+    counts = chaos_rules.excuses(evidence)
+    lines += [f"  {counts[excuse]:6} excused: {excuse.value}" for excuse in Excuse]
     if any(found.values()):
         lines += ["  faults:"] + [f"    {history.text_of(round(fault['begin'] * 1000))} {fault['end'] - fault['begin']:3.0f} s "
                                   f"{fault['kind']} {fault.get('sides') or fault.get('voters') or fault.get('relabelled') or ' '.join(fault['disabled'])}"

@@ -15,12 +15,15 @@
 #   transfers    [{at, hash, seen: [node, the hash that its command saw]}]
 #   upgrades     for each upgrade to a program that exits at once, the states of its nodes
 #   memory       [{at, bytes}]: private memory of the first node's agent
+#
+# For each violation, a rule yields either a message or the Excuse that covers it.
 import collections
 import itertools
 import math
 import statistics
 
 import history
+from chaos_excuses import Excuse
 from chaos_workload import expected_output
 
 SAFE_AFTER_S = 10  # a run that ended this long before a fault must never be repeated
@@ -69,7 +72,9 @@ def repeated_runs(evidence):
     for first, *others in duplicates(evidence):
         until = first["ended"] + SAFE_AFTER_S if first["ended"] else others[-1]["started"]
         since = min(first["due"], first["started"]) - notice_s(evidence, [run["node"] for run in (first, *others)])
-        if not is_disrupted(evidence, since, until):
+        if is_disrupted(evidence, since, until):
+            yield Excuse.DUPLICATE_FAULT
+        else:
             yield f"{describe(first)} ran again on {', '.join(other['node'] for other in others)}"
 
 
@@ -118,17 +123,29 @@ def is_selected(evidence, job, node, at):
     return job.get("pinned_to", node) == node
 
 
-def required_runs(evidence):
-    """Yields the occurrences of periodic jobs that had an eligible node, and a majority if they need one, in the format
-    of occurrences()."""
+def excuse_for_missing(evidence, job, due, nodes):
+    """Returns why a run that one of these nodes should start may be missing, or None."""
+    working = working_nodes(evidence, due)
+    if not working:
+        return Excuse.MISSED_UNSETTLED
+    if not set(nodes) & set(working):
+        return Excuse.MISSED_DISABLED
+    return Excuse.MISSED_NO_MAJORITY if job.get("is_at_most_once") and not has_majority(evidence, due) else None
+
+
+def scheduled_runs(evidence):
+    """Yields each occurrence of a periodic job, in the format of occurrences(), with its excuse_for_missing()."""
     for name, job in evidence["jobs"].items():
         for due in due_times(evidence, job) if "period_s" in job else []:
-            if job.get("is_at_most_once") and not has_majority(evidence, due):
-                continue
-            nodes = [node for node in working_nodes(evidence, due) if is_selected(evidence, job, node, due)]
+            nodes = [node for node in evidence["nodes"] if is_selected(evidence, job, node, due)]
             shards = [str(shard) for shard in range(job["tasks"])] if "tasks" in job else ["-"]
             for node in nodes if job.get("is_per_node") else [None] * bool(nodes):
-                yield from ((name, due, shard, node) for shard in shards)
+                excuse = excuse_for_missing(evidence, job, due, [node] if node else nodes)
+                yield from (((name, due, shard, node), excuse) for shard in shards)
+
+
+def required_runs(evidence):
+    return (key for key, excuse in scheduled_runs(evidence) if not excuse)
 
 
 def was_busy(evidence, job, due):
@@ -140,10 +157,12 @@ def was_busy(evidence, job, due):
 def missed_runs(evidence):
     """Every required run starts, unless it is recorded as skipped because the job was busy, and the job really was."""
     started = occurrences(evidence)
+    yield from (excuse for key, excuse in scheduled_runs(evidence) if excuse and key not in started)
     for job, due, shard, node in (key for key in required_runs(evidence) if key not in started):
         rows = evidence["views"][evidence["nodes"][0]]["rows"].get(job, [])
         rows = [row for at, row in history.due_times(rows) if at == round(due * 1000)]
         if any(row["reason_code"] == "busy_running" for row in rows) and was_busy(evidence, job, due):
+            yield Excuse.MISSED_BUSY
             continue
         recorded = {f"{row['outcome']}: {row['reason']}" for row in rows}
         yield (f"{job} due {history.text_of(round(due * 1000))} did not start"
@@ -158,13 +177,21 @@ def lost_requests(evidence):
 
     tokens = {(execution["job"], execution["token"]) for execution in evidence["executions"]}
     for request in evidence["requests"]:
-        if (request["job"], request["token"]) not in tokens and not is_excused(request["job"], request["at"], request["at"]):
+        if (request["job"], request["token"]) in tokens:
+            continue
+        if is_excused(request["job"], request["at"], request["at"]):
+            yield Excuse.REQUEST_FAULT
+        else:
             yield f"{request['job']} {request['token']}, due {history.text_of(round(request['at'] * 1000))}, never ran"
     for name, job in evidence["jobs"].items():
         followed = {execution["due"] for execution in evidence["executions"] if execution["job"] == name}
         for execution in evidence["executions"]:
             is_owed = execution["job"] == job.get("upstream") and execution["outcome"] == "ok" and execution["due"] <= evidence["end"]
-            if is_owed and execution["due"] not in followed and not is_excused(name, execution["due"], execution["ended"]):
+            if not is_owed or execution["due"] in followed:
+                continue
+            if is_excused(name, execution["due"], execution["ended"]):
+                yield Excuse.DEPENDENT_FAULT
+            else:
                 yield f"{name} did not follow {describe(execution)}"
 
 
@@ -174,18 +201,22 @@ def is_erased(evidence, execution):
 
 
 def unlisted_duplicates(evidence):
+    def nodes_lacking(runs):
+        return [name for name, view in evidence["views"].items()
+                if view["rows"] and (len(set(runs)) < len(runs) or not set(runs) <= set(view["duplicates"]))]
+
     for group in duplicates(evidence):
         runs = [execution["run"] for execution in group if not is_erased(evidence, execution)]
-        nodes = [name for name, view in evidence["views"].items()
-                 if view["rows"] and (len(set(runs)) < len(runs) or not set(runs) <= set(view["duplicates"]))]
-        if nodes and len(runs) > 1:
+        if len(runs) > 1 and (nodes := nodes_lacking(runs)):
             yield (f"{describe(group[0])} ran as {', '.join(run[:8] for run in runs)}; "
                    f"`runs --duplicates` lacks some of them on {', '.join(nodes)}")
+        elif nodes_lacking([execution["run"] for execution in group]):
+            yield Excuse.UNLISTED_RESTORED
 
 
 def history_errors(evidence, view):
     executions = {execution["run"]: execution for execution in evidence["executions"]}
-    started = {key: group for key, group in occurrences(evidence).items() if not all(is_erased(evidence, run) for run in group)}
+    started = occurrences(evidence)
     for name, rows in view["rows"].items():
         job, by_due = evidence["jobs"][name], collections.defaultdict(list)
         for due_ms, row in history.due_times(rows):
@@ -195,7 +226,11 @@ def history_errors(evidence, view):
             if not outcomes or None in outcomes:
                 yield f"{name} due {history.text_of(round(due * 1000))} has no outcome"
             elif (name, due, "-", None) in started and outcomes & {"missed", "skipped", "denied", "blocked"}:
-                yield f"{describe(started[name, due, '-', None][0])} ran, but is recorded as {outcomes.pop()}"
+                group = started[name, due, "-", None]
+                if all(is_erased(evidence, run) for run in group):
+                    yield Excuse.HISTORY_RESTORED
+                else:
+                    yield f"{describe(group[0])} ran, but is recorded as {outcomes.pop()}"
         for row in (task for row in rows for task in (row, *row["tasks"])):
             is_judged = row["outcome"] == "ok" and row["node"] and row.get("count", 1) == 1
             if is_judged and executions.get(row["run"], {}).get("outcome") != "ok":
@@ -210,8 +245,11 @@ def false_history(evidence):
     found = collections.defaultdict(list)
     for name, view in evidence["views"].items():
         for error in history_errors(evidence, view):
-            found[error].append(name)
-    return (f"{error} (on {', '.join(names)})" for error, names in found.items())
+            if isinstance(error, Excuse):
+                yield error
+            else:
+                found[error].append(name)
+    yield from (f"{error} (on {', '.join(names)})" for error, names in found.items())
 
 
 def unhealed(evidence):
@@ -223,17 +261,22 @@ def unhealed(evidence):
 def wrong_copies(evidence):
     """Each census was taken SETTLE_S after a heal. It does not count if this machine stalled in between."""
     for census in evidence.get("censuses", []):
-        if not any(fault["kind"] == "machine_stall" and fault["begin"] < census["at"] < fault["end"] + SETTLE_S
-                   for fault in evidence["faults"]):
-            yield from (f"{name} runs on {nodes} at {history.text_of(round(census['at'] * 1000))}"
-                        for name, nodes in census["copies"].items() if len(nodes) != 1)
+        has_stalled = any(fault["kind"] == "machine_stall" and fault["begin"] < census["at"] < fault["end"] + SETTLE_S
+                          for fault in evidence["faults"])
+        yield from (Excuse.COPIES_STALL if has_stalled else f"{name} runs on {nodes} at {history.text_of(round(census['at'] * 1000))}"
+                    for name, nodes in census["copies"].items() if len(nodes) != 1)
 
 
 def misplaced_runs(evidence):
     """A worker that has lost its label starts no more runs, unless a second fault keeps the change from it."""
     for run in evidence["executions"]:
-        is_known = working_nodes(evidence, run["due"]) and len(active_faults(evidence, run["due"])) <= 1
-        if is_known and not is_selected(evidence, evidence["jobs"].get(run["job"], {}), run["node"], run["due"]):
+        if is_selected(evidence, evidence["jobs"].get(run["job"], {}), run["node"], run["due"]):
+            continue
+        if not working_nodes(evidence, run["due"]):
+            yield Excuse.MISPLACED_UNSETTLED
+        elif len(active_faults(evidence, run["due"])) > 1:
+            yield Excuse.MISPLACED_SECOND_FAULT
+        else:
             yield f"{describe(run)} ran on a node that it does not select"
 
 
@@ -254,7 +297,10 @@ def memory_by_third(evidence):
 
 def memory_growth(evidence):
     thirds = memory_by_third(evidence)
-    if evidence["end"] - evidence["begin"] >= MEMORY_RUN_MIN_S and thirds[2] > thirds[1] * MEMORY_GROWTH_MAX:
+    if evidence["end"] - evidence["begin"] < MEMORY_RUN_MIN_S:
+        if thirds and thirds[2] > thirds[1] * MEMORY_GROWTH_MAX:
+            yield Excuse.MEMORY_SHORT_RUN
+    elif thirds[2] > thirds[1] * MEMORY_GROWTH_MAX:
         yield f"memory grew from {thirds[1] / 1e6:.1f} MB in the second third to {thirds[2] / 1e6:.1f} MB in the last"
 
 
@@ -285,8 +331,9 @@ def missed_retries(evidence):
     started = occurrences(evidence)
     for run in voted_executions(evidence):
         is_last = run["outcome"] == "failed" and run is started[run["job"], run["due"], run["shard"], None][-1]
-        if is_last and run["due"] <= evidence["end"] and not is_disrupted(evidence, run["due"], run["ended"] + START_S):
-            yield f"{describe(run)} failed and was not retried"
+        if is_last and run["due"] <= evidence["end"]:
+            is_excused = is_disrupted(evidence, run["due"], run["ended"] + START_S)
+            yield Excuse.RETRY_FAULT if is_excused else f"{describe(run)} failed and was not retried"
 
 
 def overtaken_runs(evidence):
@@ -301,8 +348,8 @@ def fences_out_of_order(evidence):
         if not 0 < first["fence"] < second["fence"]:
             yield f"{describe(second)} has fence {second['fence']}, after {first['fence']}"
     for run in overtaken_runs(evidence):
-        if not active_faults(evidence, run["due"]) and not is_disrupted(evidence, run["due"], run["started"]):
-            yield f"{describe(run)} started after a run with a higher fence"
+        is_excused = active_faults(evidence, run["due"]) or is_disrupted(evidence, run["due"], run["started"])
+        yield Excuse.OVERTAKEN_FAULT if is_excused else f"{describe(run)} started after a run with a higher fence"
 
 
 def jobs_never_run(evidence):
@@ -313,26 +360,31 @@ def jobs_never_run(evidence):
 
 
 def minorities(evidence, at):
-    """Returns the sides of a partition that have no majority of voters, unless a fault begins or ends near this time."""
-    return [side for fault in active_faults(evidence, at) for side in fault.get("sides", [])
-            if set(side) & set(working_nodes(evidence, at)) and at > fault["begin"] + SETTLE_S + notice_s(evidence, evidence["nodes"])
-            and not any(is_majority(side, voters) for voters in voter_lists(evidence, at))]
+    """Yields (side, is_settled) for each side of a partition that has no majority of voters. A side is settled if it has
+    a working node, and no fault begins or ends near this time."""
+    for fault in active_faults(evidence, at):
+        is_noticed = at > fault["begin"] + SETTLE_S + notice_s(evidence, evidence["nodes"])
+        for side in fault.get("sides", []):
+            if not any(is_majority(side, voters) for voters in voter_lists(evidence, at)):
+                yield side, is_noticed and bool(set(side) & set(working_nodes(evidence, at)))
 
 
-def required_minority_runs(evidence):
-    return [(name, due, side) for name, job in evidence["jobs"].items() if job.get("needs_no_peer")
-            for due in due_times(evidence, job) for side in minorities(evidence, due)]
+def minority_runs(evidence):
+    return [(name, due, side, is_settled) for name, job in evidence["jobs"].items() if job.get("needs_no_peer")
+            for due in due_times(evidence, job) for side, is_settled in minorities(evidence, due)]
 
 
 def minority_errors(evidence):
     """In a minority, ordinary jobs go on and at-most-once jobs do not start."""
     started = occurrences(evidence)
-    for name, due, side in required_minority_runs(evidence):
+    for name, due, side, is_settled in minority_runs(evidence):
         if not any(execution["node"] in side for execution in started.get((name, due, "-", None), [])):
-            yield f"{name} due {history.text_of(round(due * 1000))} did not start in the minority {' '.join(side)}"
+            message = f"{name} due {history.text_of(round(due * 1000))} did not start in the minority {' '.join(side)}"
+            yield message if is_settled else Excuse.MINORITY_MISSED_UNSETTLED
     for execution in voted_executions(evidence):
-        if any(execution["node"] in side for side in minorities(evidence, execution["started"])):
-            yield f"{describe(execution)} started without a majority"
+        settled = [is_settled for side, is_settled in minorities(evidence, execution["started"]) if execution["node"] in side]
+        if settled:
+            yield f"{describe(execution)} started without a majority" if any(settled) else Excuse.MINORITY_VOTED_UNSETTLED
 
 
 def wrong_files(evidence):
@@ -345,8 +397,8 @@ def lost_transfers(evidence):
     for number, transfer in enumerate(evidence["transfers"]):
         excused = {name for fault in evidence["faults"] for name in fault["disabled"]
                    if fault["kind"] != "machine_stall" and 0 <= fault["begin"] - transfer["at"] < SETTLE_S}
-        for node in sorted(set(evidence["nodes"]) - excused - {node for node, _ in transfer["seen"]}):
-            yield f"transfer {number} did not reach {node}"
+        for node in sorted(set(evidence["nodes"]) - {node for node, _ in transfer["seen"]}):
+            yield Excuse.TRANSFER_DISABLED if node in excused else f"transfer {number} did not reach {node}"
 
 
 def unstopped_upgrades(evidence):
@@ -354,6 +406,8 @@ def unstopped_upgrades(evidence):
     for number, states in enumerate(evidence["upgrades"]):
         if "ok" in states or (number == 0 and states.count("failed") != 1):
             yield f"upgrade {number} ended with: {' '.join(states)}"
+        elif states.count("failed") != 1:
+            yield Excuse.UPGRADE_FAULT
 
 
 RULES = [repeated_runs, missed_runs, lost_requests, unlisted_duplicates, false_history, unhealed, memory_growth,
@@ -362,9 +416,18 @@ RULES = [repeated_runs, missed_runs, lost_requests, unlisted_duplicates, false_h
 MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed", "wrong_views", "lost_transfers"]
 
 
+def violations_of(rule, evidence):
+    return [found for found in rule(evidence) if not isinstance(found, Excuse)]
+
+
 def violations(evidence):
     """Returns {rule name: messages}, with an entry for every rule."""
-    return {rule.__name__: list(rule(evidence)) for rule in RULES}
+    return {rule.__name__: violations_of(rule, evidence) for rule in RULES}
+
+
+def excuses(evidence):
+    """Counts the violations that each Excuse has covered."""
+    return collections.Counter(found for rule in RULES for found in rule(evidence) if isinstance(found, Excuse))
 
 
 def summary(evidence):
@@ -380,6 +443,6 @@ def summary(evidence):
             + f"\n  at most once: {len(voted_executions(evidence))} executions, {len(overtaken_runs(evidence))} overtaken by a newer run, "
             f"{sum(old != new for old, new in itertools.pairwise(lists))} list changes, "
             f"{sum('restored' in fault for fault in faults)} restored voters, "
-            f"{len(required_minority_runs(evidence))} ordinary runs required in a minority"
+            f"{sum(is_settled for *_, is_settled in minority_runs(evidence))} ordinary runs required in a minority"
             f"\n  files: {len(evidence['transfers'])} transfers, {sum(len(item['seen']) for item in evidence['transfers'])} copies seen, "
             f"{len(evidence['upgrades'])} faulty upgrades")
