@@ -2,6 +2,6 @@
 add_executable(golden_samples samples.c sample_messages.c)
 target_compile_definitions(golden_samples PRIVATE _GNU_SOURCE)
 target_link_libraries(golden_samples PRIVATE unit_support)
-set(environment KATYDID_BINARY=$<TARGET_FILE:katydid> KATYDID_PATIENCE=4 PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/real/lib)
 katydid_test(real.golden NEEDS katydid golden_samples COMMAND ${python} "${CMAKE_CURRENT_SOURCE_DIR}/golden.py"
-             ENVIRONMENT ${environment})
+             ENVIRONMENT KATYDID_BINARY=$<TARGET_FILE:katydid> KATYDID_PATIENCE=4 KATYDID_TESTING=$<BOOL:${KATYDID_TESTING}>
+                         PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/real/lib)

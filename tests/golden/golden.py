@@ -7,8 +7,6 @@ import shutil
 import subprocess
 import sys
 
-import yaml
-
 import declared
 import fleet
 import observed
@@ -40,6 +38,9 @@ def facts(folder):
     yield "numbers.txt", set(declared.numbers())
     yield "names.txt", set(declared.names())
     for name, observe in (("node.txt", observed.upgraded_node), ("backup.txt", observed.restored_node)):
+        if not needs.hooks.is_met():  # the archives are opened at a fixed date
+            print(f"skipped: {folder.name}/{name}: {needs.hooks.reason}")
+            continue
         with new_fleet() as nodes:
             lines = set(observe(nodes, folder))
         yield name, lines
@@ -79,6 +80,7 @@ def keys_of(value, prefix=""):
 
 
 def missing_samples():
+    import yaml  # only --write needs it
     sampled, enums = {tuple(line.split()[:2]) for line in samples()}, declared.enums()
     for kind, enum in (("record", "envelope_kind"), ("message", "message_type"), ("packet", "packet_type"), ("datagram", "datagram_kind")):
         yield from (f"{name} has no sample: add one to tests/golden/sample*.c" for name, number in enums[enum].items()
@@ -91,6 +93,7 @@ def missing_samples():
 def write(folder):
     if os.geteuid():
         sys.exit("run this as root, or the golden files would contain your user name")
+    needs.hooks.check()
     if missing := list(missing_samples()):
         sys.exit("\n".join(missing))
     folder.mkdir(exist_ok=True)

@@ -1,11 +1,13 @@
 # One test per test_NAME.py, which observes real agents from outside; ctest calls it real.NAME.
+# Cases that are marked for another part (lib/suite.py) form real.NAME_slow and real.NAME_nightly.
 file(GLOB_RECURSE attacker_sources CONFIGURE_DEPENDS attacker/*.c)
 add_executable(attacker_tool ${attacker_sources})
 target_compile_definitions(attacker_tool PRIVATE _GNU_SOURCE)
 target_link_libraries(attacker_tool PRIVATE cli io core)
 
 set(environment KATYDID_BINARY=$<TARGET_FILE:katydid> KATYDID_ATTACKER=$<TARGET_FILE:attacker_tool>
-                KATYDID_TIME_LIMIT_S=870 KATYDID_PATIENCE=4 PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/lib)
+                KATYDID_TIME_LIMIT_S=870 KATYDID_PATIENCE=4 KATYDID_TESTING=$<BOOL:${KATYDID_TESTING}>
+                PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/lib)
 
 # This test demands that a job with a period of 1 s misses no due time while it moves between nodes. The catch-up
 # window of such a job is 1 s, so other tests must not stall the machine meanwhile.
@@ -15,12 +17,31 @@ set(options_chaos ALONE)
 # This test excuses no duplicate during a hot upgrade, and an overload could cause a failover.
 set(options_release_upgrade ALONE)
 
+function(real_test name path part shard)
+    katydid_test(real.${name} ${ARGN} NEEDS katydid attacker_tool COMMAND ${python} "${path}"
+                 ENVIRONMENT ${environment} KATYDID_PART=${part} KATYDID_SHARD=${shard})
+endfunction()
+
 file(GLOB_RECURSE cases CONFIGURE_DEPENDS RELATIVE "${CMAKE_SOURCE_DIR}/tests" test_*.py)
 foreach(source ${cases})
     test_name(name "${source}" test ${cases})
-    katydid_test(real.${name} ${options_${name}} NEEDS katydid attacker_tool
-                 COMMAND ${python} "${CMAKE_SOURCE_DIR}/tests/${source}"
-                 ENVIRONMENT ${environment})
+    set(path "${CMAKE_SOURCE_DIR}/tests/${source}")
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${path}")
+    file(STRINGS "${path}" marks REGEX "^ *@suite[.]|fleet_case[.]main")
+    if(NOT marks MATCHES "fleet_case[.]main")
+        message(FATAL_ERROR "tests/${source} would pass without running its cases: call fleet_case.main()")
+    endif()
+    foreach(part slow nightly)
+        if(marks MATCHES "@suite[.]${part}")
+            real_test(${name}_${part} "${path}" ${part} 1/1 ${options_${name}})
+        endif()
+    endforeach()
+    set(count 1)
+    if(shards MATCHES "(^|;)${name}=([0-9]+)")
+        set(count ${CMAKE_MATCH_2})
+        foreach(shard RANGE 2 ${count})
+            real_test(${name}_${shard} "${path}" unmarked ${shard}/${count} ${options_${name}})
+        endforeach()
+    endif()
+    real_test(${name} "${path}" unmarked 1/${count} ${options_${name}})
 endforeach()
-katydid_test(real.doctor_slow NEEDS katydid COMMAND ${python} "${CMAKE_CURRENT_SOURCE_DIR}/cli/test_doctor.py"
-             ENVIRONMENT ${environment} KATYDID_SLOW_CASES=1)

@@ -5,6 +5,7 @@ import pathlib
 import fleet
 import fleet_case
 import guide
+import needs
 import released
 
 
@@ -130,7 +131,7 @@ class Attachments(fleet_case.FleetCase):
         try:
             os.setxattr(self.here, "user.test", b"")
         except OSError:
-            self.skipTest("needs extended attributes")
+            needs.skip("extended attributes")
         self.join("b")
         self.sh("katydid cp $U src/data/f :$PWD/to --rolling 1 --rolling-wait 2s & until test -e to; do sleep 0.05; done; "
                 "echo later >g; katydid cp $U g b:$PWD/to; wait $!")

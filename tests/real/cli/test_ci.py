@@ -8,15 +8,12 @@ import re
 import subprocess
 import time
 
-import jsonschema
-import nacl.signing
-import ruamel.yaml
-
 import control
 import fleet
 import fleet_case
 import guide
 import http_client
+import needs
 import processes
 
 HEAD = "katydid: 1\njobs:\n"
@@ -73,6 +70,7 @@ class Remote(Outside):
         self.assertEqual(len(self.node.ask("jobs")), 30)
         self.assertFalse(os.path.exists(self.fleet.path("nowhere")))
 
+    @needs.program("openssl", "socat")
     def test_https_through_a_proxy(self):
         host, pem, key = self.node.address, self.fleet.path("proxy.pem"), self.fleet.path("proxy.key")
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=proxy", "-addext",
@@ -97,10 +95,12 @@ class Remote(Outside):
         public, seed, fleet_id = (bytes.fromhex(key[name]) for name in ("public", "seed", "fleet"))
         head = public + int((time.time() - age_s) * 1000).to_bytes(8, "little")
         head += tagged(b"katydid-request-body-1", body)
+        import nacl.signing
         signature = nacl.signing.SigningKey(seed).sign(tagged(b"katydid-request-1", fleet_id + head)).signature
         headers = {"Authorization": f"Katydid {(head + signature).hex()}", "Host": "jobs.example.org"}
         return self.api.fetch("/v1/operator", sent or body, headers)
 
+    @needs.module("nacl")
     def test_a_key_reads_only_its_namespaces(self):
         self.node.add("lab/hidden", "--", "false")
         self.node.run("run", "lab/hidden", "--wait", status=None)
@@ -114,6 +114,7 @@ class Remote(Outside):
         self.key = self.node.operator("tester", "--namespace", "lab", "--action", "pause")
         self.assertGreater(count_leaks(), 3)
 
+    @needs.module("nacl")
     def test_refusals(self):
         members, logs = 2, 8
         self.assertEqual(self.send_signed(members), 200)
@@ -181,7 +182,10 @@ class Files(Outside):
         flood = HEAD + "".join(f"  j{n}: x\n" for n in range(2000))
         self.assertEqual(len(self.katydid("check", "-", stdin=flood, status=1).stderr.splitlines()), 1001)
 
+    @needs.module("jsonschema", "ruamel")
     def test_schema_agrees_with_check(self):
+        import jsonschema
+        import ruamel.yaml
         schema = json.loads(self.katydid("schema").stdout)
         jsonschema.Draft7Validator.check_schema(schema)
         validator, yaml = jsonschema.Draft7Validator(schema), ruamel.yaml.YAML(typ="safe", pure=True)

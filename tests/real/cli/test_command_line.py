@@ -61,7 +61,7 @@ class CommandLine(fleet_case.FleetCase):
 
     def test_a_crontab_becomes_jobs_of_this_node_whatever_the_host_is_called(self):
         crontab = self.write("crontab", "0 2 * * * true\n")
-        user = fleet.USER[1:] or [os.environ["USER"]]
+        user = [fleet.LOGIN]
         self.one.run("apply", "-", stdin=self.one.run("import", "crontab", crontab, "--user", *user).stdout)
         job, = self.one.ask("jobs")
         self.assertEqual((job["node"], job["owner"]), ("one", "one"))
@@ -70,7 +70,7 @@ class CommandLine(fleet_case.FleetCase):
         jobs = "".join(f"  each-{i}: {{every: 30d, zone: {zone}, run: ['true']}}\n"
                        f"  calendar-{i}: {{cron: '0 3 1 1 *', zone: {zone}, run: ['true']}}\n"
                        for i, zone in enumerate(("Europe/Berlin", "Asia/Tokyo", "America/Lima", "UTC")))
-        user = f"defaults: {{user: {fleet.USER[1]}}}\n" if fleet.USER else ""
+        user = f"defaults: {{user: {fleet.LOGIN}}}\n" if fleet.USER else ""
         self.one.run("apply", "-", stdin=f"katydid: 1\n{user}jobs:\n{jobs}")
         self.assertEqual([job for job in self.one.ask("jobs") if job.get("problem")], [])
         self.one.run("status")
@@ -97,7 +97,7 @@ class CommandLine(fleet_case.FleetCase):
 
     def test_job_renamed_in_file_is_reported_as_duplicate(self):
         jobs = "katydid: 1\njobs:\n  %s: {cron: '0 2 * * *', zone: UTC, shell: 'true'}\n  other: {every: 1h, shell: 'false'}\n"
-        user = fleet.USER or ["--user", os.environ["USER"]]
+        user = ["--user", fleet.LOGIN]
         self.assertEqual(self.one.run("apply", "-", *user, stdin=jobs % "backup").stderr, "")
         answer = self.one.run("apply", "-", *user, stdin=jobs % "backup-nas")
         self.assertIn("backup duplicates backup-nas and is not in the files", answer.stderr)
@@ -110,7 +110,7 @@ class CommandLine(fleet_case.FleetCase):
 
     def test_similar_job_warning_is_printed_once(self):
         job = "  %s: {every: 1000d, shell: 'true'}\n"
-        user = fleet.USER or ["--user", os.environ["USER"]]
+        user = ["--user", fleet.LOGIN]
         self.one.run("apply", "-", *user, stdin="katydid: 1\njobs:\n" + job % "old")
         answer = self.one.run("apply", "-", *user, stdin="katydid: 1\njobs:\n" + "".join(job % name for name in "abc"))
         self.assertEqual(answer.stderr.count("old duplicates"), 1)

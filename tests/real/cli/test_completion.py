@@ -1,11 +1,12 @@
 # test_completion.py - tab completion in real shells on a real terminal. Tests zsh and fish if they are installed.
 import os
 import shlex
-import shutil
 import subprocess
 
 import fleet
 import fleet_case
+import needs
+import suite
 
 # Maps each shell to (start command, command that enables completion).
 SHELLS = {
@@ -32,6 +33,7 @@ LINES = (
 )
 
 
+@needs.program("tmux")
 class Completion(fleet_case.FleetCase):
     def setUp(self):
         one = self.fleet.first_node()
@@ -55,8 +57,6 @@ class Completion(fleet_case.FleetCase):
             self.fail(f"{error}\n{self.tmux('capture-pane', '-p').strip()}")
 
     def check(self, shell):
-        if not shutil.which(shell):
-            self.skipTest(f"no {shell} here")
         command, setting = SHELLS[shell]
         self.tmux("new-session", "-d", "-x", "200", "-y", "50", "-c", self.folder, *shlex.split(command))
         try:
@@ -71,9 +71,13 @@ class Completion(fleet_case.FleetCase):
     def test_bash_completes_commands_options_values_names_and_files(self):
         self.check("bash")
 
+    @suite.slow
+    @needs.program("zsh")
     def test_zsh_completes(self):
         self.check("zsh")
 
+    @suite.slow
+    @needs.program("fish")
     def test_fish_completes(self):
         self.check("fish")
 

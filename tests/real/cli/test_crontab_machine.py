@@ -6,11 +6,11 @@ import os
 import re
 import shutil
 import subprocess
-import unittest
 
 import fleet
 import processes
 import fleet_case
+import needs
 
 # Sets up a private mount namespace with writable /etc and /usr/sbin, and with no systemd units or cron spools.
 PRIVATE = """set -e; mount -t tmpfs none "$1"; mount -t tmpfs none /var/spool; [ ! -d /lib/systemd/system ] || mount -t tmpfs none /lib/systemd/system
@@ -31,8 +31,7 @@ class Machine(fleet_case.FleetCase):
                                   stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, preexec_fn=processes.die_with_the_test)
         self.addCleanup(holder.communicate)
         self.addCleanup(holder.kill)
-        if not holder.stdout.readline():
-            self.skipTest("needs root and a mount namespace")
+        needs.that(holder.stdout.readline(), "root with mount namespaces")
         self.root = os.path.join("/proc", str(holder.pid), "root")
         self.node = self.fleet.node("one")
         self.node.prefix = [*self.node.prefix, "nsenter", f"--mount=/proc/{holder.pid}/ns/mnt"]
@@ -227,7 +226,7 @@ class Machine(fleet_case.FleetCase):
                 os.remove(self.root + "/usr/sbin/cron")
                 os.symlink("busybox", self.root + "/usr/sbin/crond")
 
-    @unittest.skipUnless(os.path.exists(BERLIN), "needs tzdata")
+    @needs.file(BERLIN)
     def test_host_time_zone_is_detected_from_any_kind_of_file(self):
         def answer(status=fleet.DONE):
             done = self.imported("-", "--user", "root", stdin="0 3 * * * true\n", status=status)

@@ -15,6 +15,7 @@ import unittest
 
 import fleet
 import fleet_case
+import needs
 
 LINES = 1000
 MINUTES = ["0", "*/5", "17", "5-55/10", "0,30", "*", "59"]
@@ -151,8 +152,7 @@ class Crontabs(unittest.TestCase):
         if os.path.exists("/etc/crontab"):
             count += self.check_file(shutil.copy("/etc/crontab", self.folder.name), has_users=True)
         print(f"{count} lines of files of this machine")
-        if not count:
-            self.skipTest("there is no crontab here")
+        needs.that(count, "a crontab in /etc")
 
     def test_unknown_users_are_listed(self):
         path = os.path.join(self.folder.name, "tab")

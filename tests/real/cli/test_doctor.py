@@ -14,24 +14,11 @@ import fleet
 import network
 import processes
 import fleet_case
+import needs
+import suite
 
-IS_SLOW_PART = os.environ.get("KATYDID_SLOW_CASES") == "1"  # set for the test real.doctor_slow
 # Suggested commands that are not run automatically, because they change the host or never exit.
 NOT_TYPED = re.compile(r"apt-get |systemctl |ping |kill |katydid (agent|service|restart)\b")
-
-
-def slow(case):
-    """Marks a method or class as belonging to real.doctor_slow."""
-    case.is_slow = True
-    return case
-
-
-def load_tests(loader, classes, _pattern):
-    """Selects the slow cases or the others, or all in a full-size run. Called by unittest."""
-    def is_slow(case):
-        return hasattr(case, "is_slow") or hasattr(getattr(case, case.id().split(".")[-1]), "is_slow")
-    return loader.suiteClass(case for cases in classes for case in cases
-                             if is_slow(case) == IS_SLOW_PART or os.environ.get("KATYDID_FULL") == "1")
 
 
 class Case(fleet_case.FleetCase):
@@ -249,7 +236,7 @@ class Jobs(Case):
         self.assertIn("the causes for 3 jobs", self.doctor(one)["not_looked_at"])
         self.report(f"doctor with {count} jobs", time.monotonic() - begun, "s")
 
-    @slow
+    @suite.slow
     def test_downtime_and_jitter_are_explained(self):
         one = self.fleet.first_node()
         one.add("caught", "--at", "in 3s", "--expires", "1h", "--", "true")
@@ -263,7 +250,7 @@ class Jobs(Case):
                       r"^missed did not run .*: its owner or all eligible nodes were offline")
         self.wait_for(one, r"^shaky starts .* after its due time because of its jitter", job=["shaky"])
 
-    @slow
+    @suite.slow
     def test_policy_denials_and_limit_kills_are_explained(self):
         one, policy = self.fleet.node("one"), self.fleet.path("policy")
         with open(policy, "w", encoding="utf-8") as file:
@@ -320,6 +307,7 @@ class Wording(Case):
     def test_names_that_occur_in_reasons_change_no_finding(self):
         self.check(["clock", "backfill", "paused", "busy"])
 
+    @needs.hooks
     def test_scrambled_wording_changes_no_finding(self):
         self.fleet.environment["KATYDID_SCRAMBLE"] = "1"
         self.check(["one", "refill", "picky", "sleeper"])
@@ -342,6 +330,7 @@ class Machine(Case):
         one.directory = self.fleet.path("$odd")
         self.assertIn(f"$ katydid agent --dir '{one.directory}'\n", self.read(one))
 
+    @needs.hooks
     def test_clock_offset_and_problems_on_other_nodes(self):
         one, two = self.two_nodes(KATYDID_CLOCK_OFFSET_MS="-20000")
         self.assertEqual(self.wait_for(one, r"^the clock on two is 20\S* behind this one")["on"], "two")
@@ -360,19 +349,20 @@ class Machine(Case):
         os.rename(net, net + ".away")
         os.mkdir(net)
         options = f"size={size},mode=700,uid={before.st_uid},gid={before.st_gid}"
-        if subprocess.run(["mount", "-t", "tmpfs", "-o", options, "tmpfs", net], capture_output=True, check=False).returncode:
-            self.skipTest("no small disk can be mounted here")
+        subprocess.run(["mount", "-t", "tmpfs", "-o", options, "tmpfs", net], check=True)
         self.addCleanup(subprocess.run, ["umount", "--lazy", net], check=False)
         subprocess.run(["cp", "-a", net + ".away/.", net], check=True)
         return one
 
+    @needs.mounts
     def test_a_disk_that_runs_out(self):
         one = self.on_small_disk("8m")
         with open(os.path.join(one.directory, "net", "filler"), "wb") as file:
             file.write(bytes(shutil.disk_usage(file.name).free - 24 * 1024))
         self.wait_for(one, r"^the disk of this node has only 24")
 
-    @slow
+    @suite.slow
+    @needs.mounts
     def test_log_evicted_for_disk_space(self):
         one = self.on_small_disk("32m")
         one.start()
@@ -382,16 +372,14 @@ class Machine(Case):
 
     def behind_mounts(self, node, line):
         """Makes the node's future processes run in a mount namespace set up by the shell command `line`."""
-        if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode:
-            self.skipTest("no mount namespace can be made here")
         node.prefix = ["unshare", "--mount", "sh", "-ec", f'{line}; exec "$@"', "sh"]
 
+    @needs.mounts
+    @needs.file("/etc/systemd")
     def test_a_service_that_is_missing_or_disabled(self):
         one = self.fleet.node("one")
         one.init()
         os.makedirs(self.fleet.path("etc/system/multi-user.target.wants"))
-        if not os.path.isdir("/etc/systemd"):
-            self.skipTest("there is no /etc/systemd to mount over")
         self.behind_mounts(one, "mount -t tmpfs tmpfs /run; mkdir -p /run/systemd/system; "
                            f"mount --bind {self.fleet.path('etc')} /etc/systemd")
         self.wait_for(one, r"^no service starts this agent at boot")
@@ -402,6 +390,7 @@ class Machine(Case):
         os.symlink("../katydid.service", self.fleet.path("etc/system/multi-user.target.wants/katydid.service"))
         self.assertIn("starts at boot", self.doctor(one)["well"])
 
+    @needs.mounts
     def test_a_machine_without_time_zones(self):
         one = self.fleet.first_node()
         one.add("tokyo", "--daily", "02:30", "--zone", "Asia/Tokyo", "--", "true")
@@ -411,18 +400,18 @@ class Machine(Case):
         for finding in self.wait_for(one, r"^one is missing time zone data", r"^tokyo will not run: .*Asia/Tokyo"):
             self.assertIn("tzdata", finding["command"])
 
-    @slow
+    @suite.slow
     def test_an_agent_that_hangs(self):
         one = self.fleet.first_node()
         # Use ptrace to simulate a hung disk: the process is unresponsive without being stopped by a signal.
         seize, interrupt, pid, libc = 0x4206, 0x4207, one.network_process(), ctypes.CDLL(None)
-        if libc.ptrace(seize, pid, None, None) or libc.ptrace(interrupt, pid, None, None):
-            self.skipTest("ptrace is not permitted")
+        needs.that(libc.ptrace(seize, pid, None, None) == 0 and libc.ptrace(interrupt, pid, None, None) == 0, "permission to trace processes")
         self.wait_for(one, r"^the agent is running but has not responded for 10")
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)
 
-    @slow
+    @suite.slow
+    @needs.mounts
     def test_versions_and_zone_data_that_differ(self):
         one = self.fleet.first_node()
         two, version = self.fleet.join("two", one, start=False), one.ask("version")["version"].encode()
@@ -443,7 +432,7 @@ class Machine(Case):
         self.assertIn("katydid restart", self.wait_for(two, r"^the agent is version 9")["command"])
 
 
-@slow
+@suite.slow
 class Nodes(Case):
     def test_a_failure_on_one_node_or_on_all(self):
         one, _ = self.two_nodes()
@@ -492,6 +481,7 @@ class Nodes(Case):
             self.fleet.node(f"n{number}").run("join", "-", "--name", f"n{number}", stdin=token)
         self.wait_for(one, r"^n\d+ has not been seen yet", r"^and 297 more nodes have not been seen yet")
 
+    @needs.hooks
     def test_untrusted_clock_blocks_jobs(self):
         one, _ = self.two_nodes()
         three = self.fleet.join("three", one, start=False)
@@ -502,7 +492,7 @@ class Nodes(Case):
                       r"^nightly will not run: .*the clock on three is not trusted", seconds=90)
 
 
-@slow
+@suite.slow
 class Ports(Case):
     network_kind = network.Namespaces
 

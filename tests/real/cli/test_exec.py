@@ -8,6 +8,7 @@ import subprocess
 import fleet
 import fleet_case
 import http_client
+import needs
 
 
 class Exec(fleet_case.FleetCase):
@@ -199,6 +200,7 @@ class Exec(fleet_case.FleetCase):
         for options in (("--node", "a", "--node", "x"), ("--where", "role!=devise"), ("--not-node", "*")):
             self.exec(*options, "--", "true", status=4)
 
+    @needs.hooks
     def test_more_nodes_than_one_request_names(self):
         self.grow()
         self.fleet.join("other", self.a)
@@ -218,6 +220,7 @@ class Exec(fleet_case.FleetCase):
         self.a.run("retry", "roll", "--wait")
         self.assertEqual([self.marks("each"), self.marks("roll")], ["abc", "other"])
 
+    @needs.hooks
     def test_rollouts_on_more_nodes_than_a_request_names(self):
         self.grow()
         for name in "def":

@@ -8,10 +8,12 @@ import unittest
 
 import fleet
 import fleet_case
+import needs
 from guide import blocks_of, follow, read
 
 GUIDES = ("install", "jobs", "dependencies", "queues", "batches", "fleets", "alerts", "migrating", "troubleshooting", "security",
           "secrets", "streams", "webhooks", "files")
+PROGRAMS = {"secrets": ("openssl",), "webhooks": ("curl", "openssl")}
 TUTORIALS = ("home-lab", "batch-lab", "device-fleet")
 # real.audit_log, real.ssh, real.ci, real.http, real.workers, real.snakemake, real.upgrade, real.at_most_once and real.voter_loss run the commands of these.
 COVERED_ELSEWHERE = ("recipes", "ci", "http-api", "workers", "at-most-once", "snakemake", "upgrades",
@@ -24,6 +26,7 @@ def documents():
 
 class Guides(fleet_case.FleetCase):
     def follow_guide(self, name):
+        needs.program(*PROGRAMS.get(name, ())).check()
         nas = self.fleet.first_node("nas")
         nas.run("default-user", fleet.LOGIN)
         if name in ("fleets", "files"):

@@ -12,11 +12,10 @@ import ssl
 import subprocess
 import threading
 
-from aiosmtpd.controller import Controller
-from aiosmtpd.smtp import AuthResult
-
 import fleet
 import fleet_case
+import needs
+import suite
 from web_receiver import Web
 
 NASTY = (r"""printf 'old\none\r\n.\nBcc: x@example.org\n<!channel> ``` \033[2J\377 "$(id)" \\\n"""
@@ -30,6 +29,8 @@ text=$(cat)
 
 class Mail:
     def __init__(self, **options):
+        needs.module("aiosmtpd").check()
+        from aiosmtpd.controller import Controller
         self.got, self.logins = [], []
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port = free.getsockname()[1]
@@ -38,6 +39,7 @@ class Mail:
         self.server.start()
 
     def authenticate(self, _server, _session, _envelope, _mechanism, login):
+        from aiosmtpd.smtp import AuthResult
         self.logins.append(tuple(login))
         return AuthResult(success=True)
 
@@ -187,6 +189,8 @@ class Channels(fleet_case.FleetCase):
         self.assertIn("policy", refused.stderr)
         self.assertIn(f"channel {name} cannot send: denied", nas.run("status", status=fleet.FAILED).stdout)
 
+    @suite.slow
+    @needs.program("curl", "msmtp")
     def test_mail_uses_sendmail_and_never_sends_plaintext_password(self):
         mail = self.mail_server()
         self.write(".msmtprc", f"account default\nhost 127.0.0.1\nport {mail.port}\nfrom nas@example.org\n")
@@ -196,6 +200,7 @@ class Channels(fleet_case.FleetCase):
         self.assertEqual(self.send("mailto:me@example.org", PATH=self.fleet.folder).returncode, fleet.DONE)
         self.assertEqual([(to, message["Subject"]) for to, message in mail.got], [(["me@example.org"], "a test of hand")])
 
+    @needs.program("curl", "openssl")
     def test_tls_sends_mail_and_password_only_to_trusted_server(self):
         key, certificate = self.fleet.path("tls.key"), self.fleet.path("tls.pem")
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=own", "-keyout", key,

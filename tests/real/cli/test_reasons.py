@@ -4,6 +4,7 @@ import re
 import fleet
 import http_client
 import fleet_case
+import needs
 
 JOBS = {
     "crash": ("--every", "30d", "--shell", "kill -SEGV $$"),
@@ -46,6 +47,7 @@ class Reasons(fleet_case.FleetCase):
     def test_codes_and_labels(self):
         self.assertIn("paused itself", self.check_codes())
 
+    @needs.hooks
     def test_codes_and_labels_with_scrambled_wording(self):
         self.fleet.environment["KATYDID_SCRAMBLE"] = "1"
         self.assertNotIn("paused", self.check_codes())

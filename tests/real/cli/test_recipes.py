@@ -2,7 +2,6 @@
 import os
 import pathlib
 import re
-import shutil
 import signal
 import socket
 import subprocess
@@ -11,14 +10,16 @@ import fleet
 import fleet_case
 import guide
 import http_client
+import needs
 import processes
 from web_receiver import Web
 
 PATH = "docs/guides/recipes.md"
 OF_SERVICES = ("One image for all devices", "Use sudo only once", "No root at all")  # run by real.enrolment and tools/checks/services
-BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + f":/usr/sbin:{fleet.ROOT}/build/unpacked/usr/sbin")
+BROKER = needs.find_program("mosquitto")
 
 
+@needs.program("curl", "jq", "restic", "mosquitto", "mosquitto_pub")
 class Recipes(fleet_case.FleetCase):
     def setUp(self):
         self.nas = self.fleet.node("nas")

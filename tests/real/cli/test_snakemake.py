@@ -3,9 +3,11 @@ import pathlib
 
 import fleet
 import fleet_case
+import needs
 from guide import follow
 
 
+@needs.program("snakemake")
 class Snakemake(fleet_case.FleetCase):
     def test_recipe(self):
         nodes = self.fleet.form(3)

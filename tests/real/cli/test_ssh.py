@@ -11,6 +11,7 @@ import urllib.request
 
 import fleet
 import fleet_case
+import needs
 import sshd
 from guide import blocks_of
 
@@ -21,6 +22,7 @@ def write_script(path, text):
     path.chmod(0o755)
 
 
+@needs.program("sshd", "ssh")
 class Laptop(fleet_case.FleetCase):
     def setUp(self):
         super().setUp()

@@ -4,12 +4,11 @@ import datetime
 import os
 import pwd
 import random
-import shutil
 import time
-import unittest
 
 import fleet
 import fleet_case
+import needs
 import timers
 
 ME = pwd.getpwuid(os.geteuid()).pw_name
@@ -44,7 +43,7 @@ class Imports(fleet_case.FleetCase):
 
 class Systemd(Imports):
 
-    @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd-analyze is missing")
+    @needs.program("systemd-analyze")
     def test_calendar_events_are_due_when_systemd_says(self):
         rng = random.Random(1)
         events = [
@@ -113,6 +112,7 @@ class Systemd(Imports):
             self.assertIn(f"jitter: {jitter}\n", answer.stdout)
             self.assertEqual("RandomizedOffsetSec" in answer.stdout + answer.stderr, name == "c")
 
+    @needs.hooks
     def test_only_persistent_timers_catch_up_after_downtime(self):
         hour = (time.gmtime().tm_hour + 12) % 24
         self.timer("kept", "ExecStart=true", f"OnCalendar={hour}:00 UTC\nPersistent=true")
@@ -153,7 +153,7 @@ class Systemd(Imports):
         self.assertIn("is not enabled", self.node.run("import", "systemd", self.fleet.path("lib/off.timer")).stdout)
         self.assertIn("there is no none.timer", self.node.run("import", "systemd", "none", status=fleet.FAILED).stderr)
 
-    @unittest.skipUnless(ME == "root", "needs root")
+    @needs.root
     def test_the_timers_of_a_user_have_the_rights_of_that_user(self):
         os.chmod(self.fleet.folder, 0o755)
         for name, lines in {"fine": "User=", "rises": "User=root", "number": "User=0", "peeks": "User=", "waits": "User=",

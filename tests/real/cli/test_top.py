@@ -2,14 +2,13 @@
 import os
 import re
 import shlex
-import shutil
 import signal
 import subprocess
-import unittest
 
 import fleet
 import processes
 import fleet_case
+import needs
 
 NEVER = ("--cron", "0 0 29 2 *")
 LONG_NAME = "a-job-with-a-name-that-is-far-too-long-for-any-column"
@@ -60,7 +59,7 @@ class Piped(Busy):
         self.one.run("top", status=fleet.NO_AGENT)
 
 
-@unittest.skipUnless(shutil.which("tmux"), "tmux is not installed")
+@needs.program("tmux")
 class Live(Busy):
     def tmux(self, *arguments):
         return subprocess.run(["tmux", "-f", "/dev/null", "-S", self.fleet.path("tmux"), *arguments], check=True,

@@ -151,7 +151,7 @@ class Usability(fleet_case.FleetCase):
 
     def test_unstartable_command_is_reported_before_it_is_due(self):
         one = self.fleet.first_node()
-        user = fleet.USER[1] if fleet.USER else os.environ["USER"]
+        user = fleet.LOGIN
         crlf, bare = self.script("crlf", "#!/bin/sh\r\n"), self.script("bare", "date\n")
         cases = {"crlf": (f"run: [{crlf}]", "Windows line endings"),
                  "crlf-by-shell": (f"shell: {crlf} >/dev/null", "Windows line endings"),

@@ -10,6 +10,7 @@ import unittest
 import chaos
 import chaos_rules
 import fleet_case
+import needs
 
 FLEETS = {"busy": ["--nodes", "5", "--nat", "1"],
           "quiet": ["--nodes", "7", "--nat", "2", "--faults", "switch_off", "power_cut"]}
@@ -19,6 +20,8 @@ def first_execution(evidence, job):
     return next(execution for execution in evidence["executions"] if execution["job"] == job and execution["outcome"])
 
 
+@needs.namespaces
+@needs.program("nft")
 class Chaos(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -26,8 +29,6 @@ class Chaos(unittest.TestCase):
             runs = {load: subprocess.Popen([sys.executable, "-B", chaos.__file__, "--minutes", "3", "--seed", "1",
                                             "--keep", folder, "--load", load, *options]) for load, options in FLEETS.items()}
             cls.statuses = {load: run.wait() for load, run in runs.items()}
-            if set(cls.statuses.values()) == {fleet_case.SKIPPED}:
-                raise unittest.SkipTest("needs root, network namespaces and nftables")
             with open(os.path.join(folder, "busy", "evidence.json"), encoding="utf-8") as file:
                 cls.original = json.load(file)
 

@@ -4,7 +4,6 @@ import io
 import unittest
 
 import chaos
-import chaos_rules as rules
 import fleet_case
 import history
 from chaos_excuses import Excuse

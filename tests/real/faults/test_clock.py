@@ -5,6 +5,7 @@ import struct
 
 import fleet
 import fleet_case
+import needs
 import three_nodes
 
 HOUR_MS = 3600 * 1000
@@ -21,6 +22,7 @@ class Clock(fleet_case.FleetCase):
         self.assertRegex(output, r"(?m)^others    none could be compared$")
         self.assertEqual(self.one.ask("clock")["node"], "one")
 
+    @needs.hooks
     def test_large_offset_from_one_peer_is_explained(self):
         two = self.fleet.join("two", self.one, start=False)
         two.environment["KATYDID_CLOCK_OFFSET_MS"] = str(30 * 60 * 1000)
@@ -46,6 +48,7 @@ def now():
     return datetime.datetime.now(datetime.timezone.utc).isoformat()
 
 
+@needs.hooks
 class ClockJumps(fleet_case.FleetCase):
     """A node boots with its clock ahead, and the clock is corrected while the agent runs."""
 

@@ -10,6 +10,7 @@ import tarfile
 import fleet
 import fleet_case
 import http_client
+import needs
 import store_files
 
 
@@ -214,11 +215,11 @@ class Damage(fleet_case.FleetCase):
         node.start()
         node.run("run", "once", "--wait")
 
+    @needs.mounts
     def test_conversion_and_repair_without_space_for_a_copy(self):
         disk, node = self.fleet.path("disk"), self.fleet.node("old")
         os.mkdir(disk)
-        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=3m,mode=755", "tmpfs", disk], check=False).returncode:
-            self.skipTest("no small disk can be mounted here")
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=3m,mode=755", "tmpfs", disk], check=True)
         self.addCleanup(subprocess.run, ["umount", "--lazy", disk], check=False)
         with tarfile.open(pathlib.Path(__file__).parents[2] / "golden/1.0/node.tar.xz") as archive:
             archive.extraction_filter = getattr(tarfile, "tar_filter", None)

@@ -8,29 +8,15 @@ import fleet
 import history
 import http_client
 import fleet_case
+import needs
 import webhook
 
 SIZE = 8 << 20
 
 
-def mounting_missing(folder):
-    """Returns the reason why a small file system cannot be mounted here, or None if it can."""
-    if os.geteuid() != 0:
-        return "not root"
-    answer = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={SIZE}", "tmpfs", folder], check=False,
-                            capture_output=True, text=True)
-    if answer.returncode == 0:
-        subprocess.run(["umount", folder], check=True)
-        return None
-    return answer.stderr.strip()
-
-
+@needs.mounts
 class Disk(fleet_case.FleetCase):
     def setUp(self):
-        os.mkdir(self.fleet.path("try"))
-        missing = mounting_missing(self.fleet.path("try"))
-        if missing:
-            self.skipTest(f"no small disk can be mounted here: {missing}")
         self.node = self.fleet.node("one")
         self.node.init()
         self.net = os.path.join(self.node.directory, "net")

@@ -3,10 +3,10 @@
 # One node's file system is frozen, so any process that writes to it blocks in the kernel and cannot be killed.
 import os
 import subprocess
-import unittest
 
 import fleet
 import fleet_case
+import needs
 import three_nodes
 
 SIZE = 64 * 1024 * 1024
@@ -16,6 +16,8 @@ def run(*words):
     return subprocess.run(words, check=True, capture_output=True, text=True).stdout
 
 
+@needs.mounts
+@needs.program("mkfs.ext4")
 class HungDisk(three_nodes.ThreeNodeCase):
     def setUp(self):
         self.image, self.folder = self.fleet.path("disk"), self.fleet.path("mounted")
@@ -25,8 +27,8 @@ class HungDisk(three_nodes.ThreeNodeCase):
         try:
             run("mkfs.ext4", "-q", "-F", self.image)
             run("mount", "-o", "loop", self.image, self.folder)
-        except (OSError, subprocess.CalledProcessError) as error:
-            raise unittest.SkipTest(f"no file system can be mounted here: {error}") from error
+        except subprocess.CalledProcessError:
+            needs.skip("a loop device")
         self.addCleanup(run, "umount", "--lazy", self.folder)
         self.fleet.node("anna")
         self.fleet.node("bert").directory = os.path.join(self.folder, "bert")

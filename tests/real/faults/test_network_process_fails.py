@@ -1,8 +1,10 @@
 # test_network_process_fails.py - an agent whose network process cannot start exits with an error.
 import os
+import sys
 
 import fleet
 import fleet_case
+import needs
 
 DENY_FCHDIR = """
 import errno, os, seccomp, sys
@@ -14,10 +16,11 @@ os.execv(sys.argv[1], sys.argv[1:])
 
 
 class NetworkProcessFails(fleet_case.FleetCase):
+    @needs.module("seccomp")
     def test_exit_if_a_system_call_is_denied(self):
         node = self.fleet.node("one")
         node.init()
-        node.prefix = ["/usr/bin/python3", "-c", DENY_FCHDIR]
+        node.prefix = [sys.executable, "-c", DENY_FCHDIR]
         node.start(wait=False)
         fleet.wait_until(lambda: not node.is_running(), 30, "the agent exits")
         self.assertEqual(node.agent.returncode, fleet.FAILED)

@@ -1,11 +1,10 @@
 # test_old_workers.py - workers of 1.0.0, which still probe each other, among peers of this version.
-import shutil
 import time
-import unittest
 
 import chaos_network
 import fleet
 import fleet_case
+import needs
 import released
 
 
@@ -14,7 +13,7 @@ class TwoBehindNat(chaos_network.FilteredNetwork):
         super().__init__(behind_nat=(4, 5))
 
 
-@unittest.skipUnless(shutil.which("nft"), "no nft command")
+@needs.program("nft")
 class OldWorkers(fleet_case.FleetCase):
     network_kind = TwoBehindNat
 

@@ -1,17 +1,15 @@
 # test_outbound_only.py - nodes behind a real firewall or NAT join, run jobs and answer queries.
-import shutil
-import unittest
-
 import chaos_network
 import fleet
 import fleet_case
+import needs
 
 
 def paths(node):
     return {member["name"]: (member["path"], member["via"]) for member in node.ask("members")["items"]}
 
 
-@unittest.skipUnless(shutil.which("nft"), "no nft command")
+@needs.program("nft")
 class OutboundOnly(fleet_case.FleetCase):
     network_kind = chaos_network.FilteredNetwork
 

@@ -2,13 +2,13 @@
 import os
 import pathlib
 import signal
-import unittest
 
 import fleet
 import fleet_case
+import needs
 
 
-@unittest.skipUnless(b"crash-point" in pathlib.Path(fleet.BINARY).read_bytes(), "only test builds have crash points")
+@needs.hooks
 class Quarantine(fleet_case.FleetCase):
     def set_point(self, node, text):
         path = pathlib.Path(node.directory, "net", "crash-point")

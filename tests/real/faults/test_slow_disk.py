@@ -4,10 +4,10 @@
 import os
 import re
 import subprocess
-import unittest
 
 import fleet
 import fleet_case
+import needs
 import three_nodes
 
 NEVER = ("--cron", "0 0 29 2 *")
@@ -21,8 +21,7 @@ def trace(case, node, *options):
     case.addCleanup(tracer.terminate)
 
     def is_attached():
-        if tracer.poll() is not None:
-            raise unittest.SkipTest("strace cannot attach to a process here")
+        needs.that(tracer.poll() is None, "permission to trace processes")
         return all(f"TracerPid:\t{tracer.pid}\n" in read(f"/proc/{pid}/task/{task}/status") for task in os.listdir(f"/proc/{pid}/task"))
     fleet.wait_until(is_attached, 30, "strace is attached")
     return tracer, path
@@ -41,6 +40,7 @@ def read(path):
         return ""
 
 
+@needs.program("strace")
 class OneNode(fleet_case.FleetCase):
     def setUp(self):
         self.node = self.fleet.first_node()
@@ -84,6 +84,7 @@ class OneNode(fleet_case.FleetCase):
         self.assertEqual((row["outcome"], row["reason_code"], self.mark.starts()), ("lost", "journal_error", []))
 
 
+@needs.program("strace")
 class ThreeNodes(three_nodes.ThreeNodeCase):
     def test_slow_start_is_recorded_although_the_job_moves(self):
         anna, bert, _ = self.nodes

@@ -6,16 +6,15 @@ import time
 
 import fleet
 import fleet_case
+import needs
 
 
+@needs.mounts
 class SmallDisk(fleet_case.FleetCase):
     def node_on_disk(self, size):
         self.disk = self.fleet.path("disk")
         os.mkdir(self.disk)
-        mount = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size},mode=755", "tmpfs", self.disk], check=False,
-                               capture_output=True, text=True)
-        if mount.returncode:
-            self.skipTest(f"no small disk can be mounted here: {mount.stderr}")
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size},mode=755", "tmpfs", self.disk], check=True)
         self.addCleanup(subprocess.run, ["umount", "--lazy", self.disk], check=False)
         node = self.fleet.node("router")
         node.directory = os.path.join(self.disk, "node")

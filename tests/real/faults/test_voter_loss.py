@@ -5,6 +5,7 @@ import subprocess
 
 import fleet
 import fleet_case
+import needs
 import network
 import three_nodes
 import voter_case
@@ -82,7 +83,7 @@ class Partition(voter_case.VoterCase):
             self.assertIn("cannot be changed", answer.stderr)
             self.change_links(self.fleet.network.heal, side)
             fleet.wait_until(lambda: self.nas.ask("voters")["available"] == 3, 180, "the voters are back")
-        self.skipTest("this machine is too slow to change the list before the partition is noticed")
+        needs.skip("a faster machine")  # each time, the partition was noticed before the list changed
 
     def test_list_change_waits_for_the_heal(self):
         side = [self.nas, self.join("new1"), self.join("new2")]

@@ -5,6 +5,7 @@ import time
 
 import fleet
 import fleet_case
+import needs
 
 ZONE = "Test/Island"
 NEW_OFFSET_S = 3 * 3600
@@ -40,8 +41,7 @@ class ZoneData(fleet_case.FleetCase):
         expression = time.strftime("%S %M %H * * *", time.gmtime(due_s + NEW_OFFSET_S))
         self.one.add(name, "--cron", expression, "--zone", ZONE, *options,
                      "--shell", f"echo $KATYDID_NODE $TZDIR $(date +%s) >> {self.fleet.path(name)}")
-        if time.time() > due_s - 3:
-            self.skipTest("the machine was too slow to add the job before its due time")
+        needs.that(time.time() <= due_s - 3, "a faster machine")
         return due_s
 
     def starts(self, name):
@@ -62,3 +62,7 @@ class ZoneData(fleet_case.FleetCase):
         fleet.wait_until(lambda: time.time() > due_s + APART_S + 3, 60, "the time has come by the old rules")
         self.assertEqual(len(self.starts("once")), 1)
         self.assertEqual([row["outcome"] for row in self.two.runs("once")], ["ok"])
+
+
+if __name__ == "__main__":
+    fleet_case.main()

@@ -9,6 +9,7 @@ import time
 
 import fleet
 import fleet_case
+import needs
 import network
 
 BYTES_PER_S = 125_000
@@ -59,8 +60,8 @@ class SlowLinks(fleet_case.FleetCase):
 
     def slow_down(self, origin):
         tc = ["tc", "-n", self.fleet.network.name_of(origin.index)]
-        if subprocess.run([*tc, *f"qdisc add dev eth0 root tbf rate {BYTES_PER_S}bps burst 3000 limit 2mb".split()], check=False).returncode:
-            self.skipTest("the kernel has no tbf")
+        added = subprocess.run([*tc, *f"qdisc add dev eth0 root tbf rate {BYTES_PER_S}bps burst 3000 limit 2mb".split()], check=False)
+        needs.that(added.returncode == 0, "a kernel with tbf")
         return tc
 
 

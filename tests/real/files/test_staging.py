@@ -13,6 +13,7 @@ import time
 import control
 import fleet
 import fleet_case
+import needs
 import processes
 
 MEGABYTE = 1 << 20
@@ -67,10 +68,6 @@ class FilesCase(fleet_case.FleetCase):
     def copies(self, node):
         return set(map(str, pathlib.Path(node.directory).glob("files/*/tree")))
 
-    def need_root(self):
-        if os.geteuid():
-            self.skipTest("needs root")
-
 
 class Staging(FilesCase):
     def check_sharing(self, one, *user):
@@ -99,8 +96,8 @@ class Staging(FilesCase):
             one.run("rm", job)
         fleet.wait_until(lambda: not self.copies(one), 60, "the copies of deleted jobs are removed")
 
+    @needs.root
     def test_an_agent_without_root(self):
-        self.need_root()
         one, nobody = self.fleet.node("one"), pwd.getpwnam("nobody")
         one.binary = shutil.copy(fleet.BINARY, self.fleet.folder)
         subprocess.run(["chown", "-R", "nobody", self.fleet.folder], check=True)
@@ -169,12 +166,12 @@ class Staging(FilesCase):
         self.await_end(one, "s", 2)
         fleet.wait_until(lambda: not one.ask("show", "s")["problem_code"], 60, "the problem is gone")
 
+    @needs.mounts
     def test_files_that_do_not_fit_displace_idle_ones_or_fail_the_run(self):
         one = self.fleet.first_node()
         folder = os.path.join(one.directory, "files")
         os.mkdir(folder)
-        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=3m", "tmpfs", folder], capture_output=True, check=False).returncode:
-            self.skipTest("needs to mount a tmpfs")
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=3m", "tmpfs", folder], check=True)
         try:
             for job, size in ("a", 2), ("b", 2), ("c", 3):
                 one.add(job, "--event", "x", "--attach", self.write(job, bytes(size * MEGABYTE)), "--", "true")
@@ -272,8 +269,8 @@ class Collecting(FilesCase):
         self.assertEqual([self.await_end(one, job)["reason_code"] for job in jobs], ["files_not_unpacked"] * 3)
         one.run("retry", "after-single", "--wait")
 
+    @needs.root
     def test_files_are_read_as_the_user_of_the_job(self):
-        self.need_root()
         one = self.fleet.first_node()
         os.chmod(secret := self.write("secret", b"x"), 0o600)
         one.run("add", "a", "--user", "nobody", "--event", "x", "--collect", secret, "--", "true")

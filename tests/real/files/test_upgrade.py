@@ -15,6 +15,7 @@ from pathlib import Path
 import fleet
 import fleet_case
 import guide
+import needs
 import processes
 import released
 from chaos_faults import cut_power
@@ -187,7 +188,7 @@ class Upgrade(fleet_case.FleetCase):
         self.assertIn("undid an upgrade", one.run("status", status=None).stdout)
         wait_until(lambda: any(item["tasks_failed"] for item in one.status()["one_off"]["items"]), 60, "status lists the upgrade")
 
-    @unittest.skipUnless(os.geteuid() == 0, "switching users requires root")
+    @needs.root
     def test_an_offline_worker_without_root_gets_only_its_binary(self):
         one = self.fleet.first_node()
         worker = self.fleet.join("worker", one, "--worker", binary=self.install("local"), start=False)
@@ -233,7 +234,7 @@ class Upgrade(fleet_case.FleetCase):
 
 
 class Platforms(unittest.TestCase):
-    @unittest.skipUnless(shutil.which("clang"), "needs clang")
+    @needs.program("clang")
     def test_each_released_binary_asks_for_its_own_architecture(self):
         sys.path.append(f"{fleet.ROOT}/tools/packaging")
         import cross

@@ -1,11 +1,11 @@
 # test_backup.py - backs up a fleet to an encrypted file, destroys its nodes and restores it.
 import os
 import shutil
-import subprocess
 
 import fleet
 import history
 import fleet_case
+import needs
 
 
 def read(path):
@@ -36,9 +36,8 @@ class Backup(fleet_case.FleetCase):
     def labels(self, node):
         return {member["name"]: member["labels"] for member in node.ask("members", status=None)["items"]}
 
+    @needs.mounts
     def test_lack_of_memory_is_named(self):
-        if subprocess.run(["unshare", "-m", "true"], capture_output=True, check=False).returncode:
-            self.skipTest("replacing /proc/meminfo needs a mount namespace")
         meminfo = write(self.fleet.path("meminfo"), b"MemAvailable: 10000 kB\n")
         self.nas.prefix = self.new.prefix = ["unshare", "-m", "sh", "-c", 'mount --bind "$0" /proc/meminfo; exec "$@"', meminfo]
         self.nas.run("backup", self.file)
@@ -130,6 +129,7 @@ class Backup(fleet_case.FleetCase):
         fleet.wait_until(lambda: len(pi.ended("mend")) >= 2, 60, "the new nas runs the jobs of the old one")
         self.assertEqual((len(pi.ended("mend")), self.new.runs("mend", "--duplicates")), (2, []))
 
+    @needs.program("strace")
     def test_backup_syncs_file_and_directory(self):
         self.assertIs(self.nas.renames("backup", self.file)[self.file], True)
 

@@ -3,11 +3,12 @@
 # Each command gets its own mount namespace, in which / is read-only and /etc and the zoneinfo directory are empty.
 import os
 import signal
-import unittest
 
 import fleet
 import processes
 import fleet_case
+import needs
+import suite
 
 NOBODY = "54321"  # a uid with no passwd entry
 STRIP = """set -e
@@ -24,7 +25,7 @@ AS_NOBODY = [*NO_CAPABILITIES, f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clea
 AS_FIRST_PROCESS = ["unshare", "--pid", "--kill-child", "--mount-proc"]
 
 
-@unittest.skipIf(os.geteuid() != 0, "mount namespaces require root")
+@needs.mounts
 class MinimalSystem(fleet_case.FleetCase):
     def bare_node(self, rights, passwd=""):
         os.mkdir(self.fleet.path("etc"))
@@ -82,13 +83,12 @@ class MinimalSystem(fleet_case.FleetCase):
         self.assertRegex(node.run("init", "--dir", node.directory, status=fleet.FAILED).stderr, r"\A.*--keys.*\n\Z")
         node.run("init", "--dir", node.directory, "--keys", self.fleet.keys)
 
-    @unittest.skipUnless(os.environ.get("KATYDID_FULL") == "1", "needs a build without sanitizers and permission to create a cgroup")
+    @suite.full_size  # sanitizers need more memory
     def test_agent_survives_a_job_that_exhausts_64_mb(self):
         folder, limit = next(((top, name) for top, name in (("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
                                                             ("/sys/fs/cgroup", "memory.max"))
                               if os.path.exists(f"{top}/cgroup.procs")), (None, None))
-        if not folder:
-            self.skipTest("no cgroups")
+        needs.that(folder, "a writable cgroup")
         cgroup = f"{folder}/katydid-real-{os.getpid()}"
         os.mkdir(cgroup)
         self.addCleanup(os.rmdir, cgroup)

@@ -6,11 +6,11 @@ import pathlib
 import re
 import shutil
 import subprocess
-import unittest
 
 import fleet
 import fleet_case
 import guide
+import needs
 import network
 import processes
 import released
@@ -108,7 +108,7 @@ class Tokens(Peers):
         self.join("new2", old.run("invite", "--uses", "2").stdout)
 
 
-@unittest.skipUnless(os.path.exists("/lib/systemd/systemd"), "needs the files of systemd")
+@needs.file("/lib/systemd/systemd")
 class Images(Peers):
     def setUp(self):
         super().setUp()
@@ -120,8 +120,7 @@ class Images(Peers):
         built = subprocess.run(["unshare", "--mount", "--net", "sh", "-c", BUILD.format(install), self.fleet.path("layers"), self.image,
                                 fleet.BINARY], input=self.token, capture_output=True, text=True, timeout=120, check=False,
                                env={**self.fleet.environment, "PATH": "/usr/local/bin:/usr/sbin:/usr/bin"})
-        if built.returncode == 77:
-            self.skipTest(f"no overlays here: {built.stderr}")
+        needs.that(built.returncode != 77, "overlay mounts")
         self.assertEqual(built.returncode, 0, built.stderr)
         self.assertEqual(sorted(glob.glob("**", root_dir=self.image, recursive=True)), ["lock", "net", "runner", "runner/enrolment", "waiting"])
         self.await_left(self.b, 500)
@@ -160,6 +159,7 @@ class Images(Peers):
         self.a.start()
         fleet.wait_until(lambda: len(glob.glob(self.fleet.path("ran-kiosk-*"))) == 4, 120, "the job ran under four names")
 
+    @needs.hooks
     def test_a_wrong_clock_does_not_matter(self):
         for years in -50, 3:
             node = self.device(f"d{years}", str(years))
@@ -167,6 +167,7 @@ class Images(Peers):
             node.start()
         fleet.wait_until(lambda: names(self.a, "alive") == ["a", "b", "kiosk-3", "kiosk-50"], 60, "both are online")
 
+    @needs.program("strace")
     def test_kills_throughout_the_join_cost_one_use(self):
         node = self.device("device", "7")
         for count in itertools.count(1):

@@ -1,23 +1,21 @@
 # test_missing_feature.py - `status` and `jobs` report a job that needs a feature which a node's version lacks.
 import os
 import subprocess
-import unittest
 
 import fleet
 import fleet_case
+import needs
 
-ATTACKER = os.environ.get("KATYDID_ATTACKER", os.path.join(fleet.ROOT, "build", "dev", "tests", "real", "attacker_tool"))
 
-
-@unittest.skipUnless(os.path.exists(ATTACKER), f"{ATTACKER} is not built: it is not part of a release")
+@needs.attacker
 class MissingFeature(fleet_case.FleetCase):
     def add_job(self, node, feature, not_node, key=None):
         """Submits a definition that lists `feature` in `needs`, which no command of this version writes."""
         path, key = self.fleet.path("job.record"), key or os.path.join(self.fleet.keys, "operator.key")
-        user = fleet.USER[1] if fleet.USER else os.environ["USER"]
+        user = fleet.LOGIN
         number = str(node.status()["authority_number"])
         for arguments in (["sign-needs", path, key, number, "main/job", user, feature, not_node], ["put", node.directory, path]):
-            subprocess.run([ATTACKER, *arguments], env=self.fleet.environment, timeout=120, check=True)
+            subprocess.run([fleet.ATTACKER, *arguments], env=self.fleet.environment, timeout=120, check=True)
 
     def expect(self, node, text):
         for command in ("status", "jobs"):
@@ -38,12 +36,11 @@ class MissingFeature(fleet_case.FleetCase):
         self.assertEqual(one.ask("show", "job")["definition"]["by"], "anna")
         one.run("rm", "job")
 
+    @needs.hooks
     def test_node_that_is_too_old_is_named_on_other_nodes(self):
         """Test builds provide one feature. The older version is a copy of the binary with that name overwritten."""
         with open(fleet.BINARY, "rb") as file:
             binary = file.read()
-        if b"test-feature\0" not in binary:
-            self.skipTest("needs a build with KATYDID_TESTING")
         with open(self.fleet.path("older"), "wb") as older:
             older.write(binary.replace(b"test-feature\0", b"none-of-them\0"))
         os.chmod(older.name, 0o755)

@@ -4,12 +4,12 @@
 import os
 import shutil
 import subprocess
-import unittest
 
 import fleet
 import network
 import processes
 import fleet_case
+import needs
 
 COPY = """set -e
 for folder in /etc /usr/local /var; do
@@ -26,7 +26,8 @@ DIRECTORY = "/var/lib/katydid"
 UNIT = "/etc/systemd/system/katydid.service"
 
 
-@unittest.skipUnless(os.geteuid() == 0 and shutil.which("systemctl"), "needs root and systemctl")
+@needs.mounts
+@needs.program("systemctl")
 class Service(fleet_case.FleetCase):
     def setUp(self):
         layers = self.fleet.path("layers")
@@ -37,8 +38,7 @@ class Service(fleet_case.FleetCase):
         self.addCleanup(self.copy.communicate)
         self.addCleanup(self.copy.kill)
         output = self.copy.stdout.readline()
-        if output != "ready\n":
-            self.skipTest(f"no overlays in a mount namespace here: {output}")
+        needs.that(output == "ready\n", "overlay mounts")
         self.node = self.fleet.node("one")
         self.node.prefix = ["nsenter", "--mount", "--target", str(self.copy.pid)]
         self.node.directory = DIRECTORY
@@ -54,6 +54,7 @@ class Service(fleet_case.FleetCase):
         self.assertEqual(output.count("\n"), 1, output)
         return output
 
+    @needs.program("strace")
     def test_install_syncs_files_and_directories(self):
         self.node.init()
         durable = self.node.renames("service", "install", "systemd")

@@ -3,12 +3,12 @@ import json
 import os
 import shutil
 import socket
-import unittest
 
 import fleet
 import network
 import processes
 import fleet_case
+import needs
 
 
 class StartupErrors(fleet_case.FleetCase):
@@ -57,7 +57,7 @@ class StartupErrors(fleet_case.FleetCase):
             os.chmod(folder, before)
         self.node.start()
 
-    @unittest.skipUnless(os.geteuid() == 0, "chown requires root")
+    @needs.root
     def test_directory_owned_by_another_user_is_refused(self):
         for path in ("", "runner"):
             folder = os.path.join(self.node.directory, path)

@@ -3,16 +3,16 @@ import grp
 import os
 import shutil
 import subprocess
-import unittest
 
 import fleet
 import network
 import fleet_case
+import needs
 
 NOBODY = 65534
 
 
-@unittest.skipUnless(os.geteuid() == 0, "switching users requires root")
+@needs.root
 class GroupAccess(fleet_case.FleetCase):
     def colleague(self, *arguments, status=fleet.DONE, groups=(NOBODY,), stdin=""):
         answer = subprocess.run(

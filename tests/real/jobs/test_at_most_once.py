@@ -5,6 +5,7 @@ import subprocess
 
 import fleet
 import fleet_case
+import needs
 import voter_case
 
 
@@ -15,6 +16,7 @@ class AtMostOnce(voter_case.VoterCase):
         self.assertGreaterEqual(len(set(why["voters"]) & {"nas", "pi1", "pi2"}), 2, why)
         self.assertIn(str(why["fence"]), self.nas.run("why", job, status=None).stdout)
 
+    @needs.program("sqlite3")
     def test_database_rejects_a_stale_run(self):
         self.assertIn("fencing token", self.follow("Set it up"))
         self.assertIn("stale fencing token", self.follow("Reject a stale run"))

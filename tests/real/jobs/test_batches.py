@@ -5,11 +5,11 @@ import os
 import pty
 import shlex
 import subprocess
-import unittest
 
 import fleet
 import fleet_case
 import http_client
+import needs
 
 
 def lines_of(tasks):
@@ -166,7 +166,7 @@ class Batches(fleet_case.FleetCase):
         self.node.run("submit", *fleet.USER, "--demand", "gpu=3", "--", "true", status=fleet.FAILED)
         self.node.run("submit", *fleet.USER, "--demand", "gpu=2", "--wait", "--shell", 'test "$CUDA_VISIBLE_DEVICES" = 4,5')
 
-    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+    @needs.root
     def test_no_task_fails_on_a_node_without_the_account(self):
         self.node.start()
         nodes = [self.fleet.join(name, self.node, start=False) for name in ("able", "other")]

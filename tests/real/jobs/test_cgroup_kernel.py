@@ -9,6 +9,7 @@ import unittest
 
 import fleet
 import fleet_case
+import needs
 
 BINARY = os.environ["KATYDID_RELEASE"] + "/katydid" if "KATYDID_RELEASE" in os.environ else fleet.BINARY
 KERNEL = pathlib.Path(fleet.ROOT, "build/unpacked/vmlinuz")  # from tools/install-packages
@@ -77,7 +78,8 @@ rmdir $unit
 """
 
 
-@unittest.skipUnless(KERNEL.exists() and shutil.which("qemu-system-x86_64"), "needs QEMU and Debian's kernel for amd64")
+@needs.program("qemu-system-x86_64", "busybox", "cpio")
+@needs.Need("Debian's kernel for amd64", KERNEL.exists)
 class CgroupKernel(unittest.TestCase):
     def test_limits_grace_and_a_killed_agent(self):
         top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "root")

@@ -7,6 +7,7 @@ import fleet
 import network
 import processes
 import fleet_case
+import needs
 
 
 class Conditions(fleet_case.FleetCase):
@@ -45,8 +46,8 @@ class Sensors(Conditions):
                 busy.kill()
 
     def test_missing_sensor_is_reported_immediately(self):
-        if glob.glob("/sys/class/thermal/thermal_zone*") or glob.glob("/sys/class/hwmon/*/temp*_input"):
-            self.skipTest("this machine has a temperature sensor")
+        sensors = glob.glob("/sys/class/thermal/thermal_zone*") or glob.glob("/sys/class/hwmon/*/temp*_input")
+        needs.that(not sensors, "a machine without a temperature sensor")
         self.assertRegex(self.outcome("cool", "--when", "temperature_below=70", "--wait-limit", "1h"),
                          "^denied: when temperature_below: this machine has no temperature sensor")
 

@@ -1,13 +1,12 @@
 # test_cron_compatibility.py - background processes and privilege gain, which cron permits, work only in jobs that opt in.
 import os
 import shutil
-import unittest
 
 import fleet
 import processes
 import fleet_case
+import needs
 
-IS_ROOT = os.geteuid() == 0
 NEVER = ("--every", "3000d")
 
 
@@ -46,7 +45,7 @@ class CronCompatibility(fleet_case.FleetCase):
             node.run("run", f"job{number}", "--wait")
             self.assertEqual(node.runs(f"job{number}")[0]["reason_clauses"], [{"code": "leftover_killed", "process": "sleep"}])
 
-    @unittest.skipUnless(IS_ROOT, "needs root")
+    @needs.root
     def test_run_names_the_setuid_program_that_had_no_effect(self):
         node = self.fleet.first_node()
         program, script = shutil.copy("/bin/true", self.fleet.path("sendmail")), self.fleet.path("report")
@@ -77,10 +76,10 @@ class CronCompatibility(fleet_case.FleetCase):
         fleet.wait_until(lambda: fleet.DRAIN not in [processes.name_of(pid) for pid in processes.descendants_of(os.getpid())
                                                      if processes.is_running(pid)], 30, "the output reader has exited")
 
-    @unittest.skipUnless(IS_ROOT and "NoNewPrivs:\t0" in read("/proc/self/status"), "needs root that may gain privileges")
+    @needs.root
     def test_privilege_gain_needs_both_job_and_node_to_allow_it(self):
-        if os.statvfs(self.fleet.folder).f_flag & os.ST_NOSUID:
-            self.skipTest("setuid has no effect in this directory")
+        is_allowed = "NoNewPrivs:\t0" in read("/proc/self/status") and not os.statvfs(self.fleet.folder).f_flag & os.ST_NOSUID
+        needs.that(is_allowed, "permission to run setuid programs")
         program, policy = shutil.copy("/usr/bin/id", self.fleet.path("id")), self.fleet.path("policy")
         os.chmod(program, 0o4755)
         open(policy, "w", encoding="utf-8").close()

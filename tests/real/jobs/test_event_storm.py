@@ -1,13 +1,12 @@
 # test_event_storm.py - event floods and boot triggers with a real agent.
 import os
-import subprocess
 import threading
 import time
-import unittest
 
 import control
 import fleet
 import fleet_case
+import needs
 
 STORM_COUNT = 10000
 CLIENT_COUNT = 16
@@ -75,14 +74,7 @@ class Storm(fleet_case.FleetCase):
         self.assertLess(len(lines), 30)
 
 
-def can_fake_boot_id():
-    if os.geteuid() != 0:
-        return False
-    reported = subprocess.run(["unshare", "-m", "mount", "--bind", "/dev/null", BOOT_ID], capture_output=True, check=False)
-    return reported.returncode == 0
-
-
-@unittest.skipUnless(can_fake_boot_id(), "needs root and mount namespaces, to show the agent another boot id")
+@needs.mounts
 class Boots(fleet_case.FleetCase):
     def boot(self, number):
         """Starts the agent with a fake boot id derived from `number`, to simulate a reboot."""

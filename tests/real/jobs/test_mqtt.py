@@ -1,20 +1,18 @@
 # test_mqtt.py - streams from a real MQTT broker. The broker's log and the jobs' own files do the counting.
 import json
-import os
 import pathlib
 import re
-import shutil
 import subprocess
-import unittest
 
 import fleet
 import fleet_case
+import needs
 
-BROKER = shutil.which("mosquitto", path=os.environ["PATH"] + f":/usr/sbin:{fleet.ROOT}/build/unpacked/usr/sbin")
+BROKER = needs.find_program("mosquitto")
 TOPIC = "shop/00:1A/order"
 
 
-@unittest.skipUnless(BROKER, "mosquitto is not installed")
+@needs.program("mosquitto", "mosquitto_pub")
 class Mqtt(fleet_case.FleetCase):
     def setUp(self):
         self.socket, self.log, self.seen = (pathlib.Path(self.fleet.path(name)) for name in ("mqtt", "mqtt.log", "seen"))
@@ -23,7 +21,7 @@ class Mqtt(fleet_case.FleetCase):
 
     def start_broker(self):
         config = pathlib.Path(self.fleet.path("mqtt.conf"))
-        config.write_text(f"listener 0 {self.socket}\nallow_anonymous true\nuser {fleet.USER[1]}\nlog_type all\nmax_queued_messages 0\n")
+        config.write_text(f"listener 0 {self.socket}\nallow_anonymous true\nuser {fleet.LOGIN}\nlog_type all\nmax_queued_messages 0\n")
         with self.log.open("w") as output:
             broker = subprocess.Popen([BROKER, "-c", config], stderr=output)
         self.addCleanup(broker.wait)

@@ -7,6 +7,7 @@ import socket
 
 import fleet
 import fleet_case
+import needs
 import processes
 
 USER = ("--user", "nobody") if os.geteuid() == 0 else ()
@@ -155,8 +156,7 @@ class ProcessSet(fleet_case.FleetCase):
         self.node.run("run", "stuck")
         pid = int(fleet.wait_until(lambda: self.lines("stuck"), 30, "the command runs")[0])
         # Its parent cannot reap a traced process before the tracer has, just as if it hung in the kernel.
-        if ctypes.CDLL(None).ptrace(PTRACE_SEIZE, pid, None, None) != 0:
-            self.skipTest("needs ptrace")
+        needs.that(ctypes.CDLL(None).ptrace(PTRACE_SEIZE, pid, None, None) == 0, "permission to trace processes")
         try:
             self.node.run("cancel", "stuck")
             row, = fleet.wait_until(lambda: self.node.ended("stuck"), 60, "the run ends")
@@ -167,8 +167,7 @@ class ProcessSet(fleet_case.FleetCase):
         self.assertEqual((row["outcome"], row["reason_code"]), ("cancelled", "process_survived"))
 
     def test_a_lasting_run_gets_a_cgroup_and_needs_no_supervisor_to_end(self):
-        if "frozen by cgroup" not in self.node.log_text():
-            self.skipTest("no cgroup can be made here")
+        needs.that("frozen by cgroup" in self.node.log_text(), "a writable cgroup")
         pid = self.start("job", *NEVER)
         fleet.wait_until(lambda: f"-{self.node.runner}-" in pathlib.Path(f"/proc/{pid}/cgroup").read_text(), 30, "it has a cgroup")
         processes.send(self.node.runner, signal.SIGSTOP)

@@ -9,6 +9,7 @@ import fleet
 import http_client
 import processes
 import fleet_case
+import needs
 
 # Forks up to 40 children and stops at the first failed fork.
 SWARM = "for i in $(seq 40); do sleep 300 & echo $i; done"
@@ -78,8 +79,8 @@ class Limits(SandboxCase):
             answer = self.run_job("free", "--process-limit", "10", "--shell", SWARM)
             self.assertEqual([clause["code"] for clause in answer["reason_clauses"]],
                              ["process_limit_not_enforced", "leftover_killed"])
-        if not self.offers("process count by cgroup") and os.geteuid() != 0:
-            self.skipTest("the rlimit also counts this user's other processes")
+        if not self.offers("process count by cgroup"):
+            needs.root.check()  # the rlimit also counts this user's other processes
         user = ("--user", "daemon") if os.geteuid() == 0 else ()
         self.node.run("add", "swarm", "--every", "30d", *user, "--process-limit", "10", "--shell", SWARM)
         answer = self.node.ask("run", "swarm", "--wait", status=fleet.FAILED)
@@ -131,8 +132,7 @@ class Limits(SandboxCase):
             self.assertRegex(answer.stderr, f"^[^\n]*{option}[^\n]*\n$")
 
     def test_next_runner_cleans_up_orphans(self):
-        if not self.offers("frozen by cgroup"):
-            self.skipTest("no cgroup can be made here")
+        needs.that(self.offers("frozen by cgroup"), "a writable cgroup")
         pid, name = self.start_escaped_child()
         processes.send(fleet.wait_until(self.node.find_cleanup_process, 30, "the cleanup process is running"), signal.SIGKILL)
         processes.send(self.node.runner, signal.SIGSTOP)  # so that it dies together with its supervisors
@@ -155,7 +155,7 @@ class Delegated(SandboxCase):
         try:
             os.mkdir(self.cgroup)
         except OSError:
-            self.skipTest("no cgroup can be made here")
+            needs.skip("a writable cgroup")
         self.node = self.fleet.node("one")
         self.node.init()
         self.start()

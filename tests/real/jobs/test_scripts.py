@@ -4,12 +4,13 @@ import pathlib
 import shutil
 import subprocess
 import sys
-import unittest
 
 import fleet
 import fleet_case
+import needs
+import suite
 
-USER = "nobody" if os.geteuid() == 0 else fleet.USER[1]
+USER = "nobody" if os.geteuid() == 0 else fleet.LOGIN
 PRINTS_ITSELF = '#!/bin/cat\n\n# a: "b" \\ é \n\tif x:\n    y\n  \n---\nend'
 
 
@@ -44,15 +45,22 @@ class Scripts(fleet_case.FleetCase):
         node.run("set", "job", "--", "echo", "plain")
         self.assertEqual(self.output("job"), "plain\n")
 
-    def test_interpreters_that_need_a_real_file(self):
-        pool = 'import multiprocessing as m\ndef f(): return 42\nif __name__ == "__main__":\n' \
-               '    with m.get_context("spawn").Pool(1) as pool: print(pool.apply(f))\n'
-        for job, script in (("node", f"#!{shutil.which('node')}\nconsole.log(42)\n"), ("python", f"#!{sys.executable}\n{pool}")):
-            self.node.add(job, "--time-limit", "1m", "--script", self.write("x", script))
-            self.assertEqual(self.output(job), "42\n")
+    def check_interpreter_that_needs_a_real_file(self, script):
+        self.node.add("job", "--time-limit", "1m", "--script", self.write("x", script))
+        self.assertEqual(self.output("job"), "42\n")
         self.assertEqual(os.listdir(f"{self.node.directory}/scripts"), [])
 
-    @unittest.skipUnless(os.geteuid() == 0, "switching users requires root")
+    def test_python_with_multiprocessing(self):
+        pool = 'import multiprocessing as m\ndef f(): return 42\nif __name__ == "__main__":\n' \
+               '    with m.get_context("spawn").Pool(1) as pool: print(pool.apply(f))\n'
+        self.check_interpreter_that_needs_a_real_file(f"#!{sys.executable}\n{pool}")
+
+    @suite.slow
+    @needs.program("node")
+    def test_node_js(self):
+        self.check_interpreter_that_needs_a_real_file(f"#!{shutil.which('node')}\nconsole.log(42)\n")
+
+    @needs.root
     def test_the_file_is_private_and_lasts_as_long_as_its_run(self):
         node, folder = self.node, pathlib.Path(self.node.directory, "scripts")
         node.run("add", "job", "--user", USER, "--on-lost", "report",  # a rerun would have a file of its own

@@ -4,11 +4,12 @@ import pathlib
 
 import fleet
 import fleet_case
+import needs
 import processes
 import released
 import webhook
 
-USER = "nobody" if os.geteuid() == 0 else fleet.USER[1]
+USER = "nobody" if os.geteuid() == 0 else fleet.LOGIN
 
 
 class Streams(fleet_case.FleetCase):
@@ -23,7 +24,7 @@ class Streams(fleet_case.FleetCase):
         self.node.start("--policy", str(policy), "--store-size", "16M")
         self.record = f'echo "$KATYDID_EVENT_DATA" >> {self.seen}'
 
-    def add(self, name, stream, *options, shell="true", user=fleet.USER[1]):
+    def add(self, name, stream, *options, shell="true", user=fleet.LOGIN):
         self.node.run("add", name, "--node", "one", "--user", user, "--stream", stream, *options, "--shell", shell)
 
     def expect(self, lines):
@@ -148,6 +149,7 @@ class Streams(fleet_case.FleetCase):
         self.node.start("--store-size", "2M")
         self.expect(range(1, 301))
 
+    @needs.hooks
     def test_a_node_whose_clock_is_years_behind(self):
         late = self.fleet.join("late", self.node)
         late.stop()
@@ -171,7 +173,7 @@ class Streams(fleet_case.FleetCase):
         self.assertEqual(node.ended("job", "denied")[0]["reason_code"], "stream_line_revoked")
 
     def test_a_stream_over_the_limit_waits_for_a_place(self):
-        job = f"{{node: one, user: {fleet.USER[1]}, stream: echo $$ >> {self.pids}; exec sleep 999, run: [date]}}"
+        job = f"{{node: one, user: {fleet.LOGIN}, stream: echo $$ >> {self.pids}; exec sleep 999, run: [date]}}"
         self.node.run("apply", "-", stdin="katydid: 1\njobs:\n" + "".join(f"  j{n}: {job}\n" for n in range(64)))
         self.wait_commands(*[True] * 64)
         self.add("last", "echo line; sleep 999", shell=self.record)

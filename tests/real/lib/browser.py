@@ -6,18 +6,18 @@ import shutil
 import subprocess
 
 import fleet
+import needs
 import processes
 
 PAGE = os.path.join(os.path.dirname(fleet.BINARY), "page")
 CHROMIUM = shutil.which("chromium-headless-shell")
+PROGRAMS = needs.program("node", "chromium-headless-shell")
 PATIENCE_S = 30
 
 
 def missing():
     """Returns the reason why browser tests cannot run here, or "" if they can."""
-    if not os.path.exists(os.path.join(PAGE, "page.c")):
-        return "this build has left the page out; cmake says why"
-    return "" if CHROMIUM else "chromium-headless-shell is not installed"
+    return next((need.reason for need in (needs.page, PROGRAMS) if not need.is_met()), "")
 
 
 class Browser:

@@ -14,7 +14,6 @@ import functools
 import json
 import os
 import random
-import shutil
 import signal
 import subprocess
 import sys
@@ -24,7 +23,7 @@ import time
 import chaos_faults
 import chaos_rules
 import history
-import network
+import needs
 import processes
 import released
 from chaos_excuses import Excuse
@@ -262,10 +261,10 @@ def run_default_fleets(seed):
 
 def main():
     options = parse_options()
-    missing = network.namespaces_missing() or (None if shutil.which("nft") else "no nft command")
-    if missing:
-        print(f"skipped: needs network namespaces and nftables: {missing}")
-        return 77
+    for need in needs.namespaces, needs.program("nft"):
+        if not need.is_met():
+            print(f"skipped: chaos: {need.reason}")
+            return 77
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     old_binary = options.mixed and released.resolve(options.mixed)
     if not options.load:

@@ -26,6 +26,7 @@ import processes
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
 BINARY = os.environ.get("KATYDID_BINARY", os.path.join(ROOT, "build", "dev", "katydid"))
+ATTACKER = os.environ.get("KATYDID_ATTACKER", os.path.join(os.path.dirname(BINARY), "tests", "real", "attacker_tool"))
 PATIENCE = float(os.environ.get("KATYDID_PATIENCE", "1"))
 PAUSE_MAX_S = 0.02 if os.environ.get("KATYDID_FULL") == "1" else 0.4  # full-size runs measure wait times
 # An agent stops within 15 s. This limit is just below its 30 s watchdog, which would hide a hang by exiting.
@@ -211,9 +212,9 @@ class Node:
 
     def find_network_process(self):
         """Returns the pid of the network process, or None while it is being restarted."""
-        own = os.path.realpath(self.binary or BINARY)
+        own = (os.path.realpath(self.binary or BINARY), "")  # only root sees the program of a sandboxed process
         for pid in processes.children_of(self.runner):
-            if processes.executable_of(pid) == own and processes.is_running(pid) and "network-process" in processes.command_of(pid):
+            if "network-process" in processes.command_of(pid) and processes.executable_of(pid) in own and processes.is_running(pid):
                 return pid
         return None
 

@@ -5,7 +5,9 @@ import sys
 import unittest
 
 import fleet
+import needs
 import network
+import suite
 
 SKIPPED = 77
 
@@ -16,8 +18,10 @@ class FleetCase(unittest.TestCase):
     network_kind = network.Loopback
 
     def run(self, result=None):
-        if issubclass(self.network_kind, network.Namespaces) and network.namespaces_missing():
-            return self._skip(result, f"network namespaces cannot be made here: {network.namespaces_missing()}")
+        if issubclass(self.network_kind, network.Namespaces):
+            needs.namespaces(type(self))
+        if getattr(self, "__unittest_skip__", False):  # this class may be unable to create its network
+            return super().run(result)
         before = len(result.failures) + len(result.errors)
         self.fleet = fleet.Fleet(self.id(), self.network_kind)
         try:
@@ -27,12 +31,6 @@ class FleetCase(unittest.TestCase):
         if faults:
             error = AssertionError("\n".join(faults[:20]))
             result.addFailure(self, (AssertionError, error, None))
-        return result
-
-    def _skip(self, result, reason):
-        result.startTest(self)
-        result.addSkip(self, reason)
-        result.stopTest(self)
         return result
 
     def report(self, what, value, unit="", goal=""):
@@ -48,9 +46,12 @@ def main():
     if "KATYDID_TIME_LIMIT_S" in os.environ:
         signal.signal(signal.SIGALRM, _out_of_time)
         signal.alarm(int(os.environ["KATYDID_TIME_LIMIT_S"]))
-    result = unittest.main(exit=False, verbosity=2).result
+    program = unittest.main(exit=False, verbosity=2, testLoader=suite.Loader())
+    result = program.result
     for case, reason in result.skipped:
-        print(f"skipped: {case.id()}: {reason}")
+        print(f"skipped: {case.id().removeprefix('__main__.')}: {reason}")
     if not result.wasSuccessful():
         sys.exit(1)
-    sys.exit(SKIPPED if result.skipped and len(result.skipped) == result.testsRun else 0)
+    if not result.testsRun and not result.skipped:
+        sys.exit("no case is in this part and shard; see tests/real/lib/suite.py")
+    sys.exit(SKIPPED if len(result.skipped) == program.test.countTestCases() else 0)

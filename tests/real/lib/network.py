@@ -6,6 +6,7 @@
 # but no errors.
 import errno
 import fcntl
+import functools
 import os
 import shutil
 import subprocess
@@ -51,17 +52,18 @@ def ip(*arguments):
     subprocess.run(["ip", *arguments], check=True, capture_output=True, text=True)
 
 
+@functools.cache
 def namespaces_missing():
     """Returns the reason why network namespaces cannot be created here, or None if they can."""
     if os.geteuid() != 0:
         return "not root"
+    if not shutil.which("ip"):
+        return "no ip command"
     name = f"katydid-{os.getpid()}-try"
     try:
         ip("netns", "add", name)
         ip("-n", name, "link", "add", "name", "switch", "type", "bridge")
         return None
-    except FileNotFoundError:
-        return "no ip command"
     except subprocess.CalledProcessError as error:
         return error.stderr.strip()
     finally:

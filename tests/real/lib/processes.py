@@ -83,7 +83,8 @@ def executable_of(pid):
 
 
 def open_files_of(pid):
-    return len(os.listdir(f"/proc/{pid}/fd"))
+    """Returns the number of descriptors. Only root may list those of a sandboxed process; Linux 6.2 counts them for anyone."""
+    return os.stat(f"/proc/{pid}/fd").st_size or len(os.listdir(f"/proc/{pid}/fd"))
 
 
 def notes_on_open_files_of(pid):

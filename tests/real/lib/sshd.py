@@ -1,16 +1,15 @@
 # sshd.py - a real OpenSSH server.
 import os
-import shutil
 import socket
 import subprocess
 
 import fleet
+import needs
 import processes
 
 SSH_PORT = 5222
 NOBODY = 65534
-UNPACKED = f"{fleet.ROOT}/build/unpacked/usr"
-SSHD = shutil.which("sshd", path=f"{os.environ.get('PATH', '')}:{UNPACKED}/sbin")
+SSHD = needs.find_program("sshd")
 # Newer servers consist of several programs, and look for the others in /usr/lib.
 SSHD_PARTS = {"SshdSessionPath": "sshd-session", "SshdAuthPath": "sshd-auth"}
 
@@ -26,7 +25,7 @@ def start_sshd(address, key, stack):
     options = {"ListenAddress": f"{address}:{SSH_PORT}", "HostKey": key, "AuthorizedKeysFile": f"{key}.pub", "PidFile": "none",
                "StrictModes": "no", "AuthenticationMethods": "publickey", "LogLevel": "FATAL",
                "SetEnv": f"HOME={os.path.dirname(key)}"}  # keeps the user's shell startup files out
-    parts = {name: f"{UNPACKED}/lib/openssh/{part}" for name, part in SSHD_PARTS.items()}
+    parts = {name: f"{needs.UNPACKED}/lib/openssh/{part}" for name, part in SSHD_PARTS.items()}
     options.update({name: path for name, path in parts.items() if os.path.exists(path)})
     command = [SSHD, "-D", "-e", "-f", "/dev/null", *(f"-o{name} {value}" for name, value in options.items())]
     if os.getuid() == 0:

@@ -6,10 +6,12 @@ import subprocess
 import urllib.parse
 
 import fleet
+import needs
 
 
 def post(url, body="", *headers, options=()):
     """Returns the HTTP status and the outcome, or (0, None) if there is no response."""
+    needs.program("curl").check()
     command = ["curl", "-s", "--noproxy", "*", "-w", "%{http_code}", "--data-binary", "@-", *options, url]
     output = subprocess.run(command + [f"-H{header}" for header in headers], input=body, capture_output=True, text=True,
                             timeout=60 * fleet.PATIENCE, check=False).stdout

@@ -8,6 +8,7 @@ import fleet
 import network
 import processes
 import fleet_case
+import needs
 
 FOR_EVER = ("--", "true")
 YAML_HEAD = "katydid: 1\njobs:\n"
@@ -154,6 +155,7 @@ class GarbageTraffic(fleet_case.FleetCase):
         self.send_streams(number // 4)
         self.send_control(number // 4)
 
+    @needs.descriptor_counts
     def test_garbage_traffic_leaks_no_resources(self):
         self.node.add("tick", "--every", "1s", "--", "true")
         number = fleet.count(250, 1000)
@@ -171,6 +173,7 @@ class GarbageTraffic(fleet_case.FleetCase):
         self.assertEqual(self.node.find_network_process(), pid, "the process never restarted")
         self.report("memory kept after as many bad inputs again", grown, "bytes", "0")
 
+    @needs.descriptor_counts
     def test_slow_clients_do_not_block_others(self):
         pid = self.node.network_process()
         files = processes.open_files_of(pid)

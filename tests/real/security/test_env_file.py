@@ -1,9 +1,9 @@
 # test_env_file.py - `--env-file` is read on the node with the job's permissions; hints about passwords in definitions.
 import os
-import unittest
 
 import fleet
 import fleet_case
+import needs
 
 NEVER = ("--every", "3000d")
 
@@ -42,7 +42,7 @@ class EnvFile(fleet_case.FleetCase):
         node.run("set", "job", "--env-file", "/proc/self/maps")
         self.assertIn(self.code(node, "job"), ("env_file_not_regular", "env_file_error"))
 
-    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+    @needs.root
     def test_the_file_is_read_as_the_user_of_the_job(self):
         node = self.fleet.first_node()
         os.chmod(self.fleet.folder, 0o755)

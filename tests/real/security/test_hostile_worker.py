@@ -1,18 +1,15 @@
 # test_hostile_worker.py - a worker in a stranger's hands changes nothing about a job that does not run on it, and
 # reads none of its history. The attack lasts a few seconds, or five minutes with KATYDID_FULL=1.
-import os
 import subprocess
 import time
-import unittest
 
 import fleet
 import fleet_case
+import needs
 import network
 
-ATTACKER = os.environ.get("KATYDID_ATTACKER", os.path.join(os.path.dirname(fleet.BINARY), "tests", "real", "attacker_tool"))
 
-
-@unittest.skipUnless(os.path.exists(ATTACKER), f"{ATTACKER} is not built: it is not part of a release")
+@needs.attacker
 class HostileWorker(fleet_case.FleetCase):
     def setUp(self):
         self.prod = self.fleet.first_node("prod")
@@ -24,7 +21,7 @@ class HostileWorker(fleet_case.FleetCase):
                                                    for member in self.prod.ask("members")["items"]), 30, f"{node} is online")
 
     def attack(self, *arguments, timeout=120):
-        return subprocess.run([ATTACKER, *arguments], capture_output=True, text=True, timeout=timeout, check=True).stdout
+        return subprocess.run([fleet.ATTACKER, *arguments], capture_output=True, text=True, timeout=timeout, check=True).stdout
 
     def forge_success(self, signer, job):
         path = self.fleet.path("record")

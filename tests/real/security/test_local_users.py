@@ -2,15 +2,14 @@
 import os
 import pwd
 import signal
-import unittest
 
 import fleet
 import fleet_case
+import needs
 import processes
 
 NEVER = ("--every", "3000d")
 BACKGROUND_MARK = 1801548921  # with this RLIMIT_LOCKS, a process could outlive its run in 1.0.0
-needs_root = unittest.skipUnless(os.geteuid() == 0, "needs root")
 
 
 class Case(fleet_case.FleetCase):
@@ -69,7 +68,7 @@ class Policy(Case):
         fleet.wait_until(lambda: not processes.is_running(pid), 30, "the kept process is killed")
 
 
-@needs_root
+@needs.root
 class Watchers(Case):
 
     def test_user_stops_runner(self):
@@ -106,7 +105,7 @@ class Watchers(Case):
         fleet.wait_until(lambda: node.ended("calm", "ok"), 30, "the calm job runs for its file")
 
 
-@needs_root
+@needs.root
 class Import(Case):
     SOURCES = {
         "crontab": "0 3 * * * backup made-up\n",

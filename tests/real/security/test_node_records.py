@@ -1,18 +1,17 @@
 # test_node_records.py - a restricted key or a stolen node key must not relabel, rename, expel or plant a node.
 import os
 import subprocess
-import unittest
 
 import fleet
 import fleet_case
+import needs
 import network
 import three_nodes
 
-ATTACKER = os.environ.get("KATYDID_ATTACKER", os.path.join(fleet.ROOT, "build", "dev", "tests", "real", "attacker_tool"))
 LAB = ("--namespace", "lab", "--label", "site=lab", "--action", "define", "--action", "invite")
 
 
-@unittest.skipUnless(os.path.exists(ATTACKER), f"{ATTACKER} is not built: it is not part of a release")
+@needs.attacker
 class NodeRecords(fleet_case.FleetCase):
     """Each forgery is refused, and the same record takes effect when a legitimate key signs it."""
 
@@ -22,7 +21,7 @@ class NodeRecords(fleet_case.FleetCase):
         self.record = self.fleet.path("record")
 
     def attack(self, *arguments, status=fleet.DONE):
-        answer = subprocess.run([ATTACKER, *arguments], capture_output=True, text=True, timeout=120, check=False,
+        answer = subprocess.run([fleet.ATTACKER, *arguments], capture_output=True, text=True, timeout=120, check=False,
                                 env=self.fleet.environment)
         self.assertEqual(answer.returncode, status, f"{arguments}: {answer.stdout}{answer.stderr}")
         return answer.stdout + answer.stderr

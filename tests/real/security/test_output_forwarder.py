@@ -2,10 +2,10 @@
 import os
 import pathlib
 import signal
-import unittest
 
 import fleet
 import fleet_case
+import needs
 import processes
 
 VALUE = "correct-horse-battery"
@@ -22,7 +22,7 @@ def files_of(pid):
     return files
 
 
-@unittest.skipUnless(os.geteuid() == 0, "needs root")
+@needs.root
 class Case(fleet_case.FleetCase):
     def setUp(self):
         self.node = self.fleet.first_node()

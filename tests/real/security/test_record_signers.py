@@ -3,13 +3,12 @@
 import os
 import subprocess
 import time
-import unittest
 
 import fleet
 import fleet_case
+import needs
 import network
 
-ATTACKER = os.environ.get("KATYDID_ATTACKER", os.path.join(os.path.dirname(fleet.BINARY), "tests", "real", "attacker_tool"))
 NOT_STOLEN = ("--not-node", "stolen")
 
 
@@ -17,7 +16,7 @@ def now_ms():
     return int(time.time() * 1000)
 
 
-@unittest.skipUnless(os.path.exists(ATTACKER), f"{ATTACKER} is not built: it is not part of a release")
+@needs.attacker
 class RecordSigners(fleet_case.FleetCase):
     def setUp(self):
         self.prod = self.fleet.first_node("prod")
@@ -49,7 +48,7 @@ class RecordSigners(fleet_case.FleetCase):
         path = self.fleet.path("record")
         for arguments in (("sign-run", path, signer.directory, what, f"main/{job}", str(due_ms)),
                           ("push", signer.directory, f"{self.prod.address}:{network.PORT}", path)):
-            subprocess.run([ATTACKER, *arguments], capture_output=True, timeout=120, check=True)
+            subprocess.run([fleet.ATTACKER, *arguments], capture_output=True, timeout=120, check=True)
 
     def add_chain(self, *options):
         self.add("build", "--at", "in 9h")

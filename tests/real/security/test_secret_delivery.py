@@ -1,14 +1,13 @@
 # test_secret_delivery.py - commands get their secrets as variables and files, and nobody else gets them that way.
 import http.server
 import os
-import shutil
 import subprocess
 import sys
 import threading
-import unittest
 
 import fleet
 import fleet_case
+import needs
 
 NEVER = ("--every", "3000d")
 VALUE = "correct-horse-battery"
@@ -51,7 +50,7 @@ class Delivery(fleet_case.FleetCase):
         return row["reason_code"], row["reason"]
 
     def test_a_command_and_its_children_get_the_value(self):
-        node, user = self.node, "nobody" if os.geteuid() == 0 else fleet.USER[1]
+        node, user = self.node, "nobody" if os.geteuid() == 0 else fleet.LOGIN
         node.run("add", "job", *NEVER, "--user", user, "--secret", "WORD", "--secret-file", "WORD",
                  "--when", 'command=[ "$WORD" ] && [ "$WORD" = "$(cat $WORD_FILE)" ]', "--", sys.executable, "-c", READER)
         self.assertEqual(self.output("job"), f"{VALUE[::-1]} {VALUE[::-1]} 0o100400\nread-only\n")
@@ -117,7 +116,7 @@ class Delivery(fleet_case.FleetCase):
             node.run("run", "job", "--wait", *attack)  # the control: a key with `define` may do it
             os.remove(stolen)
 
-    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+    @needs.root
     def test_another_user_cannot_open_the_file(self):
         self.node.run("add", "job", *NEVER, "--user", "nobody", "--secret-file", "WORD", "--shell",
                       "echo $WORD_FILE; sleep 600")
@@ -128,7 +127,7 @@ class Delivery(fleet_case.FleetCase):
             self.assertEqual(answer.stdout, expected)
         self.node.run("cancel", "job")
 
-    @unittest.skipUnless(shutil.which("restic"), "needs restic")
+    @needs.program("restic")
     def test_restic_reads_its_password_from_a_secret_file(self):
         repository = self.fleet.path("repository")
         self.node.add("job", *NEVER, "--secret-file", "RESTIC_PASSWORD_FILE=WORD", "--shell",

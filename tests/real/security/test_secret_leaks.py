@@ -14,6 +14,7 @@ import fleet
 import fleet_case
 import http_client
 import leak_search
+import needs
 import network
 import three_nodes
 
@@ -56,7 +57,7 @@ class SecretLeaks(fleet_case.FleetCase):
             self.apis = [http_client.by_agent(self.home)]
             leak_search.memory_of(self.home.network_process())
         except PermissionError:
-            self.skipTest("capturing packets and reading a network process need CAP_NET_RAW and CAP_SYS_PTRACE")
+            needs.skip("CAP_NET_RAW and CAP_SYS_PTRACE")
         self.nodes = [self.home, *(self.fleet.join(name, self.home, start=False) for name in ("bert", "cleo"))]
         self.apis += [http_client.by_agent(node) for node in self.nodes[1:]]
         for node in self.nodes:

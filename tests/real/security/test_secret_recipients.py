@@ -1,15 +1,13 @@
 # test_secret_recipients.py - a restricted key cannot choose the nodes that get another operator's next value.
 import os
 import subprocess
-import unittest
 
 import fleet
 import fleet_case
+import needs
 
-ATTACKER = os.environ.get("KATYDID_ATTACKER", "")
 
-
-@unittest.skipUnless(os.path.exists(ATTACKER), f"{ATTACKER} is not built: it is not part of a release")
+@needs.attacker
 class Recipients(fleet_case.FleetCase):
     def setUp(self):
         self.node = self.fleet.first_node("nas")
@@ -21,7 +19,7 @@ class Recipients(fleet_case.FleetCase):
         path, number = self.fleet.path("secret.record"), str(self.node.status()["authority_number"])
         reader = os.path.join(self.fleet.keys, "operator.key")
         for arguments in (["sign-secret", path, self.bob, number, reader, kiosk.directory], ["put", self.node.directory, path]):
-            subprocess.run([ATTACKER, *arguments], env=self.fleet.environment, timeout=120, check=True)
+            subprocess.run([fleet.ATTACKER, *arguments], env=self.fleet.environment, timeout=120, check=True)
         self.assertEqual(self.node.ask("secret", "list")["items"][0]["nodes"], ["kiosk"])
 
     def assert_needs_choice(self):

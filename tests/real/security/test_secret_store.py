@@ -7,6 +7,8 @@ import subprocess
 
 import fleet
 import fleet_case
+import needs
+import suite
 
 RARELY = ("--every", "30d")
 
@@ -150,9 +152,9 @@ class OneNode(Secrets):
         self.assert_reads(self.nas, "lab/job", "of bob")
         self.assertIn("choose them yourself", self.set("lab/TOKEN", "new", status=fleet.FAILED).stderr)
 
+    @suite.slow
+    @needs.program("restic")
     def test_restore_a_backup_and_read_a_restic_repository(self):
-        if not shutil.which("restic"):
-            self.skipTest("restic is not installed")
         repository, archive, document = (self.fleet.path(name) for name in ("repository", "fleet.katydid", "document"))
         restic = ("restic", "--no-cache", "--repo", repository)
         subprocess.run([*restic, "init"], env={**os.environ, "RESTIC_PASSWORD": "correct horse"}, check=True, capture_output=True)

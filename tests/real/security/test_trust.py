@@ -1,14 +1,13 @@
 # test_trust.py - submits unauthorized definitions through every interface. Each node and each runner must refuse them.
 import os
 import subprocess
-import unittest
 
 import fleet
 import network
 import fleet_case
+import needs
 import three_nodes
 
-ATTACKER = os.environ.get("KATYDID_ATTACKER", os.path.join(fleet.ROOT, "build", "dev", "tests", "real", "attacker_tool"))
 LABEL = "role=edge"
 STRANGERS = ("by-node", "other-fleet", "unknown-key")
 REFUSALS = {
@@ -24,7 +23,7 @@ REFUSALS = {
 }
 
 
-@unittest.skipUnless(os.path.exists(ATTACKER), f"{ATTACKER} is not built: it is not part of a release")
+@needs.attacker
 class Forged(three_nodes.ThreeNodeCase):
     """Three nodes, operators with limited scopes, and a set of forged definitions."""
 
@@ -33,7 +32,7 @@ class Forged(three_nodes.ThreeNodeCase):
     def setUp(self):
         super().setUp()
         first = self.nodes[0]
-        self.run_as = fleet.USER[1] if fleet.USER else os.environ["USER"]
+        self.run_as = fleet.LOGIN
         for name, *scope in (("web", "--namespace", "web"), ("low", "--namespace", "main", "--user", "nobody"),
                              ("stop", "--action", "pause"), ("edge", "--namespace", "main", "--label", LABEL)):
             first.operator(name, *scope)
@@ -64,7 +63,7 @@ class Forged(three_nodes.ThreeNodeCase):
 
     def run_attacker(self, *arguments, status=fleet.DONE):
         for _ in range(3):
-            answer = subprocess.run([ATTACKER, *arguments], capture_output=True, text=True, timeout=120, check=False,
+            answer = subprocess.run([fleet.ATTACKER, *arguments], capture_output=True, text=True, timeout=120, check=False,
                                     env=self.fleet.environment)
             if "cannot receive from the node" not in answer.stderr:
                 break  # otherwise retry: the peer declared the stopped node dead just then and dropped our link
@@ -174,7 +173,7 @@ class CompromisedNetworkProcess(Forged):
     def run_hostile(self, victim, files):
         """Returns the runner's replies to a compromised network process that submits `files` and asks to start them."""
         arguments = [f"{path}={self.ids[path]}" for path in files]
-        with subprocess.Popen([ATTACKER, "runner", victim.directory, *arguments], stdout=subprocess.PIPE, text=True,
+        with subprocess.Popen([fleet.ATTACKER, "runner", victim.directory, *arguments], stdout=subprocess.PIPE, text=True,
                               env=self.fleet.environment) as runner:
             lines = [runner.stdout.readline().strip() for _ in range(2 * len(files))]
             runner.terminate()

@@ -6,6 +6,7 @@ import subprocess
 
 import fleet
 import fleet_case
+import needs
 
 
 class UrgentChanges(fleet_case.FleetCase):
@@ -27,6 +28,7 @@ class UrgentChanges(fleet_case.FleetCase):
                          60, "the other node has the revocation")
         fleet.wait_until(lambda: "stolen" not in self.two.run("members").stdout, 60, "the other node has the expulsion")
 
+    @needs.hooks
     def test_untrusted_clock(self):
         self.one.stop()
         self.two.environment["KATYDID_CLOCK_OFFSET_MS"] = "0"
@@ -36,18 +38,17 @@ class UrgentChanges(fleet_case.FleetCase):
         self.one.run("key", "grant", "guest", "--namespace", "lab", status=fleet.FAILED)
         self.check()
 
+    @needs.mounts
     def test_full_disk_under_the_keys(self):
         copy = shutil.copytree(self.fleet.keys, self.fleet.path("copy"))
-        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", self.fleet.keys], check=False).returncode:
-            self.skipTest("no small disk can be mounted here")
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", self.fleet.keys], check=True)
         self.addCleanup(subprocess.run, ["umount", "--lazy", self.fleet.keys], check=False)
         shutil.copytree(copy, self.fleet.keys, dirs_exist_ok=True)
         self.assertRaises(OSError, pathlib.Path(self.fleet.keys, "filler").write_bytes, bytes(1 << 20))
         self.check()
 
+    @needs.hooks
     def test_many_crashing_jobs(self):
-        if b"crash-point" not in pathlib.Path(fleet.BINARY).read_bytes():
-            self.skipTest("only test builds have crash points")
         self.apply({f"bad{number}": {"every": "1h", "shell": "true"} for number in range(4)})
         self.one.stop()
         point = pathlib.Path(self.one.directory, "net", "crash-point")

@@ -7,6 +7,7 @@ import sqlite3
 import fleet
 import fleet_case
 import leak_search
+import needs
 import processes
 import released
 
@@ -33,7 +34,7 @@ class WorkerViews(fleet_case.FleetCase):
         try:
             return markers_in(leak_search.memory_of(node.runner) + leak_search.memory_of(node.network_process()))
         except PermissionError:
-            return self.skipTest("reading a network process needs CAP_SYS_PTRACE")
+            return needs.skip("CAP_SYS_PTRACE")
 
     def search_files(self, node, markers):
         while True:

@@ -2,22 +2,21 @@
 import json
 import os
 import pathlib
-import shutil
 import socket
 import subprocess
 import time
-import unittest
 import urllib.request
 
 import fleet
 import fleet_case
+import needs
 import processes
 
-PROGRAM = shutil.which("prometheus-alertmanager", path=os.environ["PATH"] + f":{fleet.ROOT}/build/unpacked/usr/bin")
+PROGRAM = needs.find_program("prometheus-alertmanager")
 HOSTS = [f"{n:03}" for n in range(200)]
 
 
-@unittest.skipUnless(PROGRAM, "needs prometheus-alertmanager")
+@needs.program("prometheus-alertmanager")
 class Alertmanager(fleet_case.FleetCase):
     def start(self, urls):
         routes = [{"receiver": name, "continue": True, "group_by": ["instance" if name == "each" else "alertname"]} for name in urls]

@@ -12,9 +12,11 @@ import fleet
 import processes
 import http_client
 import fleet_case
+import needs
+import suite
 
 TOOLS = os.path.join(fleet.ROOT, "tools", "prometheus")
-os.environ["PATH"] += f":{fleet.ROOT}/build/unpacked/usr/bin"  # where tools/install-packages puts Prometheus
+os.environ["PATH"] += f":{needs.UNPACKED}/bin"
 
 
 def read(*path):
@@ -98,6 +100,8 @@ class Metrics(fleet_case.FleetCase):
         for title, value in {"Jobs failing": 2, "Nodes offline": 1, "Nodes without metrics": 1, "Nodes alive": 2, "Jobs": 2}.items():
             self.assertEqual(reported[title], [value], title)
 
+    @suite.slow
+    @needs.program("prometheus", "promtool", "curl")
     def test_prometheus_sees_failing_job_and_dead_node(self):
         one = self.fleet.node("one")
         one.init()
@@ -157,6 +161,8 @@ class Metrics(fleet_case.FleetCase):
         answer = http.fetch("/metrics")
         self.assertEqual((answer.headers["Transfer-Encoding"], answer.body[-6:]), ("chunked", b"# EOF\n"))
 
+    @suite.slow
+    @needs.program("promtool")
     def test_alert_rules_fire_after_their_delays(self):
         promtool("test", "rules", os.path.join(fleet.ROOT, "tests", "real", "lib", "alerts.yml"))
 

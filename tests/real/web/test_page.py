@@ -4,7 +4,6 @@ import json
 import os
 import re
 import statistics
-import sys
 import time
 
 import browser
@@ -12,6 +11,8 @@ import fleet
 import sample_fleets
 import http_client
 import fleet_case
+import needs
+import suite
 import timeline
 
 HOSTILE = "<img src=//evil.example/x onerror=alert(1)><script>alert(2)</script>"
@@ -19,6 +20,8 @@ SAVE = "button:text-is('Save')"
 FULL = fleet.count(0, 1)
 
 
+@needs.page
+@browser.PROGRAMS
 class Page(fleet_case.FleetCase):
     def setUp(self):
         self.tab = browser.Browser()
@@ -322,12 +325,11 @@ class OneFleet(Page):
         tab.wait("[aria-label=Definition]", "hello:")
 
 
+@suite.full_size
 class Performance(Page):
     """Performance measurements for tools/checks/full-size."""
 
     def setUp(self):
-        if not FULL:
-            self.skipTest("tools/checks/full-size page")
         super().setUp()
         self.works = sample_fleets.Works(self.fleet)
         self.node, self.http = self.works.first, self.works.http
@@ -390,7 +392,4 @@ class Performance(Page):
 
 
 if __name__ == "__main__":
-    if browser.missing():
-        print(f"skipped: {browser.missing()}")
-        sys.exit(fleet_case.SKIPPED)
     fleet_case.main()

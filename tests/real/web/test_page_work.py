@@ -4,12 +4,12 @@ import getpass
 import json
 import pathlib
 import re
-import sys
 
 import browser
 import fleet
 import fleet_case
 import http_client
+import needs
 import sample_fleets
 
 FIRST_VIEW_BYTES_MAX = 300_000
@@ -32,6 +32,8 @@ jobs:
 """
 
 
+@needs.page
+@browser.PROGRAMS
 class Work(fleet_case.FleetCase):
     """All checks share one browser and one fleet, because starting them takes most of the time."""
 
@@ -403,7 +405,4 @@ class Work(fleet_case.FleetCase):
 
 
 if __name__ == "__main__":
-    if browser.missing():
-        print(f"skipped: {browser.missing()}")
-        sys.exit(fleet_case.SKIPPED)
     fleet_case.main()

@@ -3,6 +3,7 @@ import browser
 import fleet
 import fleet_case
 import http_client
+import needs
 import voter_case
 
 
@@ -16,9 +17,9 @@ class Warnings(voter_case.VoterCase):
         self.assertIn(f'katydid_voters_available{{node="nas"}} {available}\n', metrics)
         self.assertIn('katydid_voters_needed{node="nas"} 2\n', metrics)
 
+    @needs.page
+    @browser.PROGRAMS
     def test_voters_fail_one_by_one(self):
-        if browser.missing():
-            self.skipTest(browser.missing())
         self.set_voters()
         self.add("pay", "--event", "never", "--node", "nas")
         self.nas.run("run", "pay", "--wait")

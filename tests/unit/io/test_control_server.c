@@ -350,7 +350,7 @@ static void other_user_is_refused(void **state)
 {
     (void)state;
     if (getuid() != 0) {
-        print_message("switching to another user requires root\n");
+        print_message("needs root\n");
         skip();
     }
     pid_t child = fork();

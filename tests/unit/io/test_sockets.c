@@ -254,7 +254,7 @@ static void ipv6_works_if_available(void **state)
     struct address six;
     assert_true(address_parse("[::1]:0", 0, &six));
     if (tcp_bind(&tcp, &six, &six)) {
-        print_message("no IPv6 here\n");
+        print_message("needs IPv6\n");
         skip();
     }
     assert_int_equal(udp_bind(&udp, &six), 0);

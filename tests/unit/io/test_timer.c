@@ -86,6 +86,10 @@ static void replaced_deadline_does_not_fire(void **state)
 static void an_offset_of_the_clock_is_taken_into_account(void **state)
 {
     (void)state;
+#ifndef KATYDID_TESTING
+    print_message("needs a build with KATYDID_TESTING\n");
+    skip();
+#endif
     setenv("KATYDID_CLOCK_OFFSET_MS", "86400000", 1);
     int64_t deadline_ms = clock_wall_ms() + 5;
     timer_set(&timer, UINT64_MAX, deadline_ms);
@@ -102,7 +106,7 @@ static void a_clock_that_is_set_wakes_the_core(void **state)
     (void)state;
     struct timespec now;
     if (!getenv("KATYDID_TEST_SETS_CLOCK")) {
-        print_message("set $KATYDID_TEST_SETS_CLOCK to run this test\n");
+        print_message("needs KATYDID_TEST_SETS_CLOCK=1\n");
         skip();
     }
     timer_set(&timer, UINT64_MAX, clock_wall_ms() + 3600 * 1000);

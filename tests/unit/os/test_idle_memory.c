@@ -38,8 +38,10 @@ static void freed_memory_below_a_live_block_is_released(void **state)
         memory_tick(now_ms);
     const bool is_kept = is_resident(middle);
     free(blocks[BLOCK_COUNT - 1]);
-    if (!is_on_heap) // the allocator is not glibc's, as under AddressSanitizer
+    if (!is_on_heap) { // as under AddressSanitizer
+        print_message("needs glibc's allocator\n");
         skip();
+    }
     assert_false(is_kept);
 }
 

@@ -463,6 +463,10 @@ static void the_mirror_follows_deletions_and_stays_small(void **state)
 
 int main(void)
 {
+    if (system("command -v xz >/dev/null") != 0) { // every case unpacks a node of 1.0
+        print_message("skipped: all cases: needs the program xz\n");
+        return 77;
+    }
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(migration_survives_a_kill_at_each_write),

@@ -63,7 +63,7 @@ static int tear_down(void **state)
 static void need_disk(void)
 {
     if (!has_disks) {
-        print_message("no permission to mount a tmpfs\n");
+        print_message("needs permission to mount a tmpfs\n");
         skip();
     }
 }

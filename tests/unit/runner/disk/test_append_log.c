@@ -297,7 +297,7 @@ static void full_disk_releases_the_reserve_file(void **state)
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));
     if (WEXITSTATUS(status) == 99) {
-        print_message("cannot mount a tmpfs\n");
+        print_message("needs permission to mount a tmpfs\n");
         skip();
     }
     assert_int_equal(WEXITSTATUS(status), 0);

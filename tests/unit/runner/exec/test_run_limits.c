@@ -272,7 +272,7 @@ static void cgroup_counts_process_that_left_the_session(void **state)
 {
     struct support_runner *runner = *state;
     if (!has_cgroups(runner)) {
-        print_message("cannot create cgroups\n");
+        print_message("needs a writable cgroup\n");
         skip();
     }
     struct definition definition =
@@ -295,7 +295,7 @@ static void memory_and_bytes_written_are_counted(void **state)
     assert_int_equal(system(command), 0);
     getrusage(RUSAGE_CHILDREN, &after);
     if (after.ru_oublock - before.ru_oublock < (8 << 20) / 512) {
-        print_message("the kernel counts no I/O for the temporary directory\n");
+        print_message("needs a temporary directory with I/O accounting\n");
         skip();
     }
     assert_true(ended->result.written_bytes >= 8 << 20);

@@ -185,7 +185,7 @@ static void needs_filter(struct world *world)
 {
     if (confined(world, try_filter) == 0)
         return;
-    print_message("no system call filter for this processor\n");
+    print_message("needs a system call filter for this processor\n");
     skip();
 }
 
