@@ -7,6 +7,7 @@ import fleet_case
 import guide
 import needs
 import released
+import suite
 
 
 class Attachments(fleet_case.FleetCase):
@@ -144,6 +145,7 @@ class Attachments(fleet_case.FleetCase):
         self.assertEqual(self.tree("back"), {"f": "one"})
         self.assertIn("is a worker", self.sh("katydid cp $U src/data w:$PWD/to", 1, worker))
 
+    @suite.nightly
     def test_old_node_is_named(self):
         self.join("old", binary=released.binary("1.0.0"))
         self.assertIn("--not-node: old", self.sh("katydid cp $U src :$PWD/to", 1))

@@ -4,6 +4,7 @@ import pathlib
 import fleet
 import fleet_case
 import released
+import suite
 from guide import follow
 
 
@@ -80,6 +81,7 @@ class History(fleet_case.FleetCase):
         self.assertEqual([change["record"] for change in changes(new, "old")], expected)
         new.run("revert", "old", "v9")
 
+    @suite.nightly
     def test_it_begins_with_all_jobs_of_1_0_and_notes_a_loss(self):
         one = self.fleet.node("one")
         one.binary = released.binary("1.0.0")

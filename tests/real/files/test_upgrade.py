@@ -18,6 +18,7 @@ import guide
 import needs
 import processes
 import released
+import suite
 from chaos_faults import cut_power
 from fleet import DONE, FAILED, wait_until
 
@@ -226,6 +227,7 @@ class Upgrade(fleet_case.FleetCase):
         Path(folder, "SHA256SUMS").write_text(f"{'0' * 64}  {OWN}\n")
         self.assertIn("SHA256SUMS", one.run("upgrade", folder, status=FAILED).stderr)
 
+    @suite.nightly
     def test_a_node_of_1_0_is_left_alone(self):
         one = self.fleet.first_node()
         self.fleet.join("elder", one, binary=released.binary("1.0.0"))

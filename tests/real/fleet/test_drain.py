@@ -4,6 +4,7 @@ import pathlib
 import fleet
 import fleet_case
 import released
+import suite
 
 
 class Drain(fleet_case.FleetCase):
@@ -61,6 +62,7 @@ class Drain(fleet_case.FleetCase):
         device.run("drain", "--undo")
         fleet.wait_until(lambda: sorted(marks.read_text().split()) == ["device", "nas", "nas"], 60, "the event has run on device")
 
+    @suite.nightly
     def test_a_peer_of_1_0_accepts_the_record(self):
         nas = self.fleet.first_node("nas")
         old = self.fleet.join("old", nas, binary=released.binary("1.0.0"))

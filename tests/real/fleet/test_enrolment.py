@@ -14,6 +14,7 @@ import needs
 import network
 import processes
 import released
+import suite
 
 # The image is an overlay of this host, without /proc, /run or a network. Its data directory is copied to $1.
 BUILD = """set -e
@@ -93,6 +94,7 @@ class Tokens(Peers):
         self.await_left(self.b)
         self.assertIn("revoked", self.join("w4", unused, "--at", self.b.address, status=fleet.FAILED))
 
+    @suite.nightly
     def test_version_1_0_uses_the_token_and_accepts_its_nodes_but_admits_none(self):
         binary = released.binary("1.0.0")
         old = self.fleet.join("old", self.a, binary=binary)

@@ -1,4 +1,4 @@
-# test_inherited_runs.py - commands that 1.0.0 started stay masked and end properly after hot upgrades.
+# test_inherited_runs.py - commands that an earlier release started stay masked and end properly after hot upgrades.
 import os
 import pathlib
 import signal
@@ -8,14 +8,17 @@ import fleet_case
 import leak_search
 import processes
 import released
+import suite
 
 NEVER = ("--every", "3000d")
 USERS = {"own": fleet.USER, "other": ("--user", "nobody") if os.geteuid() == 0 else ()}
 
 
 class InheritedRuns(fleet_case.FleetCase):
+    version = released.PREVIOUS
+
     def test_runs_a_service_and_a_stream(self):
-        node = self.fleet.first_node(binary=released.binary("1.0.0"))
+        node = self.fleet.first_node(binary=released.binary(self.version))
         gate, late, done, begun = (pathlib.Path(self.fleet.path(name)) for name in ("gate", "late", "done", "begun"))
         wait = f"until [ -e {gate} ]; do sleep 0.1; done"
         halves = f"printf '<correct-'; {wait}; echo \"horse> $TOKEN\""
@@ -54,7 +57,7 @@ class InheritedRuns(fleet_case.FleetCase):
         self.assertFalse(processes.is_running(daemon))
 
     def test_nothing_outlives_a_killed_agent(self):
-        node = self.fleet.first_node(binary=released.binary("1.0.0"))
+        node = self.fleet.first_node(binary=released.binary(self.version))
         command = "setsid sleep 1000 & env -i sleep 1000 & wait"
         node.add("service", "--restart", "always", "--shell", command)
         node.add("stream", "--node", "one", "--stream", command, "--", "true")  # it never gets a cgroup
@@ -66,7 +69,7 @@ class InheritedRuns(fleet_case.FleetCase):
         node.kill_runner()  # waits for all descendants
 
     def test_the_waiting_lines_of_a_stream(self):
-        node = self.fleet.first_node(binary=released.binary("1.0.0"))
+        node = self.fleet.first_node(binary=released.binary(self.version))
         gate, seen = (pathlib.Path(self.fleet.path(name)) for name in ("gate", "seen"))
         wait = f"until [ -e {gate} ]; do sleep 0.1; done"
         node.run("secret", "set", "WORD", stdin="correct-horse")
@@ -82,6 +85,11 @@ class InheritedRuns(fleet_case.FleetCase):
         self.assertEqual(seen.read_text().split(), ["1", "2", "3", "correct-horse", "44", "correct-horse", "end"])
         self.assertFalse(any(b"correct-horse" in data for data in leak_search.files_below(f"{node.directory}/net")))
         self.assertEqual([(row["outcome"], row["reason"]) for row in node.ended("job") if row["outcome"] not in ("ok", "skipped")], [])
+
+
+@suite.nightly
+class FromFirstRelease(InheritedRuns):
+    version = "1.0.0"
 
 
 if __name__ == "__main__":

@@ -1,9 +1,10 @@
-# test_release_upgrade.py - a fleet of 1.0.0 is upgraded to this version, node by node and under load.
+# test_release_upgrade.py - a fleet of an earlier release is upgraded to this version, node by node and under load.
 #
 # Every command appends its start to a witness file, by which the test judges. A hot upgrade excuses nothing. A stop
 # or kill may repeat only work that was unfinished on that node, and may cost at-most-once runs if the history says so.
 import collections
 import json
+import os
 import pathlib
 import subprocess
 import time
@@ -13,6 +14,7 @@ import fleet_case
 import history
 import processes
 import released
+import suite
 
 # `work` identifies what must be done once: a due time, an upstream run or a task.
 Start = collections.namedtuple("Start", "job work node run pid")
@@ -30,8 +32,10 @@ def now_ms():
 
 
 class ReleaseUpgrade(fleet_case.FleetCase):
+    version = released.PREVIOUS
+
     def setUp(self):
-        self.old = released.binary("1.0.0")
+        self.old = released.binary(self.version)
         self.witness = pathlib.Path(self.fleet.path("witness"))
         self.witness.touch()
         self.outages, self.results, self.edit_count = [], set(), 0
@@ -63,6 +67,10 @@ class ReleaseUpgrade(fleet_case.FleetCase):
     def successes(self, node):
         return {(job, row["run"], row["node"], row["due"], row["ended"]) for job in (*SCHEDULES, "chained", "edited")
                 for row in node.runs(job, status=None) if row["outcome"] == "ok"}
+
+    def is_worker_attached(self):
+        """Returns True if the worker holds only its own jobs."""
+        return True
 
     def await_members(self):
         nodes = self.fleet.nodes.values()
@@ -98,7 +106,7 @@ class ReleaseUpgrade(fleet_case.FleetCase):
         editor.run("set", "cron", "--env", f"EDIT={value}")
         editor.run("set", "edited", "--env", f"EDIT={value}")
         for node in self.fleet.nodes.values():
-            count = 1 if node is self.w and not any(other.binary for other in self.fleet.nodes.values()) else 2
+            count = 1 if node is self.w and self.is_worker_attached() else 2
             fleet.wait_until(lambda: node.run("export").stdout.count(value) == count, 60, f"{node} has {value}")
         editor.run("run", "edited", "--on", executor.name, "--wait")
         self.assertEqual(self.starts("edited")[-1][:3], ("edited", value, executor.name))
@@ -106,7 +114,8 @@ class ReleaseUpgrade(fleet_case.FleetCase):
     def replace_hot(self, node):
         services = self.running("service") + self.running("daemon")
         node.binary = None
-        self.assertEqual(node.ask("restart")["former_version"], "1.0.0")
+        self.assertEqual(node.ask("restart")["former_version"], self.version)
+        self.assertEqual(processes.executable_of(node.runner), os.path.realpath(fleet.BINARY))  # the versions may be equal
         self.await_progress()
         self.assertEqual(self.running("service") + self.running("daemon"), services)
 
@@ -129,8 +138,8 @@ class ReleaseUpgrade(fleet_case.FleetCase):
         self.b.run("submit", *fleet.USER, "--batch", batch, "--each-line", "-", "--workers", "--demand", "slots=9",
                    *self.noted("$1", hold), stdin="".join(f"{task}\n" for task in range(TASK_COUNT)))
         fleet.wait_until(lambda: self.starts(held) and len(self.starts(batch)) >= 4, 90, "each node runs a task")
-        for new in [other for other in (self.a, self.b, self.c) if not other.binary][:1]:
-            self.assertIn("older version", new.run("pause", batch, status=fleet.FAILED).stderr)
+        for new in [other for other in self.peers if not other.binary][:1]:
+            self.check_pause(new, batch)
         self.results |= self.successes(self.b)
         if end:
             self.replace_cold(node, end, max(history.ms_of(result[3]) for result in self.results if result[0] == "voted"))
@@ -149,16 +158,18 @@ class ReleaseUpgrade(fleet_case.FleetCase):
 
     # ---- judging ----
 
+    def push(self, data, *options):
+        command = self.a.command("exec", *fleet.USER, "--workers", *options, "--shell", f"cat >{self.witness}.$KATYDID_NODE")
+        answer = subprocess.run(command, input=data, capture_output=True, env=self.fleet.environment, check=False)
+        return answer, [self.witness.with_suffix(f".{name}").read_bytes() for name in "abcw"]
+
     def check_input_on_old_nodes(self):
-        def push(data, *options):
-            command = self.a.command("exec", *fleet.USER, "--workers", *options, "--shell", f"cat >{self.witness}.$KATYDID_NODE")
-            answer = subprocess.run(command, input=data, capture_output=True, env=self.fleet.environment, check=False)
-            return answer, [self.witness.with_suffix(f".{name}").read_bytes() for name in "abcw"]
-        self.assertEqual(push(b"text")[1], 4 * [b"text"])
-        answer, files = push(b"\0")
-        self.assertEqual((answer.returncode, sorted(answer.stderr.split()[-3:]), files), (1, [b"b", b"c", b"w"], 4 * [b"text"]))
-        answer, files = push(b"\0", "--rolling", "1", *(f"--not-node={name}" for name in "bcw"))
-        self.assertEqual((answer.returncode, files), (0, [b"\0", *3 * [b"text"]]))
+        for data in b"text", b"\0":
+            self.assertEqual(self.push(data)[1], 4 * [data])
+
+    def check_pause(self, new, batch):
+        new.run("pause", batch)
+        new.run("resume", batch)
 
     def check_no_repeats(self):
         latest, excused = {}, {start for outage in self.outages for start in outage.unfinished}
@@ -209,9 +220,31 @@ class ReleaseUpgrade(fleet_case.FleetCase):
         self.report("starts", len(self.starts()))
 
 
+@suite.nightly
+class FirstReleaseUpgrade(ReleaseUpgrade):
+    """1.0.0 lacks attached workers, binary input and paused batches."""
+
+    version = "1.0.0"
+
+    def is_worker_attached(self):
+        return not any(node.binary for node in self.fleet.nodes.values())
+
+    def check_input_on_old_nodes(self):
+        self.assertEqual(self.push(b"text")[1], 4 * [b"text"])
+        answer, files = self.push(b"\0")
+        self.assertEqual((answer.returncode, sorted(answer.stderr.split()[-3:]), files), (1, [b"b", b"c", b"w"], 4 * [b"text"]))
+        answer, files = self.push(b"\0", "--rolling", "1", *(f"--not-node={name}" for name in "bcw"))
+        self.assertEqual((answer.returncode, files), (0, [b"\0", *3 * [b"text"]]))
+
+    def check_pause(self, new, batch):
+        self.assertIn("older version", new.run("pause", batch, status=fleet.FAILED).stderr)
+
+
 class SmallFleets(fleet_case.FleetCase):
+    version = released.PREVIOUS
+
     def setUp(self):
-        self.old = released.binary("1.0.0")
+        self.old = released.binary(self.version)
         self.witness = pathlib.Path(self.fleet.path("witness"))
 
     def check_single_node(self, replace):
@@ -246,6 +279,11 @@ class SmallFleets(fleet_case.FleetCase):
             node.binary = None
             node.start()
         self.check_single_node(replace)
+
+
+@suite.nightly
+class SmallFleetsOfFirstRelease(SmallFleets):
+    version = "1.0.0"
 
     def test_an_old_agent_refuses_new_requests_at_once(self):
         node = self.fleet.first_node(binary=self.old)

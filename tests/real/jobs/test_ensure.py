@@ -4,6 +4,7 @@ import pathlib
 import fleet
 import fleet_case
 import released
+import suite
 
 
 class Ensure(fleet_case.FleetCase):
@@ -67,6 +68,7 @@ class Ensure(fleet_case.FleetCase):
         self.expected.append("second-value")
         self.expect("second-value")
 
+    @suite.nightly
     def test_an_old_node_is_named(self):
         self.add("ran")
         self.fleet.join("antique", self.nas, "--label", "role=device", binary=released.binary("1.0.0"))

@@ -7,6 +7,7 @@ import fleet_case
 import needs
 import processes
 import released
+import suite
 import webhook
 
 USER = "nobody" if os.geteuid() == 0 else fleet.LOGIN
@@ -213,6 +214,7 @@ class Streams(fleet_case.FleetCase):
         self.expect([20, 1])
         self.node.run("apply", "-", "--dry-run", "--exit-code", stdin=self.node.run("export").stdout)
 
+    @suite.nightly
     def test_version_1_0_does_not_run_a_debounced_stream(self):
         old = self.fleet.join("old", self.node, binary=released.binary("1.0.0"))
         self.node.add("job", "--node", "old", "--stream", "seq 3; sleep 999", "--quiet-for", "1s", "--shell", self.record)

@@ -53,6 +53,8 @@ class Chaos:
         self.transfers = Transfers(self.fleet, random.Random(seed))
         self.profiles = {f"n{number + 1}": profiles[number % len(profiles)] for number in range(node_count)}
         self.old_binary = old_binary  # for the nodes with even numbers; the memory rule watches n1
+        # 1.0 transfers no files, and no worker attaches beside a peer of that version.
+        self.has_1_0 = old_binary and released.version_of(old_binary).startswith("1.0.")
         self.faults, self.memory, self.crashes, self.censuses = [], [], [], []
         self.peer_count = {"services": max(4, node_count - 2), "workers": 3}.get(load, node_count)
         self.first_voters = ["n2", "n3", f"n{self.peer_count}" if self.peer_count > 3 else "n1"]
@@ -81,7 +83,7 @@ class Chaos:
         first = self.fleet.first_node("n1")
         for number in range(2, self.node_count + 1):
             role = ["--worker", "--label", "site=field"] if number > self.peer_count else []
-            is_old = number % 2 == 0 and (role or self.load != "workers")  # no worker attaches beside a peer of 1.0
+            is_old = number % 2 == 0 and (role or self.load != "workers" or not self.has_1_0)
             self.fleet.join(f"n{number}", first, *role, binary=self.old_binary if is_old else None)
         for node in self.peers:
             wait_until(lambda: node.status()["members"]["alive"] == self.node_count, 120, f"{node} sees all nodes")
@@ -134,7 +136,7 @@ class Chaos:
             time.sleep(max(0, until - time.time()))
 
         def send_files():
-            if self.load in ("busy", "workers") and not self.old_binary:
+            if self.load in ("busy", "workers") and not self.has_1_0:
                 self.transfers.send()
 
         names = [name for name in names if self.load == "workers" or chaos_faults.BY_NAME[name] not in chaos_faults.WORKER_FAULTS]
@@ -160,7 +162,7 @@ class Chaos:
         """Returns what one node says about the run, in the format that chaos_rules.py describes."""
         view = {"incomplete": [], "rows": {}, "duplicates": [], "logs": {}, "problems": node.status()["problems"]}
         if node not in self.peers:
-            is_attached = not any(other.binary for other in (node, *self.peers))
+            is_attached = not (self.has_1_0 and any(other.binary for other in (node, *self.peers)))
             return {**view, "held": [job["name"] for job in node.ask("jobs", status=None)]} if is_attached else view
         for job in self.workload.jobs:
             runs, repeats = (node.ask("runs", job, "--limit", "10000", *options, status=None) or {}
@@ -235,9 +237,9 @@ def parse_options():
                         help="the nodes get these profiles in turn, like: lan lan wan lan metered (default: lan)")
     parser.add_argument("--faults", nargs="+", choices=list(chaos_faults.BY_NAME), default=list(chaos_faults.BY_NAME),
                         metavar="FAULT", help="only these: " + " ".join(chaos_faults.BY_NAME))
-    parser.add_argument("--mixed", nargs="?", const="1.0.0", metavar="VERSION|PROGRAM",
+    parser.add_argument("--mixed", nargs="?", const=released.PREVIOUS, metavar="VERSION|PROGRAM",
                         help="every second node runs this release, built from the git history, or this program "
-                             "(default: 1.0.0); with --load workers, all peers are new")
+                             "(default: %(const)s); with --load workers and 1.0.0, all peers are new")
     parser.add_argument("--keep", metavar="DIR", help="save the evidence, logs and data directories in DIR/LOAD")
     options = parser.parse_args()
     if not 0 <= options.nat <= options.nodes - 2:

@@ -1,10 +1,11 @@
 # released.py - builds a released version of katydid from the repository's history, for tests of mixed fleets:
 #
-#   old = self.fleet.join("old", first, binary=released.binary("1.0.0"))
+#   old = self.fleet.join("old", first, binary=released.binary(released.PREVIOUS))
 #
 # The default build has the test hooks, but no optimization and no web page. Builds are kept in build/released.
-# A build takes a minute of CPU time. With KATYDID_SKIP_OLD_BUILDS=1, a case that would need one is skipped.
+# A build takes most of a minute of CPU time. So PREVIOUS belongs in the slow part, and older versions in the nightly one.
 import fcntl
+import json
 import os
 import pathlib
 import shutil
@@ -12,11 +13,13 @@ import subprocess
 import unittest
 
 import fleet
+import needs
 
-COMMITS = {"1.0.0": "e9a30d85f3213251f64c916f01075b9ea3bbfcdc"}
+COMMITS = {"1.0.0": "e9a30d85f3213251f64c916f01075b9ea3bbfcdc", "1.1.0": "31e8e3a812f1e9d5afe0cdbd7897f409dfd5bc3b"}
+PREVIOUS = "1.1.0"
 FOLDER = pathlib.Path(fleet.ROOT, "build", "released")
 QUICK_OPTIONS = ("-GNinja", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_FLAGS_DEBUG=-O0 -w -pipe", "-DKATYDID_TESTING=ON",
-                 "-DKATYDID_TESTS=OFF", "-DKATYDID_PAGE=OFF")
+                 "-DKATYDID_TESTS=OFF", "-DKATYDID_PAGE=OFF", f"-DCMAKE_PROJECT_INCLUDE={fleet.ROOT}/tests/real/lib/released.cmake")
 
 
 def _run(*command, cwd):
@@ -25,10 +28,7 @@ def _run(*command, cwd):
 
 
 def _has_history(commit):
-    if not os.path.exists(os.path.join(fleet.ROOT, ".git")):
-        return False
-    # Exit status 1 means that the object is missing. Other errors must fail the test, which `git archive` does.
-    return subprocess.run(["git", "cat-file", "-e", commit], cwd=fleet.ROOT, check=False).returncode != 1
+    return subprocess.run(["git", "cat-file", "-e", commit], cwd=fleet.ROOT, check=False).returncode == 0
 
 
 def _build(commit, program, options):
@@ -38,25 +38,29 @@ def _build(commit, program, options):
     _run("git", "archive", f"--output={source}/tree.tar", commit, cwd=fleet.ROOT)
     _run("tar", "-xf", "tree.tar", cwd=source)
     _run("cmake", *options, "-B", "build", "-DCMAKE_C_COMPILER_LAUNCHER=", cwd=source)
-    _run("ninja", "-C", "build", f"-j{os.environ.get('KATYDID_PARALLEL', os.cpu_count())}", "katydid", cwd=source)
+    _run("ninja", "-C", "build", f"-j{os.cpu_count()}", "katydid", cwd=source)
     (source / "build" / "katydid").rename(program)
     shutil.rmtree(source)
 
 
 def binary(version, is_optimized=False):
-    """Returns the path of that version's program. Skips the calling test if the tree lacks the commit."""
+    """Returns the path of that version's program. Skips the calling test if it cannot be built here."""
     commit, program = COMMITS[version], FOLDER / f"katydid-{version}{'-release' if is_optimized else ''}"
+    if program.exists():
+        return str(program)
+    needs.program("git", "cmake", "ninja").check()
+    needs.that(_has_history(commit), "the full git history (git fetch --unshallow)")
+    needs.that(os.access(next(path for path in program.parents if path.exists()), os.W_OK), "write access to build/released")
     FOLDER.mkdir(parents=True, exist_ok=True)
     with open(FOLDER / "lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not program.exists():
-            if os.environ.get("KATYDID_SKIP_OLD_BUILDS") == "1":
-                raise unittest.SkipTest(f"{version} is not built yet; `tools/test --all` builds it and runs this case")
-            if not _has_history(commit):
-                raise unittest.SkipTest(f"{version} is built from commit {commit[:8]}, which needs a clone with the "
-                                        "full git history (git fetch --unshallow)")
             _build(commit, program, ("--preset", "release") if is_optimized else QUICK_OPTIONS)
     return str(program)
+
+
+def version_of(program):
+    return json.loads(subprocess.check_output([program, "--json", "version"]))["version"]
 
 
 def resolve(name, is_optimized=False):
@@ -64,7 +68,7 @@ def resolve(name, is_optimized=False):
     try:
         program = binary(name, is_optimized) if name in COMMITS else os.path.abspath(name)
     except unittest.SkipTest as error:
-        raise SystemExit(str(error)) from None
+        raise SystemExit(f"building {name} {error}") from None
     if not shutil.which(program):
         raise SystemExit(f"{name} is neither a program nor one of these versions: {' '.join(COMMITS)}")
     return program

@@ -10,6 +10,7 @@ import leak_search
 import needs
 import processes
 import released
+import suite
 
 MARKER = re.compile(rb"hidden[-_][a-z]+[-_]x", re.I)
 QUERIES = ("status", "doctor", "members", "voters", "key list", "secret list", "hook list", "notify", "export", "jobs", "graph",
@@ -167,6 +168,7 @@ class WorkerViews(fleet_case.FleetCase):
             peer.run("label", "w", "site=a")
         fleet.wait_until(lambda: not peer.status()["problems"], 60, "the status is clean")
 
+    @suite.nightly
     def test_old_worker_works_and_sheds_other_jobs_when_upgraded(self):
         peer = self.fleet.first_node("peer")
         old = self.fleet.join("old", peer, "--worker", binary=released.binary("1.0.0"))
@@ -210,8 +212,15 @@ class WorkerViews(fleet_case.FleetCase):
         fleet.wait_until(lambda: "finding_old_peer" in str(peer.status()), 60, "the old peer is reported")
 
     def test_service_has_one_copy_when_old_or_new_worker_returns(self):
+        self.check_one_copy(released.binary(released.PREVIOUS))
+
+    @suite.nightly
+    def test_service_has_one_copy_when_a_worker_of_1_0_returns(self):
+        self.check_one_copy(released.binary("1.0.0"))
+
+    def check_one_copy(self, old_binary):
         peer = self.fleet.first_node("peer")
-        workers = [self.fleet.join("old", peer, "--worker", binary=released.binary("1.0.0")), self.fleet.join("new", peer, "--worker")]
+        workers = [self.fleet.join("old", peer, "--worker", binary=old_binary), self.fleet.join("new", peer, "--worker")]
         self.await_members(peer)
         peer.add("service", "--workers", "--not-node", "peer", "--restart", "always", "--", "sleep", "3600")
 

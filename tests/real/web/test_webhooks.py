@@ -9,6 +9,7 @@ import urllib.parse
 import fleet
 import fleet_case
 import released
+import suite
 from webhook import post, refused
 
 ACCEPTED, DUPLICATE, WRONG_TOKEN = (202, "accepted"), (200, "duplicate"), (404, "wrong_token")
@@ -96,6 +97,7 @@ class Webhooks(fleet_case.FleetCase):
         self.node.run("retry", "deploy")
         self.expect_runs("new", "fail", "new", "fail")
 
+    @suite.nightly
     def test_status_names_an_owner_that_cannot_run_the_waiting_requests(self):
         [url] = self.hook("add")
         self.node.run("pause", "deploy")

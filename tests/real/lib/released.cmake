@@ -1,0 +1,3 @@
+# released.cmake - adds precompiled headers to the build of a released version (released.py).
+cmake_language(DEFER CALL target_precompile_headers core PRIVATE
+               node/core/state/self.h node/core/job/jobs.h node/core/membership/fleet_membership.h <stdlib.h> <string.h>)
