@@ -9,6 +9,7 @@ import sys
 
 import declared
 import fleet
+import needs
 import observed
 
 HERE = pathlib.Path(__file__).resolve().parent

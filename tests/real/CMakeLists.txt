@@ -17,6 +17,11 @@ set(options_chaos ALONE)
 # This test excuses no duplicate during a hot upgrade, and an overload could cause a failover.
 set(options_release_upgrade ALONE)
 
+# The default part spreads the cases of these files over several tests, so that none takes much more than 40 s:
+# real.NAME, real.NAME_2 and so on.
+set(shards at_most_once=2 attachments=2 audit_log=2 batches=2 dependencies=2 doctor=2 exec=4 guides=2 notify=2 one_node=3
+           partition=2 process_set=2 slow_links=2)
+
 function(real_test name path part shard)
     katydid_test(real.${name} ${ARGN} NEEDS katydid attacker_tool COMMAND ${python} "${path}"
                  ENVIRONMENT ${environment} KATYDID_PART=${part} KATYDID_SHARD=${shard})

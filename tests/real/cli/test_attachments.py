@@ -138,9 +138,15 @@ class Attachments(fleet_case.FleetCase):
                 "echo later >g; katydid cp $U g b:$PWD/to; wait $!")
         self.assertEqual((self.here / "to").read_text(), "later\n")
 
+    @needs.home
+    def test_a_relative_path_starts_at_the_home_directory(self):
+        self.join("w", "--worker")
+        self.sh("katydid cp $U src/data w:$(realpath --relative-to $(getent passwd $UID | cut -d: -f6) to)")
+        self.assertEqual(self.tree("to"), {"f": "one"})
+
     def test_worker_receives_but_does_not_send(self):
         worker = self.join("w", "--worker")
-        self.sh("katydid cp $U src/data w:$(realpath --relative-to $(getent passwd $UID | cut -d: -f6) to)")
+        self.sh("katydid cp $U src/data w:$PWD/to")
         self.sh("katydid cp $U w:$PWD/to back")
         self.assertEqual(self.tree("back"), {"f": "one"})
         self.assertIn("is a worker", self.sh("katydid cp $U src/data w:$PWD/to", 1, worker))

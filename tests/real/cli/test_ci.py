@@ -35,6 +35,7 @@ class Outside(fleet_case.FleetCase):
         return answer
 
 
+@needs.program("curl")
 class Remote(Outside):
     def setUp(self):
         self.node = self.fleet.node("one")

@@ -315,6 +315,7 @@ class Wording(Case):
 
 
 class Machine(Case):
+    @needs.program("kill")
     def test_an_agent_that_is_stopped_or_does_not_run(self):
         one = self.fleet.first_node()
         os.kill(one.network_process(), signal.SIGSTOP)

@@ -74,6 +74,7 @@ class Channels(fleet_case.FleetCase):
         return subprocess.run(self.node.command("notify", "send"), input=destination, capture_output=True, text=True, check=False,
                               env={**self.fleet.environment, "KATYDID_JOB": "notify/hand", **environment})
 
+    @needs.program("curl")
     def test_failure_and_recovery_reach_every_channel_with_output_as_plain_text(self):
         node, web, mail = self.node, self.web, self.mail_server()
         output = node.run("notify", "add", "phone", f"{web.url}/topic").stdout
@@ -115,6 +116,7 @@ class Channels(fleet_case.FleetCase):
         node.run("notify", "rm", "phone")
         node.run("notify", "test", "phone", status=fleet.NOT_FOUND)
 
+    @needs.program("curl")
     def test_alerts_need_no_slot_and_can_leave_out_the_log(self):
         node, web = self.node, self.web
         node.stop()
@@ -135,6 +137,7 @@ class Channels(fleet_case.FleetCase):
             self.assertIn("overdue since", node.run(*command, status=fleet.FAILED).stdout)
         self.assertIn("not healthy: overdue since", node.run("why", "backup").stdout)
 
+    @needs.program("curl")
     def test_failed_tasks_cause_one_alert_for_each_submission(self):
         self.node.run("notify", "add", "phone", f"{self.web.url}/topic", "--no-test")
         submit = ("submit", "--batch", "sim", *fleet.USER, "--shell", 'echo oops; sleep "$1"; false', "--tasks", "-")
@@ -145,11 +148,13 @@ class Channels(fleet_case.FleetCase):
         self.assertEqual(len(self.web.titles()), 2)
         self.assertIn("| oops", self.web.at("/topic")[1]["body"])
 
+    @needs.program("curl")
     def test_heartbeat_is_sent(self):
         self.node.run("notify", "add", "alive", f"heartbeat:{self.web.url}/ping", "--every", "1s", "--no-test")
         fleet.wait_until(lambda: len(self.web.at("/ping")) > 1, 30, "heartbeats arrive")
         self.assertEqual(self.web.at("/ping")[0]["method"], "GET")
 
+    @needs.program("curl")
     def test_broken_channel_is_reported_through_another_channel(self):
         node, web, mail = self.node, self.web, self.mail_server()
         web.status = 403
@@ -164,6 +169,7 @@ class Channels(fleet_case.FleetCase):
         node.run("notify", "test", "phone")
         self.assertEqual(node.status()["problems"], [])
 
+    @needs.program("curl")
     def test_another_node_alerts_when_the_sending_node_dies(self):
         nodes = {"nas": self.node, "pi": self.fleet.join("pi", self.node)}
         self.node.run("notify", "add", "phone", f"{self.web.url}/topic", "--after", "1s", "--no-test")
@@ -175,6 +181,7 @@ class Channels(fleet_case.FleetCase):
         nodes[owner].start()
         fleet.wait_until(lambda: f"{owner} is back" in self.web.titles(), 60, "the node is reported online")
 
+    @needs.program("curl")
     def test_alert_denied_on_one_node_is_sent_by_another(self):
         nas, pi = self.node, self.fleet.join("pi", self.node, start=False)
         policy = self.write("policy", "deny namespace notify\n")
@@ -221,6 +228,7 @@ class Channels(fleet_case.FleetCase):
         self.node.run("notify", "add", "mail", to, "--no-test")
         self.assertIn(" smtp://***@127.0.0.1:", self.node.run("notify").stdout)
 
+    @needs.program("curl")
     def test_malicious_agent_cannot_inject_program_options(self):
         """A proxy between the command and the agent alters the node's name."""
         os.mkdir(malicious := self.fleet.path("malicious"))

@@ -6,6 +6,7 @@ import pwd
 import fleet
 import fleet_case
 import http_client
+import needs
 
 HEAD = "katydid: 1\njobs:\n"
 
@@ -49,6 +50,7 @@ class Setup(fleet_case.FleetCase):
             text = f"x-0: &a0 {first}\n" + "".join(f"x-{i + 1}: &a{i + 1} [{f'*a{i}, ' * width}]\n" for i in range(50))
             self.assertIn(words, node.run("check", "-", stdin=text + HEAD, status=fleet.FAILED).stderr)
 
+    @needs.program("curl")
     def test_default_user(self):
         node = self.fleet.node("one")
         node.init("--default-user", "daemon")

@@ -4,6 +4,7 @@ import io
 import unittest
 
 import chaos
+import chaos_rules as rules
 import fleet_case
 import history
 from chaos_excuses import Excuse

@@ -6,6 +6,7 @@ import time
 import fleet
 import processes
 import fleet_case
+import needs
 
 PRINT_EVENT = 'printf "%s\\n" "$KATYDID_CAUSE $KATYDID_FILE_CHANGE $KATYDID_FILE"'
 
@@ -141,6 +142,7 @@ class Files(fleet_case.FleetCase):
         time.sleep(8)
         self.assertLessEqual(len(self.one.ended("ingest")), 4 + period_count)
 
+    @needs.root
     def test_the_watch_has_the_rights_of_the_jobs_user_and_ends_with_the_job(self):
         self.one.run("add", "ingest", "--file", self.folder, "--spread", "all", "--user", "nobody", "--shell", PRINT_EVENT)
         self.wait_watched("ingest")

@@ -9,7 +9,6 @@
 #   KATYDID_SEED      random seed (default: 1, or a random one with KATYDID_FULL)
 #   KATYDID_RESULTS   file to which measurements are appended, one JSON object per line
 #   KATYDID_PATIENCE  factor by which all timeouts are multiplied
-import concurrent.futures
 import json
 import os
 import pwd
@@ -72,6 +71,8 @@ def wait_until(condition, seconds, what):
 def wait_each(items, condition, seconds, what):
     """Waits until `condition` holds for all items: first for one item, then for the rest, two at a time. Polling a
     hundred agents at once would load the machine, and polling them one by one would inflate the measured time."""
+    import concurrent.futures  # few tests need it, and it adds a tenth to their start-up time
+
     def wait(item):
         return wait_until(lambda: condition(item), seconds, f"{what}: {item}")
     wait(items[0])

@@ -26,6 +26,7 @@ class ThreeNodeCase(fleet_case.FleetCase):
         for node in self.nodes:
             fleet.wait_until(lambda: alive_count(node) == len(self.nodes), 30, f"{node.name} sees all nodes")
         # A node that has just started is a replica but cannot own jobs yet. After this wait, ownership is stable.
+        time.sleep(max(0, 6 - self.nodes[-1].status()["up_ms"] / 1000))  # saves polling
         for node in self.nodes:
             fleet.wait_until(lambda: node.status()["up_ms"] > 6000, 30, f"{node.name} is eligible to own jobs")
 

@@ -4,6 +4,7 @@ import shlex
 
 import fleet
 import fleet_case
+import needs
 
 
 def documented(beginning):
@@ -17,6 +18,7 @@ class Workers(fleet_case.FleetCase):
     def roles(self, node):
         return {row["name"]: row["role"] for row in node.ask("members")["items"] if row["state"] == "alive"}
 
+    @needs.program("uptime")
     def test_guide(self):
         peer = self.fleet.first_node("peer1")
         kiosk = self.fleet.join("kiosk1", peer, *documented("invite --worker")[1:])

@@ -14,6 +14,7 @@ import subprocess
 import fleet
 import http_client
 import fleet_case
+import needs
 
 
 def read_all(connection):
@@ -55,6 +56,7 @@ class Api(fleet_case.FleetCase):
         self.assertEqual(web.fetch("/v1/status", headers={"Authorization": f"Bearer {self.http.token}"}).status, 401)
         web.close()
 
+    @needs.program("curl", "jq")
     def test_documented_recipes_work(self):
         self.node.add("backup", "--every", "30d", "--shell", "echo no disk; exit 12")
         self.node.run("run", "backup", "--wait", status=fleet.FAILED)
