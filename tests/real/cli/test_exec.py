@@ -52,7 +52,7 @@ class Exec(fleet_case.FleetCase):
         for line in output.splitlines()[:-1]:
             names, state, text = (re.split("  +", line, maxsplit=2) + [None])[:3]
             for name in names.split():
-                nodes[name] = nodes.get(name, [None])[:-1] + ([text] if text else []) + [state]
+                nodes.setdefault(name, [None])[-1:] = [text, state] if text else [state]
         return nodes
 
     def test_output_and_outcomes(self):

@@ -131,7 +131,7 @@ class Usability(fleet_case.FleetCase):
                              (("cancel", "bakcup"), "did you mean backup?"),
                              (("label", "nass", "a=b"), "did you mean nas?"),
                              (("queue", "--node", "nass"), "did you mean nas?"),
-                             (("key", "revoke", "rott"), "did you mean root?"),
+                             (("key", "revoke", fleet.LOGIN[:-1] + "_"), f"did you mean {fleet.LOGIN}?"),
                              (("help", "ps"), "did you mean `runs`?"),
                              (("next", "@daily", "--zone", "berlin"), "did you mean Europe/Berlin?"),
                              ((*add, "x", "--timout", "1h"), "did you mean `--timeout`?"),

@@ -3,6 +3,7 @@ import contextlib
 import glob
 import json
 import os
+import platform
 import re
 import shutil
 import signal
@@ -22,7 +23,8 @@ import suite
 from chaos_faults import cut_power
 from fleet import DONE, FAILED, wait_until
 
-OWN = "katydid-" + subprocess.check_output(["dpkg", "--print-architecture"], text=True).strip()
+ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv6l": "armhf", "armv7l": "armhf"}
+OWN = "katydid-" + ARCHITECTURES.get(platform.machine(), platform.machine())
 FOREIGN = "katydid-armhf" if OWN != "katydid-armhf" else "katydid-amd64"
 OLD = re.search(r"\d+\.\d+\.\d+", subprocess.check_output([fleet.BINARY, "version"], text=True))[0]
 NEW = "9" + OLD[1:]
@@ -47,6 +49,7 @@ class Upgrade(fleet_case.FleetCase):
         path = Path(self.fleet.path("scratch"), "release", name)
         path.parent.mkdir(parents=True, exist_ok=True)
         if not content:
+            needs.program("strip").check()
             subprocess.run(["strip", "-o", path, fleet.BINARY], check=True)
             content = path.read_bytes()
             for old, new in ((f"{OLD}\0", f"{NEW}\0"), *changes):
@@ -78,7 +81,8 @@ class Upgrade(fleet_case.FleetCase):
     def begin_trial(self, origin, node, *changes):
         command = subprocess.Popen(origin.command("--json", "upgrade", self.release(STAYS_ON_TRIAL, *changes)),
                                    env=self.fleet.environment, stdout=subprocess.PIPE)
-        wait_until(lambda: processes.executable_of(node.runner).endswith(".trial") and version_of(node) == NEW, 60, "the trial begins")
+        trial = f"{node.directory}/bin/katydid.trial"
+        wait_until(lambda: os.path.exists(trial) and processes.may_run(node.runner, trial) and version_of(node) == NEW, 60, "the trial begins")
         return command
 
     def test_recipe_keeps_jobs_and_lasts_over_a_reboot(self):

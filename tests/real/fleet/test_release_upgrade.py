@@ -4,7 +4,6 @@
 # or kill may repeat only work that was unfinished on that node, and may cost at-most-once runs if the history says so.
 import collections
 import json
-import os
 import pathlib
 import subprocess
 import time
@@ -115,7 +114,7 @@ class ReleaseUpgrade(fleet_case.FleetCase):
         services = self.running("service") + self.running("daemon")
         node.binary = None
         self.assertEqual(node.ask("restart")["former_version"], self.version)
-        self.assertEqual(processes.executable_of(node.runner), os.path.realpath(fleet.BINARY))  # the versions may be equal
+        self.assertTrue(processes.may_run(node.runner, fleet.BINARY))  # the versions may be equal
         self.await_progress()
         self.assertEqual(self.running("service") + self.running("daemon"), services)
 

@@ -64,7 +64,7 @@ class Restart(fleet_case.FleetCase):
             self.assertRegex(answer.stdout, r"^restarted with \S+ in .*; \d runs? continues?\n$", answer.stderr)
             self.assertEqual("service install" in answer.stderr, program == other)
             for pid in (self.one.runner, *filter(None, [self.one.find_cleanup_process()])):
-                self.assertEqual(processes.executable_of(pid), os.path.realpath(program))
+                self.assertTrue(processes.may_run(pid, program), processes.executable_of(pid))
             fleet.wait_until(lambda: len(lines_of(ticks)) > before, 30, "scheduled runs continue")
         self.open_gate()
         self.assertEqual([(row["outcome"], row["exit_code"], row["attempt"]) for row in self.ended("count")], [("ok", 7, 1)])

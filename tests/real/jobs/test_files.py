@@ -24,7 +24,7 @@ class Files(fleet_case.FleetCase):
         return path
 
     def add(self, name, *options):
-        self.one.run("add", name, *options, "--spread", "all", "--user", "root", "--shell", PRINT_EVENT)
+        self.one.run("add", name, *options, "--spread", "all", *fleet.USER, "--shell", PRINT_EVENT)
         self.wait_watched(name)
 
     def watchers(self):
@@ -72,7 +72,7 @@ class Files(fleet_case.FleetCase):
         paths = [f"{self.folder}/a.csv", f"{self.folder}/b.csv", f"{self.folder}/two\\nlines\\\\n", f"{self.folder}/\N{REPLACEMENT CHARACTER}"]
         self.assertEqual(output.split("\n"), ["file create", "create", "create", "create " + paths[0], *paths[1:]])
         self.assertRegex(self.one.run("why", "ingest").stdout, "file changed: create a.csv and 3 more")
-        self.one.run("add", "count", "--file", self.folder, "--spread", "all", "--user", "root", "--quiet-for", "2s",
+        self.one.run("add", "count", "--file", self.folder, "--spread", "all", *fleet.USER, "--quiet-for", "2s",
                      "--shell", 'echo "$KATYDID_FILE" | wc -l; echo $KATYDID_FILE_MORE')
         fleet.wait_until(lambda: len(self.watchers()) == 2, 20, "the second is watched")
         time.sleep(0.5)
@@ -89,9 +89,10 @@ class Files(fleet_case.FleetCase):
     def wait_problem(self, job, text):
         fleet.wait_until(lambda: text in (self.problem(job) or "none"), 30, f"{job}: {text}")
 
+    @needs.root
     def test_unwatchable_path_is_reported_and_recovers(self):
         missing = os.path.join(self.folder, "later")
-        self.one.run("add", "ingest", "--file", missing, "--file-match", "*.csv", "--spread", "all", "--user", "root",
+        self.one.run("add", "ingest", "--file", missing, "--file-match", "*.csv", "--spread", "all", *fleet.USER,
                      "--quiet-for", "100ms", "--shell", PRINT_EVENT)
         output = f"waiting for {missing}: no such directory"
         self.wait_problem("ingest", output)

@@ -7,6 +7,7 @@ import time
 
 import fleet
 import fleet_case
+import needs
 
 
 class FilesNotLost(fleet_case.FleetCase):
@@ -20,7 +21,7 @@ class FilesNotLost(fleet_case.FleetCase):
         pathlib.Path(self.seen).touch()
         os.chmod(self.seen, 0o666)
 
-    def add(self, *options, path=None, before=":", quiet="100ms", user="root"):
+    def add(self, *options, path=None, before=":", quiet="100ms", user=fleet.LOGIN):
         self.one.run("add", "ingest", "--file", path or self.folder, "--quiet-for", quiet, "--node", "one", "--user", user,
                      *options, "--shell", f'{before}; echo "$KATYDID_FILE" >> {self.seen}')
         self.wait_watched()
@@ -153,6 +154,7 @@ class FilesNotLost(fleet_case.FleetCase):
         self.assertEqual(missed["trigger"]["index"], 1)
         self.assertIn(self.folder, missed["trigger"]["text"])
 
+    @needs.root
     def test_failed_last_scan_is_recorded_even_after_a_crash(self):
         self.add(quiet="1h", user="nobody")
         os.chmod(self.folder, 0o700)
@@ -251,6 +253,7 @@ class FilesNotLost(fleet_case.FleetCase):
         self.add()
         self.check_open_file()
 
+    @needs.root
     def test_open_file_of_another_user_is_not_ready(self):
         self.add(user="nobody")
         self.check_open_file()

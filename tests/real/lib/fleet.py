@@ -213,9 +213,8 @@ class Node:
 
     def find_network_process(self):
         """Returns the pid of the network process, or None while it is being restarted."""
-        own = (os.path.realpath(self.binary or BINARY), "")  # only root sees the program of a sandboxed process
         for pid in processes.children_of(self.runner):
-            if "network-process" in processes.command_of(pid) and processes.executable_of(pid) in own and processes.is_running(pid):
+            if "network-process" in processes.command_of(pid) and processes.may_run(pid, self.binary or BINARY) and processes.is_running(pid):
                 return pid
         return None
 

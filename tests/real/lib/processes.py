@@ -82,6 +82,12 @@ def executable_of(pid):
         return ""
 
 
+def may_run(pid, path):
+    """Returns False if the process is seen to run another program. Only root can see that of a runner or network process."""
+    seen = executable_of(pid)
+    return seen == os.path.realpath(path) or (not seen and os.geteuid() != 0)
+
+
 def open_files_of(pid):
     """Returns the number of descriptors. Only root may list those of a sandboxed process; Linux 6.2 counts them for anyone."""
     return os.stat(f"/proc/{pid}/fd").st_size or len(os.listdir(f"/proc/{pid}/fd"))

@@ -5,6 +5,7 @@ import signal
 
 import fleet
 import fleet_case
+import needs
 import processes
 
 VALUE = "correct-horse-battery"
@@ -30,6 +31,7 @@ class Masking(fleet_case.FleetCase):
         row, = fleet.wait_until(lambda: self.node.ended("job"), 60, "the run has ended")
         return row["outcome"]
 
+    @needs.descriptor_counts
     def test_long_output_is_complete_and_in_order(self):
         before = self.node.runner_file_count()
         self.add('seq -f "%g $TOKEN" 50000; printf correct', "--output-limit", "4M")

@@ -136,6 +136,7 @@ class Delivery(fleet_case.FleetCase):
         subprocess.run(["restic", "--no-cache", "-r", repository, "snapshots"], capture_output=True, check=True,
                        env={**os.environ, "RESTIC_PASSWORD": VALUE})
 
+    @needs.program("curl")
     def test_an_alert_channel_takes_its_address_from_a_secret(self):
         node, web = self.node, http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         web.paths = []
