@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import re
+import ssl
 import subprocess
 import time
 
@@ -41,10 +42,10 @@ class Remote(Outside):
         self.node = self.fleet.node("one")
         self.node.init()
         self.api = http_client.by_agent(self.node)
-        self.key = self.node.operator("robot", "--namespace", "main", "--action", "define", *fleet.USER)
+        self.key = self.node.operator("robot", "--namespace", "main", "--action", "define", "--user", fleet.LOGIN)
 
     def apply(self, text, *options, url=None, **more):
-        return self.katydid("apply", "-", "--url", url or self.api.url, "--operator", self.key, *fleet.USER, *options,
+        return self.katydid("apply", "-", "--url", url or self.api.url, "--operator", self.key, "--user", fleet.LOGIN, *options,
                             stdin=text, **more)
 
     def test_guide(self):
@@ -60,7 +61,7 @@ class Remote(Outside):
         changed = JOBS.replace('"true"', "date")
         self.apply(changed, *drift, status=6)
         # Changing a pinned job needs the list of nodes, which must not interrupt the list of jobs.
-        self.assertEqual(self.node.ask("apply", "-", "--dry-run", *fleet.USER, stdin=changed)["changed"], list("abc"))
+        self.assertEqual(self.node.ask("apply", "-", "--dry-run", "--user", fleet.LOGIN, stdin=changed)["changed"], list("abc"))
         self.assertEqual(json.loads(self.apply(changed, "--json").stdout)["changed"], list("abc"))
         self.node.run("run", "b", "--wait")
         large = HEAD + "".join(f"  j{n}: {{shell: {os.urandom(10000).hex()}}}\n" for n in range(30))
@@ -73,6 +74,7 @@ class Remote(Outside):
 
     @needs.program("openssl", "socat")
     def test_https_through_a_proxy(self):
+        needs.that(ssl.get_default_verify_paths().cafile, "CA certificates")
         host, pem, key = self.node.address, self.fleet.path("proxy.pem"), self.fleet.path("proxy.key")
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=proxy", "-addext",
                         f"subjectAltName=IP:{host}", "-keyout", key, "-out", pem], check=True, capture_output=True)

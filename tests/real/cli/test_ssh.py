@@ -3,6 +3,7 @@ import contextlib
 import json
 import os
 import pathlib
+import pwd
 import shutil
 import signal
 import socket
@@ -23,6 +24,7 @@ def write_script(path, text):
 
 
 @needs.program("sshd", "ssh")
+@needs.Need("bash as the login shell", lambda: pwd.getpwnam(fleet.LOGIN).pw_shell.endswith("/bash"))
 class Laptop(fleet_case.FleetCase):
     def setUp(self):
         super().setUp()

@@ -6,6 +6,7 @@ import time
 import fleet
 import history
 import fleet_case
+import suite
 
 
 class Schedules(fleet_case.FleetCase):
@@ -22,6 +23,7 @@ class Schedules(fleet_case.FleetCase):
         job = self.node.ask("jobs")[0]
         self.assertEqual((job["name"], job["paused"], job["last"]["outcome"]), ("tick", False, "ok"))
 
+    @suite.slow
     def test_a_minute_of_cron_begins_on_the_minute(self):
         self.node.add("minutely", "--cron", "* * * * *", "--zone", "UTC", "--", "true")
         rows = fleet.wait_until(lambda: self.node.ended("minutely", "ok"), 90, "a minute began")

@@ -9,6 +9,7 @@ import fleet
 import fleet_case
 import needs
 import processes
+import suite
 
 USER = ("--user", "nobody") if os.geteuid() == 0 else ()
 PTRACE_SEIZE = 0x4206
@@ -151,6 +152,7 @@ class ProcessSet(fleet_case.FleetCase):
         node, = self.node.ask("exec", *USER, "--secret-file", "KEY", "--script", str(script))["nodes"]
         self.assertEqual(node["stderr"], "19\n")
 
+    @suite.slow
     def test_a_run_ends_and_names_a_main_process_that_survives_sigkill(self):
         self.node.run("add", "stuck", *NEVER, *USER, "--grace", "1s", "--shell", f"echo $$ > {self.folder}/stuck; exec sleep 1000")
         self.node.run("run", "stuck")

@@ -3,7 +3,7 @@
 #   old = self.fleet.join("old", first, binary=released.binary(released.PREVIOUS))
 #
 # The default build has the test hooks, but no optimization and no web page. Builds are kept in build/released.
-# A build takes most of a minute of CPU time. So PREVIOUS belongs in the slow part, and older versions in the nightly one.
+# A build takes a minute of CPU time. So PREVIOUS belongs in the slow part, and older versions in the nightly one.
 import fcntl
 import json
 import os

@@ -212,13 +212,13 @@ class WorkerViews(fleet_case.FleetCase):
         fleet.wait_until(lambda: "finding_old_peer" in str(peer.status()), 60, "the old peer is reported")
 
     def test_service_has_one_copy_when_old_or_new_worker_returns(self):
-        self.check_one_copy(released.binary(released.PREVIOUS))
+        self.check_one_copy(released.binary(released.PREVIOUS), newest_wins=False)
 
     @suite.nightly
     def test_service_has_one_copy_when_a_worker_of_1_0_returns(self):
-        self.check_one_copy(released.binary("1.0.0"))
+        self.check_one_copy(released.binary("1.0.0"), newest_wins=True)
 
-    def check_one_copy(self, old_binary):
+    def check_one_copy(self, old_binary, newest_wins):
         peer = self.fleet.first_node("peer")
         workers = [self.fleet.join("old", peer, "--worker", binary=old_binary), self.fleet.join("new", peer, "--worker")]
         self.await_members(peer)
@@ -232,7 +232,14 @@ class WorkerViews(fleet_case.FleetCase):
             host.freeze()
             fleet.wait_until(lambda: len(hosts()) == 2, 90, "the service has failed over")
             host.thaw()
-            fleet.wait_until(lambda: host not in hosts(), 60, f"the copy on {host} has ended")
+            if newest_wins:
+                fleet.wait_until(lambda: host not in hosts(), 60, f"the copy on {host} has ended")
+            else:
+                fleet.wait_until(lambda: hosts() == [host], 60, f"only the copy on {host} is left")
+                host.stop()  # so that the other worker is frozen next
+                fleet.wait_until(hosts, 90, "the service has moved")
+                host.start()
+                self.await_members(peer)
 
 
 if __name__ == "__main__":
