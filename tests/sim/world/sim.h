@@ -14,6 +14,7 @@
 //   sim_fleet.h   keys and signed records of an established fleet
 //   sim_job.h     signed job records, and the oracle for their due times
 //   sim_client.h  clients of a node's control socket
+//   sim_report.h  what scenarios may ask a node
 //   sim_check.h   the invariant checker
 //   sim_rule.h    the list of invariants
 #ifndef TESTS_SIM_WORLD_SIM_H
