@@ -1,12 +1,11 @@
 // scenario_addresses.c - addresses change while nodes are running, as with DHCP, a VPN or a renumbered
 // network.
-#include "node/core/core_state.h"
-#include "node/core/membership/fleet_membership.h"
 #include "proto/base/address.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
 #include <string.h>
 
@@ -14,11 +13,10 @@ static const struct sim_job tick = {.name = "tick", .every_ms = SECONDS(1), .wor
 
 static bool knows_address(const struct sim_node *node, const struct sim_node *other)
 {
-    struct address address;
-    return node->core && node->core->self.is_loaded &&
-           fleet_is_counted(&node->core->fleet, &other->identity->id) &&
-           fleet_address(&node->core->fleet, &other->identity->id, &address) &&
-           address_equal(&address, &other->identity->address);
+    if (!sim_inspect_is_loaded(node))
+        return false;
+    const struct sim_inspect_member member = sim_inspect_member(node, other);
+    return member.is_counted && address_equal(&member.address, &other->identity->address);
 }
 
 // Returns whether every node has the current address of every other node.

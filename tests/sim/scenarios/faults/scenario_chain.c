@@ -1,6 +1,5 @@
 // scenario_chain.c - five nodes that each reach only their neighbours. A path has at most one relay, so the
 // first node, which owns the job, has no path to the last two, although all are alive.
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
 
 enum { NODE_COUNT = 5, MIDDLE = 2, LAST = 4, SEED_COUNT = 4 };

@@ -1,7 +1,6 @@
 // scenario_clock_behind.c - a clock that went back stops no interval job and repeats no calendar job.
 #include "tests/sim/world/scenario.h"
 
-#include "node/core/core_state.h"
 #include "proto/reason/reason.h"
 
 static const char NOON[] = "2026-09-22 12:00:00";

@@ -1,12 +1,11 @@
 // scenario_clock_jump_edges.c - edge cases when a clock jump is corrected, mainly records for due times in
 // the near future.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_report.h"
 
-#include "node/core/clock/clock_trust.h"
-#include "node/core/core_state.h"
 #include "node/core/effect.h"
 #include "node/io/store/row_writer.h"
-#include "node/ledger/run_outcome.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/reason/reason.h"
@@ -206,7 +205,7 @@ static bool trusts_clock_after_boot(struct sim_node *node, int64_t step_ms)
     sim_node_step_clock(node, step_ms);
     sim_node_switch_on(node);
     sim_run(node->sim, SECONDS(20));
-    return clock_is_trusted(&node->core->self);
+    return sim_report_status(node).is_clock_trusted;
 }
 
 // Regression (seed 1250006740): the node trusted its wrong clock, so its only peer undid an hour of real
@@ -221,7 +220,7 @@ static void stored_time_detects_slow_clock_without_jobs(void **state)
         assert_false(trusts_clock_after_boot(node, -back_ms));
         assert_false(trusts_clock_after_boot(node, 0));
         sim_run(sim, MINUTES(40)); // the clock does not become trusted with time
-        assert_false(clock_is_trusted(&node->core->self));
+        assert_false(sim_report_status(node).is_clock_trusted);
         assert_true(trusts_clock_after_boot(node, back_ms));
         scenario_end(sim);
     }
@@ -285,10 +284,7 @@ static void skip_five_due_times(enum definition_catch_up catch_up, bool is_aslee
     }
     sim_run(sim, SECONDS(2));
     assert_int_equal(scenario_starts(sim, "tick"), catch_up == DEFINITION_CATCH_UP_ALL ? 5 : 1);
-    const struct job *state = jobs_find(&node->core->jobs, "main/tick");
-    const struct attempts_key last =
-        schedule_key(&node->core->schedule, state, &state->triggers[0], scenario_time("2026-09-22 12:01:50"));
-    assert_int_equal(run_status_so_far(attempts_find(&state->attempts, &last)), LEDGER_OK);
+    assert_int_equal(sim_inspect_outcome(node, "main/tick", scenario_time("2026-09-22 12:01:50")), LEDGER_OK);
     sim_run(sim, MINUTES(2));
     assert_int_equal(scenario_count(node, "tick", LEDGER_MISSED),
                      catch_up == DEFINITION_CATCH_UP_ALL ? 0 : 4);

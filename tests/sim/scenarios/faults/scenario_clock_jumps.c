@@ -1,8 +1,8 @@
 // scenario_clock_jumps.c - a clock that was ahead or behind and is corrected leaves no trace.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/member_records.h"
@@ -429,15 +429,13 @@ static void run_for_future_due_time_leaves_no_trace(void **state)
     sim_run(sim, SECONDS(45));
     sim_node_step_clock(node, -AHEAD_MS[1]);
     sim_run(sim, MINUTES(1));
-    const struct job *job = jobs_find(&node->core->jobs, "main/slow");
-    for (size_t i = 0; i < job->attempts.count; i++)
-        assert_true(job->attempts.items[i].key.due_ms < sim_wall_ms(sim) + (int64_t)MINUTES(1));
+    assert_true(sim_inspect_job(node, "main/slow").newest_due_ms < sim_wall_ms(sim) + (int64_t)MINUTES(1));
     scenario_end(sim);
 }
 
 static uint64_t restart_count(const struct sim_node *node)
 {
-    return node->core->self.generation >> MEMBER_GENERATION_RANDOM_BITS;
+    return sim_inspect_node(node).generation >> MEMBER_GENERATION_RANDOM_BITS;
 }
 
 // A node that restarts while its clock is ahead finds a run due in the future. It must not keep restarting.
@@ -458,9 +456,8 @@ static void run_that_outlives_jump_causes_no_restart_loop(void **state)
         assert_in_range(restart_count(sim->nodes[2]), before, before + 2);
         sim_node_step_clock(sim->nodes[2], -AHEAD_MS[1]);
         sim_run(sim, MINUTES(3));
-        const struct job *job = jobs_find(&sim->nodes[2]->core->jobs, "main/slow");
-        for (size_t i = 0; i < job->attempts.count; i++)
-            assert_true(job->attempts.items[i].key.due_ms < sim_wall_ms(sim) + (int64_t)MINUTES(1));
+        assert_true(sim_inspect_job(sim->nodes[2], "main/slow").newest_due_ms <
+                    sim_wall_ms(sim) + (int64_t)MINUTES(1));
         scenario_end(sim);
     }
 }

@@ -1,8 +1,8 @@
 // scenario_clocks.c - wrong and stepped clocks: which clocks are trusted, and which jobs run.
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
-#include "node/core/core_state.h"
 #include "proto/base/arena.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
@@ -277,8 +277,8 @@ static void untrusted_node_follows_peer_that_matches_stored_time(void **state)
     sim_node_switch_on(lost);
     for (int i = 0; i < 60; i++) {
         sim_run(sim, SECONDS(1));
-        if (lost->core && lost->core->self.is_ready)
-            assert_true(lost->core->self.wall_ms > sim_wall_ms(sim) - (int64_t)MINUTES(5));
+        if (sim_inspect_is_ready(lost))
+            assert_true(sim_inspect_node(lost).wall_ms > sim_wall_ms(sim) - (int64_t)MINUTES(5));
     }
     scenario_end(sim);
 }
@@ -368,7 +368,7 @@ static void run_started_by_fast_clock_blocks_nothing(void **state)
     struct sim_node *owner = scenario_owner(sim, "tick");
     sim_node_step_clock(owner, (int64_t)SECONDS(20));
     sim_run(sim, SECONDS(60));
-    while (!owner->core || !owner->core->runs.count)
+    while (!sim_inspect_has_process(owner) || !sim_inspect_count(owner, SIM_COUNT_RUNS))
         sim_run(sim, 500);
     sim_answer_free(sim_client_request(sim, owner, &drain));
     sim_run(sim, SECONDS(10));

@@ -1,14 +1,11 @@
 // scenario_clones.c - disks restored from images, and cloned nodes.
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_clone.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_report.h"
 
-#include "gossip/gossip.h"
-#include "gossip/members.h"
 #include "node/core/clone/clone_state.h"
-#include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
-#include "node/core/membership/fleet_membership.h"
-#include "node/core/run/local_runs.h"
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/record/definition.h"
@@ -37,17 +34,17 @@ static void restored_node_keeps_its_identity(void **state)
             sim_node_kill_network(node);
         }
         sim_run(sim, SECONDS(30));
-        uint64_t before = node->core->self.announced;
+        uint64_t before = sim_inspect_node(node).announced_generation;
         sim_check_disturbed(sim);
         sim_node_power_cut(node);
         sim_disk_restore(&node->disk);
         sim_node_switch_on(node);
         scenario_wait(sim, is_recovered, NULL, SECONDS(40));
-        assert_true(node->core->self.announced > before);
-        struct ledger_epoch epoch = jobs_find(&node->core->jobs, "main/pinned")->ownership.epoch;
+        assert_true(sim_inspect_node(node).announced_generation > before);
+        struct ledger_epoch epoch = sim_inspect_job(node, "main/pinned").epoch;
         sim_run(sim, MINUTES(2));
-        assert_false(node->core->fleet.clone.is_passive);
-        assert_int_equal(jobs_find(&node->core->jobs, "main/pinned")->ownership.epoch.number, epoch.number);
+        assert_false(sim_report_status(node).is_clone);
+        assert_int_equal(sim_inspect_job(node, "main/pinned").epoch.number, epoch.number);
         scenario_end(sim);
     }
 }
@@ -56,7 +53,7 @@ static void restored_node_keeps_its_identity(void **state)
 // restores its disk image.
 static void forget_next_claim(struct sim_node *node)
 {
-    while (!jobs_find(&node->core->jobs, "main/each")->pending.count)
+    while (!sim_inspect_job(node, "main/each").claimed_count)
         sim_run(node->sim, 100);
     sim_run(node->sim, 500);
     sim_node_power_cut(node);
@@ -250,7 +247,7 @@ static bool is_passive(struct sim *sim, void *context)
 {
     const struct sim_node *clone = context;
     (void)sim;
-    return clone->core && clone->core->fleet.clone.is_passive;
+    return sim_inspect_has_process(clone) && sim_inspect_node(clone).is_passive;
 }
 
 static void older_of_two_clones_stays_active(void **state)
@@ -268,15 +265,14 @@ static void older_of_two_clones_stays_active(void **state)
         scenario_wait(sim, is_passive, clone, SECONDS(20));
         uint64_t started = clone->started_count;
         sim_run(sim, MINUTES(2));
-        assert_false(node->core->fleet.clone.is_passive);
+        assert_false(sim_report_status(node).is_clone);
         assert_int_equal(clone->started_count, started);
-        const struct members_node *seen = gossip_find(sim->nodes[0]->core->fleet.gossip, &node->identity->id);
+        const struct sim_inspect_member seen = sim_inspect_member(sim->nodes[0], node);
         // Every node knows the clone's address
-        assert_true(address_equal(&seen->clone, &clone->identity->address));
+        assert_true(address_equal(&seen.clone_address, &clone->identity->address));
         sim_node_kill(clone);
         sim_run(sim, MINUTES(1));
-        assert_int_equal(gossip_find(sim->nodes[0]->core->fleet.gossip, &node->identity->id)->clone.ip_size,
-                         0);
+        assert_int_equal(sim_inspect_member(sim->nodes[0], node).clone_address.ip_size, 0);
         scenario_end(sim);
     }
 }
@@ -372,7 +368,7 @@ static void one_of_two_simultaneous_clones_becomes_passive(void **state)
         sim_node_switch_on(clone);
         scenario_wait(sim, either_is_passive, clone, SECONDS(5));
         sim_run(sim, MINUTES(1));
-        assert_true(node->core->fleet.clone.is_passive != clone->core->fleet.clone.is_passive);
+        assert_true(sim_report_status(node).is_clone != sim_report_status(clone).is_clone);
         scenario_end(sim);
     }
 }
@@ -387,8 +383,8 @@ static void clone_becomes_active_when_original_is_gone(void **state)
     sim_check_disturbed(sim);
     sim_node_power_cut(node);
     sim_run(sim, CLONE_OFFLINE_MS + MINUTES(1));
-    assert_false(clone->core->fleet.clone.is_passive);
-    assert_true(fleet_is_counted(&sim->nodes[0]->core->fleet, &clone->identity->id));
+    assert_false(sim_report_status(clone).is_clone);
+    assert_true(sim_inspect_member(sim->nodes[0], clone).is_counted);
     scenario_end(sim);
 }
 
@@ -409,7 +405,7 @@ static void clone_stays_passive_after_restart(void **state)
             sim_run(sim, SECONDS(5));
             sim_node_switch_on(clone);
             sim_run(sim, SECONDS(20));
-            assert_true(clone->core->fleet.clone.is_passive);
+            assert_true(sim_report_status(clone).is_clone);
             assert_int_equal(clone->runner.run_count, starts);
         }
         scenario_end(sim);
@@ -426,8 +422,8 @@ static void clone_of_single_node_becomes_passive(void **state)
         sim_node_switch_on(clone);
         scenario_wait(sim, is_passive, clone, SECONDS(10));
         sim_run(sim, MINUTES(2));
-        assert_false(sim->nodes[0]->core->fleet.clone.is_passive);
-        assert_true(clone->core->fleet.clone.is_passive);
+        assert_false(sim_report_status(sim->nodes[0]).is_clone);
+        assert_true(sim_report_status(clone).is_clone);
         scenario_end(sim);
     }
 }
@@ -442,18 +438,17 @@ static void run_reported_lost_by_clone_continues(void **state)
     scenario_define(sim->nodes[0], &job);
     scenario_until(sim, "2026-09-22 10:05:10");
     struct sim_node *owner = scenario_owner(sim, "job"), *other = scenario_other(sim, owner);
-    const struct run *run = owner->core->runs.items[0];
-    const struct ledger_result lost = {
-        .occurrence = jobs_occurrence(jobs_find(&owner->core->jobs, "main/job"), &run->key),
-        .run = run->id,
-        .attempt = 1,
-        .status = LEDGER_LOST,
-        .reason = "",
-        .started_ms = run->started_ms,
-        .ended_ms = sim_wall_ms(sim),
-        .count = 1,
-        .generation = run->start.generation,
-        .definition = run->start.definition};
+    const struct sim_inspect_run run = sim_inspect_run(owner, "main/job");
+    const struct ledger_result lost = {.occurrence = run.occurrence,
+                                       .run = run.id,
+                                       .attempt = 1,
+                                       .status = LEDGER_LOST,
+                                       .reason = "",
+                                       .started_ms = run.started_ms,
+                                       .ended_ms = sim_wall_ms(sim),
+                                       .count = 1,
+                                       .generation = run.generation,
+                                       .definition = run.definition};
     struct buffer body = {0};
     ledger_results_encode(&lost, 1, &body);
     scenario_echo_record(owner, ENVELOPE_RESULT, &body);
@@ -483,7 +478,7 @@ static void history_of_single_node_survives_switch_to_clone(void **state)
         sim_node_wake(node);
         scenario_wait(sim, either_is_passive, node, SECONDS(30));
         sim_run(sim, SECONDS(30));
-        struct sim_node *other = clone->core->fleet.clone.is_passive ? node : clone;
+        struct sim_node *other = sim_report_status(clone).is_clone ? node : clone;
         assert_int_equal(scenario_count(other, "job", LEDGER_MISSED), 0);
         scenario_end(sim);
     }
@@ -492,8 +487,8 @@ static void history_of_single_node_survives_switch_to_clone(void **state)
 static bool is_clone_reported(struct sim *sim, void *context)
 {
     const struct sim_node *clone = context;
-    const struct members_node *seen = gossip_find(sim->nodes[0]->core->fleet.gossip, &clone->identity->id);
-    return address_equal(&seen->clone, &clone->identity->address);
+    const struct sim_inspect_member seen = sim_inspect_member(sim->nodes[0], clone);
+    return address_equal(&seen.clone_address, &clone->identity->address);
 }
 
 static void clone_address_is_reported_after_renumbering(void **state)
@@ -512,7 +507,7 @@ static void clone_address_is_reported_after_renumbering(void **state)
         scenario_wait(sim, is_clone_reported, clone, MINUTES(1));
         sim_run(sim, MINUTES(1));
         assert_true(is_clone_reported(sim, clone));
-        assert_true(clone->core->fleet.clone.is_passive);
+        assert_true(sim_report_status(clone).is_clone);
         scenario_end(sim);
     }
 }
@@ -520,8 +515,8 @@ static void clone_address_is_reported_after_renumbering(void **state)
 static bool has_job(struct sim *sim, void *context)
 {
     (void)context;
-    const struct job *job = jobs_find(&sim->nodes[0]->core->jobs, "main/late");
-    return job && job->row;
+    return sim_inspect_has_job(sim->nodes[0], "main/late") &&
+           !sim_inspect_job(sim->nodes[0], "main/late").is_deleted;
 }
 
 static void change_submitted_to_clone_reaches_fleet(void **state)

@@ -1,9 +1,8 @@
 // scenario_closed_port.c - a killed agent is replaced without a timeout, and nothing else passes for one.
 #include "tests/sim/world/scenario.h"
-
-#include "gossip/gossip.h"
-#include "gossip/members.h"
-#include "node/core/core_state.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 enum { SEED_COUNT = 4, STEP_MS = 10, WATCH_MS = 15000, TIMEOUT_MS = 2000 }; // the shortest ordinary suspicion
 
@@ -21,11 +20,9 @@ static struct sim_node *begin(uint64_t seed, size_t peer_count, size_t worker_co
 static uint64_t watch_ms(struct sim_node *node, uint64_t limit_ms)
 {
     for (uint64_t ms = 0; ms < limit_ms; ms += STEP_MS) {
-        for (size_t i = 0; i < node->sim->node_count; i++) {
-            const struct core *core = node->sim->nodes[i]->core;
-            if (i != node->index && fleet_state_of(&core->fleet, &node->identity->id) == FLEET_DEAD)
+        for (size_t i = 0; i < node->sim->node_count; i++)
+            if (i != node->index && sim_inspect_state(node->sim->nodes[i], node) == CONTROL_DEAD)
                 return ms;
-        }
         sim_run(node->sim, STEP_MS);
     }
     return limit_ms;
@@ -63,9 +60,11 @@ static bool has_moved(struct sim_node *owner, uint64_t for_ms)
     for (uint64_t ms = 0; ms < for_ms; ms += STEP_MS) {
         sim_run(owner->sim, STEP_MS);
         for (size_t i = 0; i < owner->sim->node_count; i++) {
-            struct core *core = owner->sim->nodes[i]->core;
-            const struct job *job = core && i != owner->index ? jobs_find(&core->jobs, "main/tick") : NULL;
-            is_moved |= job && job->ownership.role != OWNER_STATE_NONE;
+            const struct sim_node *node = owner->sim->nodes[i];
+            if (node == owner || !sim_inspect_has_job(node, "main/tick"))
+                continue;
+            const struct sim_inspect_job job = sim_inspect_job(node, "main/tick");
+            is_moved |= job.is_owner || job.is_taking_over;
         }
     }
     return is_moved;
@@ -154,14 +153,9 @@ static void refusal_must_come_from_a_held_port(void **state)
     (void)state;
     for (int is_old = 0; is_old < 2; is_old++) {
         struct sim_node *owner = begin(1, 3, 0);
-        for (size_t i = 0; i < 3; i++) {
-            struct members_node *member =
-                members_find(gossip_members(owner->sim->nodes[i]->core->fleet.gossip), &owner->identity->id);
-            if (is_old)
-                member->features = (struct features){0};
-            else
-                member->addresses[0].port++;
-        }
+        for (size_t i = 0; i < 3; i++)
+            sim_inject_belief(owner->sim->nodes[i], owner,
+                              is_old ? SIM_BELIEF_OLD_RELEASE : SIM_BELIEF_OTHER_PORT);
         sim_node_kill(owner);
         assert_in_range(watch_ms(owner, WATCH_MS), TIMEOUT_MS, WATCH_MS - 1);
         scenario_end(owner->sim);

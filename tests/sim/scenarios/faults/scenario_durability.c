@@ -1,7 +1,7 @@
 // scenario_durability.c - power cuts, reboots and slow disks during a run: what is repeated, what is listed
 // as a duplicate, what output survives, and when the poison-job guard acts.
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 #define BEGIN "2026-09-22 10:00:20"
 #define DUE   "2026-09-22 10:01:00"
@@ -48,10 +48,8 @@ static size_t listed(struct sim_node *node, const char *job)
 static size_t count_warnings(const struct sim *sim, const char *name)
 {
     size_t count = 0;
-    for (size_t i = 0; i < sim->node_count; i++) {
-        const struct job *job = sim->nodes[i]->core ? jobs_find(&sim->nodes[i]->core->jobs, name) : NULL;
-        count += job && jobs_warning(job);
-    }
+    for (size_t i = 0; i < sim->node_count; i++)
+        count += sim_inspect_has_job(sim->nodes[i], name) && sim_inspect_job(sim->nodes[i], name).has_warning;
     return count;
 }
 

@@ -1,7 +1,8 @@
 // scenario_evidence.c - a node that lacks a job's records repeats nothing and loses nothing (rule 13).
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
 #include "node/core/job/open_occurrences.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
@@ -111,9 +112,7 @@ static void expect_settled(struct sim *sim, size_t start_count)
     sim_run(sim, MINUTES(2));
     assert_int_equal(sim->check->start_count, start_count);
     for (size_t i = 0; i < sim->node_count; i++) {
-        const struct jobs *jobs = &sim->nodes[i]->core->jobs;
-        for (size_t k = 0; k < jobs->count; k++)
-            assert_null(jobs->items[k]->open);
+        assert_false(sim_inspect_has_doubts(sim->nodes[i]));
         const struct rows rows = rows_of(sim->nodes[i], "");
         assert_int_equal(
             rows.by_status[LEDGER_OPEN] + rows.by_status[LEDGER_MISSED] + rows.by_status[LEDGER_LOST], 0);
@@ -131,11 +130,9 @@ static void isolate_all(struct sim *sim)
 static unsigned replicas_of(struct sim *sim, const char *name)
 {
     unsigned mask = 0;
-    for (size_t i = 0; i < sim->node_count; i++) {
-        struct jobs *jobs = sim->nodes[i]->core ? &sim->nodes[i]->core->jobs : NULL;
-        if (jobs && owner_is_replica(jobs, jobs_find(jobs, name)))
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim_inspect_has_process(sim->nodes[i]) && sim_inspect_is_replica(sim->nodes[i], name))
             mask |= 1u << i;
-    }
     return mask;
 }
 

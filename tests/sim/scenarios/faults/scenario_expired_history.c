@@ -1,5 +1,4 @@
 // scenario_expired_history.c - a run whose records were pruned is neither repeated nor reported as missed.
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
 
 #include <string.h>

@@ -1,7 +1,8 @@
 // scenario_forged_dispatch.c - a malicious node dispatches runs of a job that it does not own.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
 #include "tests/sim/world/sim_malicious.h"
 
 struct world { // five nodes; the attacker and the victim are the two that are not replicas
@@ -12,16 +13,15 @@ struct world { // five nodes; the attacker and the victim are the two that are n
 static struct world begin(void)
 {
     struct world world = {.sim = scenario_begin(5, 5, "2026-09-22 08:55:00")};
-    struct owner_rank rank;
     // A takeover asks every node that joined within the last hour
     scenario_until(world.sim, "2026-09-22 10:00:20");
     scenario_define(world.sim->nodes[0], &(struct sim_job){.name = "work", .every_ms = MINUTES(1)});
     scenario_until(world.sim, "2026-09-22 10:02:05");
     struct sim_node *owner = scenario_owner(world.sim, "work");
-    assert_true(replication_find_replicas(&owner->core->ledger, "main/work", &rank));
+    const struct sim_inspect_rank rank = sim_inspect_replicas(owner, "main/work");
     for (size_t i = 0; i < 5; i++) {
         struct sim_node *node = world.sim->nodes[i];
-        if (!node_id_is_among(&node->identity->id, rank.nodes, rank.count))
+        if (!sim_inspect_rank_has(rank, node))
             *(world.attacker ? &world.victim : &world.attacker) = node;
         else if (node != owner)
             world.replica = node;
@@ -38,7 +38,7 @@ static struct ledger_claim claim_of(const struct sim_node *attacker, const struc
 
 static size_t count_known(struct sim_node *node)
 {
-    return jobs_find(&node->core->jobs, "main/work")->attempts.count;
+    return sim_inspect_job(node, "main/work").occurrence_count;
 }
 
 static void dispatch_from_unranked_node_starts_nothing(void **state)
@@ -98,7 +98,7 @@ static void no_attempt_starts_while_previous_one_runs(void **state)
         claim.run = run_id_of(&id, &claim.executor, claim.executor_generation, claim.attempt);
         sim_malicious_dispatch(world.replica, world.victim, MESSAGE_DISPATCH_START, &claim);
         sim_run(world.sim, SECONDS(3));
-        assert_int_equal(world.victim->core->runs.count, 1);
+        assert_int_equal(sim_inspect_count(world.victim, SIM_COUNT_RUNS), 1);
     }
     scenario_end(world.sim);
 }

@@ -2,14 +2,11 @@
 // running.
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
 #include "node/core/ingest/ledger_apply.h"
-#include "node/core/job/jobs.h"
-#include "node/core/job/owner_ranking.h"
 #include "node/core/ownership/takeover.h"
-#include "node/ledger/attempt_table.h"
-#include "proto/base/ids.h"
 #include "proto/base/limits.h"
 #include "proto/base/name_validation.h"
 #include "proto/local/control_protocol.h"
@@ -33,33 +30,20 @@ struct fixture {
     struct sim_node *owner, *successor, *attacker; // the attacker is not a replica of the job
 };
 
-static struct sim_node *node_of(struct sim *sim, const struct node_id *id)
-{
-    for (size_t i = 0; i < sim->node_count; i++)
-        if (node_id_equal(&sim->nodes[i]->identity->id, id))
-            return sim->nodes[i];
-    return NULL;
-}
-
 // Starts a fleet with a job that is due every ten seconds.
 static struct fixture begin(uint64_t seed)
 {
     struct fixture fixture = {.sim = scenario_begin(seed, NODES, "2026-09-22 10:00:00")};
     const struct sim_job job = {.name = "tick", .every_ms = PERIOD_MS, .work = {"for=500"}};
-    struct owner_rank rank;
     scenario_define(fixture.sim->nodes[0], &job);
     sim_run(fixture.sim, SECONDS(30));
     fixture.owner = scenario_owner(fixture.sim, "tick");
     assert_non_null(fixture.owner);
-    owner_rank(&fixture.owner->core->jobs, jobs_find(&fixture.owner->core->jobs, JOB), NULL, 0, &rank);
-    fixture.successor = node_of(fixture.sim, &rank.nodes[1]);
-    for (size_t i = 0; i < NODES; i++) {
-        bool is_replica = false;
-        for (size_t k = 0; k < rank.count; k++)
-            is_replica |= node_id_equal(&rank.nodes[k], &fixture.sim->nodes[i]->identity->id);
-        if (!is_replica)
+    const struct sim_inspect_rank rank = sim_inspect_replicas(fixture.owner, JOB);
+    fixture.successor = rank.nodes[1];
+    for (size_t i = 0; i < NODES; i++)
+        if (!sim_inspect_rank_has(rank, fixture.sim->nodes[i]))
             fixture.attacker = fixture.sim->nodes[i];
-    }
     return fixture;
 }
 
@@ -107,8 +91,7 @@ static void takeover_succeeds_with_inflated_epoch(void **state)
     for (uint64_t step = 1; step <= 5; step++)
         sim_malicious_takeover(fixture.attacker, fixture.successor, JOB, 1, step * TAKEOVER_LEAP_MAX);
     sim_run(fixture.sim, SECONDS(1));
-    assert_true(jobs_find(&fixture.successor->core->jobs, JOB)->ownership.promised.number ==
-                UINT64_C(5) * TAKEOVER_LEAP_MAX);
+    assert_true(sim_inspect_job(fixture.successor, JOB).promised.number == UINT64_C(5) * TAKEOVER_LEAP_MAX);
     sim_node_power_cut(fixture.owner);
     sim_run(fixture.sim, SECONDS(20));
     assert_ptr_equal(scenario_owner(fixture.sim, "tick"), fixture.successor);
@@ -152,10 +135,10 @@ static void forged_claim_of_deleted_job_has_no_effect(void **state)
                                  .at_ms = sim_wall_ms(sim)};
     scenario_delete(sim->nodes[0], "slow");
     sim_run(sim, SECONDS(1));
-    assert_null(jobs_find(&owner->core->jobs, "main/slow")->row);
+    assert_true(sim_inspect_job(owner, "main/slow").is_deleted);
     sim_malicious_claim(forger, owner, &claim);
     sim_run(sim, MINUTES(1));
-    assert_null(jobs_find(&owner->core->jobs, "main/slow"));
+    assert_true(sim_inspect_has_process(owner) && !sim_inspect_has_job(owner, "main/slow"));
     scenario_end(sim);
 }
 
@@ -266,7 +249,7 @@ static void drained_node_cannot_take_over(void **state)
     TO_ALL(&fixture, node)
     sim_malicious_takeover(fixture.attacker, node, JOB, 1, 100);
     sim_run(fixture.sim, 500);
-    assert_int_equal(jobs_find(&fixture.owner->core->jobs, JOB)->ownership.role, OWNER_STATE_OWNER);
+    assert_true(sim_inspect_job(fixture.owner, JOB).is_owner);
     scenario_end(fixture.sim);
 }
 
@@ -362,7 +345,7 @@ static void claim_dated_years_ahead_delays_no_start(void **state)
     int64_t now_ms = sim_wall_ms(fixture.sim);
     const struct ledger_claim claim = {
         .occurrence = sim_malicious_due(fixture.owner, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
-        .epoch = jobs_find(&fixture.owner->core->jobs, JOB)->ownership.epoch,
+        .epoch = sim_inspect_job(fixture.owner, JOB).epoch,
         .at_ms = now_ms + 31 * (int64_t)YEAR};
     sim_malicious_claim(fixture.owner, fixture.successor, &claim);
     sim_run(fixture.sim, 100);
@@ -374,8 +357,7 @@ static void claim_dated_years_ahead_delays_no_start(void **state)
 
 static size_t forged_claim_count(const struct fixture *fixture)
 {
-    const struct job *job = jobs_find(&fixture->successor->core->jobs, "main/second");
-    return attempts_count_of(&job->attempts, &fixture->attacker->identity->id);
+    return sim_inspect_signed_count(fixture->successor, "main/second", fixture->attacker);
 }
 
 // The attacker may be first in line to close the deleted job's schedule, and falsely reports it as complete.
@@ -446,13 +428,14 @@ static void unsigned_jobs_are_not_remembered(void **state)
         sim_malicious_takeover(fixture.attacker, fixture.owner, name, 1, 1);
     }
     sim_run(fixture.sim, SECONDS(1));
-    assert_in_range(fixture.owner->core->takeovers.waiting_count, 0, TAKEOVER_WAITING_PEER_MAX);
+    assert_in_range(sim_inspect_count(fixture.owner, SIM_COUNT_EARLY_TAKEOVERS), 0,
+                    TAKEOVER_WAITING_PEER_MAX);
     sim_run(fixture.sim, SECONDS(2));
-    assert_int_equal(fixture.owner->core->takeovers.waiting_count, 0);
+    assert_int_equal(sim_inspect_count(fixture.owner, SIM_COUNT_EARLY_TAKEOVERS), 0);
     sim_node_kill(fixture.owner);
     sim_node_start(fixture.owner);
     sim_run(fixture.sim, SECONDS(10));
-    assert_int_equal(fixture.owner->core->takeovers.promise_count, 0);
+    assert_int_equal(sim_inspect_count(fixture.owner, SIM_COUNT_EARLY_PROMISES), 0);
     scenario_end(fixture.sim);
 }
 
@@ -508,7 +491,7 @@ static void deleted_jobs_leave_no_promise(void **state)
     sim_node_kill(sim->nodes[0]);
     sim_node_start(sim->nodes[0]);
     sim_run(sim, SECONDS(5));
-    assert_int_equal(sim->nodes[0]->core->takeovers.promise_count, 0);
+    assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_EARLY_PROMISES), 0);
     assert_int_equal(count_rows(sim->nodes[0], "SELECT COUNT(*) FROM meta WHERE key LIKE 'epoch/%'"), 0);
     scenario_end(sim);
 }
@@ -523,14 +506,14 @@ static void claims_of_expelled_owner_are_released_at_once(void **state)
     int64_t now_ms = sim_wall_ms(fixture.sim);
     const struct ledger_claim claim = {
         .occurrence = sim_malicious_due(expelled, JOB, now_ms - now_ms % PERIOD_MS + PERIOD_MS),
-        .epoch = jobs_find(&expelled->core->jobs, JOB)->ownership.epoch,
+        .epoch = sim_inspect_job(expelled, JOB).epoch,
     };
     TO_ALL(&fixture, node)
     sim_malicious_claim(expelled, node, &claim);
     sim_run(fixture.sim, 100);
     scenario_expel(fixture.successor, expelled);
     sim_run(fixture.sim, SECONDS(5));
-    assert_int_equal(jobs_find(&fixture.successor->core->jobs, JOB)->ownership.role, OWNER_STATE_OWNER);
+    assert_true(sim_inspect_job(fixture.successor, JOB).is_owner);
     assert_int_equal(count_rows(fixture.successor, "SELECT COUNT(*) FROM meta WHERE key LIKE 'member/%'"),
                      NODES - 2);
     assert_on_time(&fixture, MINUTES(1));

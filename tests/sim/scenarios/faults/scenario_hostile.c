@@ -2,11 +2,10 @@
 // keys.
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_hostile.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_protocol.h"
+#include "tests/sim/world/sim_report.h"
 
-#include "node/core/core_state.h"
-#include "node/core/transport/connection_limit.h"
-#include "node/core/transport/links.h"
-#include "node/core/transport/relayed_links.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
@@ -20,10 +19,10 @@
 
 enum { CONNECT_EACH_MS = 20 };
 
-static struct buffer relay_to(const struct core *to, const struct node_id *from, struct bytes bytes)
+static struct buffer relay_to(const struct sim_node *to, const struct node_id *from, struct bytes bytes)
 {
     struct buffer body = {0};
-    const struct message_relay relay = {.to = to->self.id,
+    const struct message_relay relay = {.to = to->identity->id,
                                         .from = *from,
                                         .channel = 7,
                                         .is_caller = true,
@@ -37,19 +36,20 @@ static void directly_linked_peer_cannot_use_relay(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(1, 2, "2026-09-22 10:00:00");
-    struct core *attacker = sim->nodes[0]->core, *victim = sim->nodes[1]->core;
+    struct sim_node *attacker = sim->nodes[0], *victim = sim->nodes[1];
     struct stream call;
-    struct stream_options options = {
-        .initiator = true, .purpose = STREAM_PEER, .fleet = attacker->self.fleet};
-    memcpy(options.identity.b, attacker->self.datagram_secret, sizeof options.identity.b);
+    struct stream_options options = {.initiator = true,
+                                     .purpose = STREAM_PEER,
+                                     .fleet = sim->fleet->id,
+                                     .identity = attacker->identity->datagram_secret};
     memset(options.ephemeral.b, 7, sizeof options.ephemeral.b);
     stream_init(&call, &options);
-    struct buffer body = relay_to(victim, &attacker->self.id, buffer_view(stream_output(&call)));
-    uint64_t rejected = victim->self.rejected;
-    assert_true(links_send(&attacker->net, &victim->self.id, MESSAGE_RELAY, buffer_view(&body)));
+    struct buffer body = relay_to(victim, &attacker->identity->id, buffer_view(stream_output(&call)));
+    uint64_t rejected = sim_report_status(victim).rejected_count;
+    assert_true(sim_protocol_send(attacker, victim, MESSAGE_RELAY, buffer_view(&body)));
     sim_run(sim, SECONDS(3));
-    assert_int_equal(relay_count(&sim->nodes[1]->core->net), 0);
-    assert_true(victim->self.rejected > rejected);
+    assert_int_equal(sim_inspect_count(sim->nodes[1], SIM_COUNT_RELAYED_LINKS), 0);
+    assert_true(sim_report_status(victim).rejected_count > rejected);
     stream_deinit(&call);
     buffer_deinit(&body);
     scenario_end(sim);
@@ -59,28 +59,23 @@ static void relayed_links_cannot_be_nested(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(2, 3, "2026-09-22 10:00:00");
-    struct core *attacker = sim->nodes[0]->core, *victim = sim->nodes[1]->core;
-    uint64_t id = relay_open(&attacker->net, &victim->self.id, &sim->nodes[2]->core->self.id)->id;
+    struct sim_node *attacker = sim->nodes[0], *victim = sim->nodes[1];
+    const uint64_t link = sim_protocol_open_relayed(attacker, victim, sim->nodes[2]);
     sim_run(sim, SECONDS(2));
-    struct link *link = links_find(&attacker->net, id);
-    assert_true(link && link->is_open);
-    assert_int_equal(relay_count(&sim->nodes[1]->core->net), 1);
+    assert_true(sim_protocol_is_open(attacker, link));
+    assert_int_equal(sim_inspect_count(sim->nodes[1], SIM_COUNT_RELAYED_LINKS), 1);
     struct buffer body = relay_to(victim, &(struct node_id){{9}}, bytes_of_text("whatever"));
-    assert_int_equal(stream_send(&link->stream, MESSAGE_RELAY, buffer_view(&body)), 0);
-    links_write(&attacker->net, link);
+    sim_protocol_force_on(attacker, link, MESSAGE_RELAY, buffer_view(&body));
     sim_run(sim, SECONDS(2));
     // Both the nested and the outer relayed link are closed
-    assert_int_equal(relay_count(&sim->nodes[1]->core->net), 0);
+    assert_int_equal(sim_inspect_count(sim->nodes[1], SIM_COUNT_RELAYED_LINKS), 0);
     buffer_deinit(&body);
     scenario_end(sim);
 }
 
 static size_t count_unverified(const struct sim_node *node)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < node->core->net.links.count; i++)
-        count += node->core->net.links.items[i]->is_inbound && !node->core->net.links.items[i]->is_open;
-    return count;
+    return sim_inspect_count(node, SIM_COUNT_UNVERIFIED_LINKS);
 }
 
 static void idle_unauthenticated_connections_are_limited(void **state)
@@ -145,8 +140,8 @@ static void assert_theft_fails(size_t thief, size_t victim)
     struct sim *sim = scenario_begin(5, 3, "2026-09-22 10:00:00");
     const struct sim_job tick = {.name = "tick", .every_ms = SECONDS(1), .work = {"for=100"}};
     struct buffer message = steal_key(sim, thief, victim);
-    const struct node_id *other = &sim->nodes[3 - thief - victim]->identity->id;
-    assert_true(links_send(&sim->nodes[thief]->core->net, other, MESSAGE_RECORDS, buffer_view(&message)));
+    const struct sim_node *other = sim->nodes[3 - thief - victim];
+    assert_true(sim_protocol_send(sim->nodes[thief], other, MESSAGE_RECORDS, buffer_view(&message)));
     sim_run(sim, SECONDS(2));
     sim_node_power_cut(sim->nodes[thief]);
     sim_node_kill(sim->nodes[victim]);
@@ -172,31 +167,24 @@ static void packet_delayed_across_suspend_is_rejected(void **state)
     (void)state;
     struct sim *sim = scenario_begin(1, 2, "2026-09-22 10:00:00");
     struct sim_node *sleeper = sim->nodes[0];
-    struct peers *sender = &sim->nodes[1]->core->net.peers;
-    struct datagram_peer *peer = &peers_find(sender, &sleeper->identity->id)->datagram;
-    struct buffer packets[2] = {{0}}, opened = {0};
-    struct datagram_received received;
-    const struct datagram_nonce nonce = {0};
+    struct buffer packets[2];
     for (size_t i = 0; i < COUNT_OF(packets); i++)
-        assert_int_equal(datagram_seal(&sender->local, peer, bytes_of_text("old"), &packets[i]), 0);
+        packets[i] = sim_protocol_seal(sim->nodes[1], sleeper, bytes_of_text("old"));
     for (size_t i = 0; i < COUNT_OF(packets); i++) { // one packet is delivered before the sleep and one after
-        int outcome = datagram_receive(&sleeper->core->net.peers.local, buffer_view(&packets[i]), &nonce,
-                                       &opened, &received);
-        assert_int_equal(outcome == 0, i == 0);
+        assert_int_equal(sim_protocol_unseal(sleeper, buffer_view(&packets[i])), i == 0);
         sim_node_sleep(sleeper);
         sim_run(sim, MINUTES(1));
         sim_node_wake(sleeper);
         sim_run(sim, SECONDS(5));
-        assert_true(fleet_is_counted(&sim->nodes[1]->core->fleet, &sleeper->identity->id));
+        assert_true(sim_inspect_member(sim->nodes[1], sleeper).is_counted);
         buffer_deinit(&packets[i]);
     }
-    buffer_deinit(&opened);
     scenario_end(sim);
 }
 
-static uint64_t bytes_sent_unclassified(const struct core *core)
+static uint64_t bytes_sent_unclassified(const struct sim_node *node)
 {
-    return core->self.metrics.sent_bytes[metrics_class_of(MESSAGE_UNSUPPORTED)];
+    return sim_inspect_sent_bytes(node, MESSAGE_UNSUPPORTED);
 }
 
 static void an_unknown_message_type_gets_one_reply_and_the_link_stays_open(void **state)
@@ -205,23 +193,24 @@ static void an_unknown_message_type_gets_one_reply_and_the_link_stays_open(void 
     static const uint8_t unknown_types[] = {0, MESSAGE_TYPE_COUNT, UINT8_MAX};
     const size_t reply_size = 9; // the type and the first 8 bytes
     struct sim *sim = scenario_begin(6, 2, "2026-09-22 10:00:00");
-    struct core *sender = sim->nodes[0]->core, *receiver = sim->nodes[1]->core;
-    const uint64_t rejected = sender->self.rejected + receiver->self.rejected;
+    struct sim_node *sender = sim->nodes[0], *receiver = sim->nodes[1];
+    const uint64_t sender_rejected = sim_report_status(sender).rejected_count;
+    const uint64_t receiver_rejected = sim_report_status(receiver).rejected_count;
     for (size_t i = 0; i < COUNT_OF(unknown_types); i++) {
         const struct bytes body = bytes_of("a request from a newer version", 4 * i * i);
         const uint64_t replied = bytes_sent_unclassified(receiver);
-        assert_true(links_send(&sender->net, &receiver->self.id, (enum message_type)unknown_types[i], body));
+        assert_true(sim_protocol_send(sender, receiver, (enum message_type)unknown_types[i], body));
         const uint64_t sent = bytes_sent_unclassified(sender);
-        const uint64_t link_id = links_find_node(&sender->net, &receiver->self.id)->id;
+        const uint64_t link = sim_protocol_link(sender, receiver);
         sim_run(sim, SECONDS(5));
         assert_int_equal(bytes_sent_unclassified(receiver), replied + reply_size);
         assert_int_equal(bytes_sent_unclassified(sender), sent); // the reply does not trigger another reply
-        const struct link *link = links_find(&sender->net, link_id);
-        assert_true(link && link->is_open);
+        assert_true(sim_protocol_is_open(sender, link));
     }
-    assert_int_equal(sender->self.metrics.received_bytes[metrics_class_of(MESSAGE_UNSUPPORTED)],
+    assert_int_equal(sim_inspect_received_bytes(sender, MESSAGE_UNSUPPORTED),
                      COUNT_OF(unknown_types) * reply_size);
-    assert_int_equal(sender->self.rejected + receiver->self.rejected, rejected);
+    assert_int_equal(sim_report_status(sender).rejected_count, sender_rejected);
+    assert_int_equal(sim_report_status(receiver).rejected_count, receiver_rejected);
     scenario_end(sim);
 }
 

@@ -6,9 +6,11 @@
 
 #include <cmocka.h>
 
-#include "node/core/core_state.h"
+#include "node/core/voting/voter.h"
 #include "node/runner/trust/ballot_box.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_protocol.h"
 #include "tests/sim/world/sim_votes.h"
 
 #define AT(time) "2026-09-22 " time
@@ -35,29 +37,27 @@ static struct sim *begin(const struct sim_job *job)
 // Returns the hostile node's ballot for the run at 10:02, under a schedule version that does not exist.
 static struct ballot forge(const struct sim *sim)
 {
-    const struct self *self = &sim->nodes[HOSTILE]->core->self;
+    const struct sim_node *node = sim->nodes[HOSTILE];
     const struct ledger_occurrence occurrence = {.job = "main/pay", .due_ms = scenario_time(AT("10:02:00"))};
     const struct ballot_box_start start = {.definition = &(struct definition){.name = "pay"},
                                            .occurrence = &occurrence,
-                                           .node = self->id,
+                                           .node = node->identity->id,
                                            .attempt = 1,
                                            .due_ms = occurrence.due_ms};
-    return ballot_box_describe(&start, &self->authority);
+    return sim_protocol_ballot(node, &start);
 }
 
 static void request_vote(struct sim_node *voter, struct ballot ballot)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    vote_message_encode(MESSAGE_VOTE_WANT, &(struct vote_request){.ballot = ballot}, &body);
     assert_true(
-        voter_receive(&voter->core->voter, &ballot.value.node, MESSAGE_VOTE_WANT, buffer_view(&body)));
+        sim_protocol_request_vote(voter, &ballot.value.node, &(struct vote_request){.ballot = ballot}));
 }
 
 static void take_votes(struct sim *sim, struct ballot ballot)
 {
     for (size_t i = 0; i < VOTER_COUNT; i++) {
         request_vote(sim->nodes[i], ballot);
-        assert_int_equal(sim->nodes[i]->core->voter.store.count, 1);
+        assert_int_equal(sim_inspect_count(sim->nodes[i], SIM_COUNT_VOTES), 1);
     }
 }
 
@@ -118,7 +118,7 @@ static void flood_of_requests_leaves_votes_for_other_nodes(void **state)
     ballot.value.node = sim->nodes[1]->identity->id;
     ballot.value.run = ballot.value.alias = (struct hash){{1}};
     request_vote(voter, ballot);
-    assert_int_equal(voter->core->voter.store.count, 2);
+    assert_int_equal(sim_inspect_count(voter, SIM_COUNT_VOTES), 2);
     scenario_end(sim);
 }
 

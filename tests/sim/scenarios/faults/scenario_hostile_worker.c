@@ -1,13 +1,16 @@
 // scenario_hostile_worker.c - a worker sends anything it likes for five minutes. The outcomes, history and
 // health of the jobs that do not run on it equal those of a run without the attack, and it learns nothing of
 // them.
-#include "node/core/core_state.h"
-#include "node/core/transport/links.h"
+#include "node/core/membership/worker_refusals.h"
+#include "node/core/membership/worker_rules.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_hostile.h"
+#include "tests/sim/world/sim_inspect_job.h"
 #include "tests/sim/world/sim_malicious.h"
+#include "tests/sim/world/sim_protocol.h"
+#include "tests/sim/world/sim_report.h"
 #include "tests/sim/world/sim_rogue.h"
 
 #include <sqlite3.h>
@@ -155,13 +158,13 @@ bool __wrap_links_send(struct net *net, const struct node_id *node, enum message
 {
     static uint8_t asked; // the type of the latest query to the rogue
     CLEANUP(buffer_deinit) struct buffer lie = {0};
-    if (world.is_attacking && is_rogue(&net->self->id) && type == MESSAGE_REPLY) {
+    const struct node_id from = sim_protocol_hop(net, node).from;
+    if (world.is_attacking && is_rogue(&from) && type == MESSAGE_REPLY) {
         sim_rogue_reply(world.sim->nodes[ROGUE], bytes_load(body.data, 8), asked, &lie);
         body = buffer_view(&lie);
     }
     // An attacker leaves a question unanswered if that blocks others.
-    if (world.is_attacking && is_rogue(&net->self->id) &&
-        (type == MESSAGE_PERMITS || type == MESSAGE_TAKEOVER_REPLY))
+    if (world.is_attacking && is_rogue(&from) && (type == MESSAGE_PERMITS || type == MESSAGE_TAKEOVER_REPLY))
         return true;
     // The rogue's own agent must not get the lies about its jobs back, or it would act on them.
     const bool is_swallowed = world.is_attacking && is_rogue(node) && type == MESSAGE_STORE;
@@ -221,11 +224,8 @@ static void ask(struct sim_node *node, enum control_request_kind kind, const cha
 // Notes the reports that an alert channel's owner holds, and the number of rows on the node's disk.
 static void note_stored(struct sim_node *node, const char *job)
 {
-    const struct health *health = &node->core->sources.health;
     int64_t foreign = 0;
-    for (size_t i = 0; i < health->report_count; i++)
-        foreign += is_rogue(&health->reports[i].from) && strcmp(health->reports[i].message.job, job) == 0;
-    if (foreign)
+    if (sim_inspect_has_report(node, job, world.sim->nodes[ROGUE]))
         snprintf(add_line(), LINE_SIZE, "%s: %s has a health report from the rogue", node->identity->name,
                  job);
     assert_int_equal(
@@ -256,8 +256,8 @@ static void collect(struct sim *sim, struct findings *findings)
             ask(sim->nodes[i], CONTROL_RUNS, job);
             note_stored(sim->nodes[i], job);
         }
-        snprintf(add_line(), LINE_SIZE, "n%zu trusts its clock: %d", i + 1,
-                 clock_is_trusted(&sim->nodes[i]->core->self));
+        const bool is_trusted = sim_report_status(sim->nodes[i]).is_clock_trusted;
+        snprintf(add_line(), LINE_SIZE, "n%zu trusts its clock: %d", i + 1, is_trusted);
     }
     findings->opted_in_count = scenario_starts(sim, "opted-in");
     findings->install_count = scenario_starts(sim, "install");

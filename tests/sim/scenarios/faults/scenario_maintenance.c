@@ -1,8 +1,9 @@
 // scenario_maintenance.c - routine work on a healthy fleet leaves no occurrence open or unknown (rule 13).
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
-#include "node/core/job/evidence.h"
+#include "node/core/membership/contact_history.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 
@@ -51,13 +52,10 @@ static void expect_nothing_open(struct sim *sim, int64_t limit_ms)
 {
     sim_run(sim, MINUTES(1));
     for (size_t i = 0; i < sim->node_count; i++) {
-        const struct core *core = sim->nodes[i]->core;
-        for (size_t k = 0; core && k < core->jobs.count; k++) {
-            const struct job *job = core->jobs.items[k];
-            assert_null(job->open);
-            if (job->ownership.role == OWNER_STATE_OWNER)
-                assert_true(evidence_horizon_ms(&core->jobs, job) <= limit_ms);
-        }
+        if (!sim_inspect_has_process(sim->nodes[i]))
+            continue;
+        assert_false(sim_inspect_has_doubts(sim->nodes[i]));
+        assert_true(sim_inspect_horizon_ms(sim->nodes[i]) <= limit_ms);
     }
     scenario_request(sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "", .limit = 1000},
                      expect_known, NULL);
@@ -202,7 +200,7 @@ static void resume_right_after_a_restart_keeps_due_times_skipped(void **state)
             sim_node_shut_down(owner);
         sim_run(sim, SECONDS(2));
         sim_node_switch_on(owner);
-        while (!owner->core || !owner->core->self.is_ready)
+        while (!sim_inspect_is_ready(owner))
             sim_run(sim, 10);
         sim_run(sim, seed / 6 * 300);
         const size_t paused = (size_t)(sim_wall_ms(sim) - scenario_time(START)) / 10000 - passed;

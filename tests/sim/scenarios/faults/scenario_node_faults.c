@@ -1,12 +1,10 @@
 // scenario_node_faults.c - faults on one node: power cuts, killed processes, downtime, clock steps and disk
 // failures.
-#include "crdt/job_table.h"
-#include "crdt/table_job_merge.h"
-#include "node/core/core_state.h"
-#include "node/core/event.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_report.h"
 
 #include <string.h>
 
@@ -240,8 +238,9 @@ static void full_disk_accepts_pauses_but_not_definitions(void **state)
 
 static bool has_job(const struct sim_node *node, const char *name)
 {
-    const struct table_job *row = table_find_job(&node->core->self.table, "main", name);
-    return row && row->incarnation % 2 == 1;
+    char job[NAME_JOB_SIZE];
+    name_join_job("main", name, job);
+    return sim_inspect_records(node, job).incarnation % 2 == 1;
 }
 
 // The change itself reveals that the disk is full. A change that has taken effect must not be reported as
@@ -256,7 +255,7 @@ static void change_on_full_disk_is_applied_or_rejected(void **state)
     sim_disk_fill(&node->disk, true);
     bool is_added = sim_client_put(sim, node, sim_job_define(sim, &job)) == SIM_PUT_ADDED;
     assert_true(has_job(node, "job") == is_added);
-    assert_int_equal(node->core->self.storage, EVENT_STORAGE_FULL);
+    assert_int_equal(sim_report_status(node).storage, MEMBER_STORAGE_FULL);
     assert_int_equal(sim_client_put(sim, node, sim_job_define(sim, &late)), SIM_PUT_REFUSED);
     assert_false(has_job(node, "late"));
     sim_node_kill(node);
@@ -390,13 +389,11 @@ static void manual_runs_that_waited_for_a_node_start_in_order(void **state)
     }
     sim_node_switch_on(sim->nodes[2]);
     sim_run(sim, SECONDS(30));
-    const struct attempt_table *runs = &jobs_find(&sim->nodes[2]->core->jobs, "main/work")->attempts;
     int64_t last_ms = 0;
     for (size_t i = 0; i < COUNT_OF(requests); i++) {
-        const struct attempts_row *run = FIND_BY(runs->items, runs->count, key.cause, &requests[i]);
-        assert_non_null(run);
-        assert_true(run->settled_ms > last_ms);
-        last_ms = run->settled_ms;
+        const int64_t settled_ms = sim_inspect_settled_ms(sim->nodes[2], "main/work", &requests[i]);
+        assert_true(settled_ms > last_ms);
+        last_ms = settled_ms;
     }
     scenario_end(sim);
 }

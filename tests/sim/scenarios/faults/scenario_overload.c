@@ -3,19 +3,15 @@
 // The operator's node then sees a small fleet, which has its own owner for every job. The other nodes receive
 // the request later, without its outcome.
 #include "tests/sim/world/scenario.h"
-
-#include "gossip/overload.h"
-#include "node/core/core_state.h"
+#include "tests/sim/world/sim_inspect.h"
 
 enum { NODE_COUNT = 20, FEW = 3, JOB_COUNT = 4 };
 static const char *const NAMES[JOB_COUNT] = {"a", "b", "c", "d"};
 
 static bool sees_few(struct sim *sim, void *context)
 {
-    struct control_status status = {0};
     (void)context;
-    fleet_count_members(&sim->nodes[0]->core->fleet, &status);
-    return status.members_dead == NODE_COUNT - FEW;
+    return sim_inspect_state_count(sim->nodes[0], CONTROL_DEAD) == NODE_COUNT - FEW;
 }
 
 static struct sim *begin(uint64_t seed, enum definition_spread spread)
@@ -132,7 +128,7 @@ static uint64_t count_dials(const struct sim *sim)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < sim->node_count; i++)
-        count += sim->nodes[i]->core->net.links.next_id / 2;
+        count += sim_inspect_count(sim->nodes[i], SIM_COUNT_DIALS);
     return count;
 }
 
@@ -157,7 +153,7 @@ static void large_fleet_backs_off_while_its_host_is_overloaded(void **state)
     assert_in_range(count_dials(sim) - dial_count, 0, 3 * LARGE_COUNT);
     sim_run(sim, SECONDS(15));
     for (size_t i = 0; i < LARGE_COUNT; i++)
-        assert_int_equal(overload_backoff_ms(sim->nodes[i]->core->fleet.gossip), 0);
+        assert_int_equal(sim_inspect_backoff_ms(sim->nodes[i]), 0);
     scenario_end(sim);
 }
 

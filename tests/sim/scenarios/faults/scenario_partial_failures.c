@@ -1,12 +1,11 @@
 // scenario_partial_failures.c - partial failures: a disk that fails all writes, a broken runner, and a job
 // that crashes its machine.
-#include "node/core/core_state.h"
-#include "node/core/event.h"
 #include "proto/base/bytes.h"
 #include "proto/local/control_protocol.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_report.h"
 
 #include <sqlite3.h>
 #include <string.h>
@@ -30,7 +29,7 @@ static void node_with_broken_disk_gives_up_its_jobs(void **state)
     assert_in_range(owned, 1, COUNT_OF(NAMES) - 1);
     sim_disk_break(&node->disk);
     sim_run(sim, SECONDS(40)); // the node notices at its next write and informs its peers
-    assert_int_equal(node->core->self.storage, EVENT_STORAGE_FAILED);
+    assert_int_equal(sim_report_status(node).storage, MEMBER_STORAGE_FAILED);
     for (size_t i = 0; i < COUNT_OF(NAMES); i++) {
         assert_non_null(scenario_owner(sim, NAMES[i]));
         assert_ptr_not_equal(scenario_owner(sim, NAMES[i]), node);
@@ -73,7 +72,7 @@ static void broken_disk_does_not_block_anti_entropy(void **state)
     sim_run(sim, SECONDS(30));
     sim_disk_break(&sim->nodes[2]->disk);
     sim_run(sim, MINUTES(1));
-    assert_int_equal(sim->nodes[2]->core->self.storage, EVENT_STORAGE_FAILED);
+    assert_int_equal(sim_report_status(sim->nodes[2]).storage, MEMBER_STORAGE_FAILED);
     int64_t since_ms = sim_wall_ms(sim);
     sim_node_power_cut(sim->nodes[1]);
     sim_run(sim, SECONDS(12));
@@ -99,7 +98,7 @@ static void unstored_claim_is_undone(void **state)
     scenario_until(sim, "2026-09-22 10:04:57");
     sim_disk_break(&broken->disk);
     scenario_until(sim, "2026-09-22 10:05:10");
-    assert_int_equal(broken->core->self.storage, EVENT_STORAGE_FAILED);
+    assert_int_equal(sim_report_status(broken).storage, MEMBER_STORAGE_FAILED);
     sim_node_switch_on(other);
     sim_run(sim, MINUTES(2));
     assert_int_equal(scenario_count(other, "job", LEDGER_OK), scenario_due_count(other, "job"));

@@ -1,13 +1,9 @@
 // scenario_partitions.c - network partitions and their healing.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_protocol.h"
 
-#include "crdt/table_job_merge.h"
-#include "node/core/core_state.h"
-#include "node/core/handlers/link_loss.h"
-#include "node/core/job/jobs.h"
-#include "node/core/membership/fleet_membership.h"
-#include "node/core/transport/links.h"
-#include "node/core/transport/relayed_links.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
@@ -234,8 +230,7 @@ static void jobs_added_during_broken_link_start_through_relay(void **state)
 
 static bool is_paused_at(const struct sim_node *node, const char *job)
 {
-    const struct table_job *row = jobs_row(&node->core->jobs, job);
-    return row && table_job_is_paused(row, node->core->self.wall_ms);
+    return sim_inspect_records(node, job).is_paused;
 }
 
 static void a_pause_beats_the_resume_of_an_older_one(void **state)
@@ -282,7 +277,7 @@ static void delete_beats_edit_of_same_incarnation(void **state)
     sim_run(sim, MINUTES(2));
     assert_int_equal(scenario_starts(sim, "tick"), starts);
     for (size_t i = 0; i < 4; i++)
-        assert_int_equal(jobs_row(&sim->nodes[i]->core->jobs, "main/tick")->incarnation, 2);
+        assert_int_equal(sim_inspect_records(sim->nodes[i], "main/tick").incarnation, 2);
     scenario_end(sim);
 }
 
@@ -313,9 +308,9 @@ static void run_while_all_live(struct sim *sim, uint64_t for_ms)
     for (uint64_t end_ms = sim->now_ms + for_ms; sim->now_ms < end_ms;) {
         sim_run(sim, 250);
         for (size_t i = 0; i < sim->node_count; i++) {
-            struct control_status status = {0};
-            fleet_count_members(&sim->nodes[i]->core->fleet, &status);
-            assert_int_equal(status.members_alive + status.members_suspect, sim->node_count);
+            const size_t live_count = sim_inspect_state_count(sim->nodes[i], CONTROL_ALIVE) +
+                                      sim_inspect_state_count(sim->nodes[i], CONTROL_SUSPECT);
+            assert_int_equal(live_count, sim->node_count);
         }
     }
 }
@@ -378,20 +373,17 @@ static void dead_relayed_connection_is_closed(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(15, 3, "2026-09-22 10:00:00");
-    struct core *one = sim->nodes[0]->core, *other = sim->nodes[1]->core;
-    const uint64_t id = relay_open(&one->net, &other->self.id, &sim->nodes[2]->core->self.id)->id;
+    struct sim_node *one = sim->nodes[0], *other = sim->nodes[1];
+    const uint64_t link = sim_protocol_open_relayed(one, other, sim->nodes[2]);
     sim_run(sim, SECONDS(1));
-    assert_int_equal(relay_count(&sim->nodes[0]->core->net), 1);
-    for (size_t i = other->net.links.count; i-- > 0;)
-        if (links_is_relayed(other->net.links.items[i]))
-            links_forget(&other->net, other->net.links.items[i]);
-    links_drop(other, &one->self.id);
-    links_send_on(&one->net, links_find(&one->net, id), MESSAGE_RECORDS, (struct bytes){0});
+    assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_RELAYED_LINKS), 1);
+    sim_protocol_lose_links(other, one);
+    sim_protocol_send_on(one, link, MESSAGE_RECORDS, (struct bytes){0});
     for (int i = 0; i < 12; i++) {
-        (void)links_send(&one->net, &other->self.id, MESSAGE_RECORDS, (struct bytes){0});
+        (void)sim_protocol_send(one, other, MESSAGE_RECORDS, (struct bytes){0});
         sim_run(sim, SECONDS(1));
     }
-    assert_int_equal(relay_count(&sim->nodes[0]->core->net), 0);
+    assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_RELAYED_LINKS), 0);
     scenario_end(sim);
 }
 

@@ -1,9 +1,9 @@
 // scenario_paths.c - nodes that can only dial out, missing wires and stars, in fleets that have been quiet.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
-#include "node/core/core_state.h"
 #include "node/core/transport/links.h"
-#include "node/core/transport/relayed_links.h"
+#include "node/core/transport/paths.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
@@ -167,7 +167,7 @@ static void quiet_fleet_shows_its_current_paths(void **state)
     sim_run(sim, MINUTES(10 + 15)); // the fleet is quiet once the restarted node has pulled the audit log
     for (size_t i = 0; i < 5 * 5; i++) {
         const size_t from = i / 5, to = i % 5;
-        assert_int_equal(sim->nodes[from]->core->net.links.count, 0);
+        assert_int_equal(sim_inspect_count(sim->nodes[from], SIM_COUNT_LINKS), 0);
         assert_string_equal(path_of(sim, from, to).via, from == to || from == 3 || to == 3 ? "" : "n4");
     }
     sim_net_heal_all(sim);
@@ -221,7 +221,7 @@ static void quiet_fleet_with_direct_links_uses_no_connections(void **state)
     sim_run(sim, MINUTES(10));
     assert_int_equal(sim->net->stream_bytes, before);
     for (size_t i = 0; i < 5; i++)
-        assert_int_equal(sim->nodes[i]->core->net.links.count, 0);
+        assert_int_equal(sim_inspect_count(sim->nodes[i], SIM_COUNT_LINKS), 0);
     scenario_end(sim);
 }
 

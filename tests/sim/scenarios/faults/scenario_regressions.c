@@ -1,14 +1,10 @@
 // scenario_regressions.c - regression tests for failures that random runs have found.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_protocol.h"
 
-#include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
-#include "node/core/job/owner_ranking.h"
-#include "node/core/membership/fleet_membership.h"
-#include "node/core/ownership/takeover.h"
-#include "node/ledger/run_outcome.h"
 #include "proto/base/bytes.h"
-#include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
 #include "proto/peer/message.h"
 #include "proto/record/definition.h"
@@ -56,8 +52,7 @@ static void manual_run_is_retried_under_new_schedule(void **state)
     sim_run(sim, MINUTES(1));
     assert_int_equal(scenario_starts(sim, "rare"), 2);
     assert_true(sim_check_last_start(sim, "rare")->is_acknowledged);
-    const struct job *own = jobs_find(&node->core->jobs, "main/rare");
-    assert_int_equal(own->run_count, 0);
+    assert_int_equal(sim_inspect_job(node, "main/rare").running_count, 0);
     scenario_end(sim);
 }
 
@@ -222,23 +217,6 @@ static void peer_met_while_disk_was_full_is_remembered(void **state)
     }
 }
 
-static enum ledger_status status_of(const struct sim_node *node, const char *job, int64_t due_ms)
-{
-    const struct job *found = jobs_find(&node->core->jobs, job);
-    for (size_t i = 0; i < found->attempts.count; i++)
-        if (found->attempts.items[i].key.due_ms == due_ms)
-            return run_status_so_far(&found->attempts.items[i]);
-    return LEDGER_OPEN;
-}
-
-static bool is_among(const struct node_id *id, const struct owner_rank *rank)
-{
-    for (size_t i = 0; i < rank->count; i++)
-        if (node_id_equal(&rank->nodes[i], id))
-            return true;
-    return false;
-}
-
 static void send_takeover(struct sim *sim, struct sim_node *asked, size_t candidate, uint64_t incarnation,
                           uint64_t epoch)
 {
@@ -246,8 +224,8 @@ static void send_takeover(struct sim *sim, struct sim_node *asked, size_t candid
     struct message_takeover_job job = {
         .job = "main/later", .incarnation = incarnation, .epoch_number = epoch};
     assert_int_equal(message_takeover_encode(&job, 1, &body), 1);
-    assert_true(takeover_on_request(&asked->core->takeovers, &sim->fleet->identities[candidate].id,
-                                    buffer_view(&body)));
+    assert_true(
+        sim_protocol_deliver_takeover(asked, &sim->fleet->identities[candidate].id, buffer_view(&body)));
     buffer_deinit(&body);
 }
 
@@ -260,12 +238,12 @@ static void takeover_of_unknown_job_is_answered_once_it_arrives(void **state)
     const struct sim_job later = {.name = "later", .every_ms = HOURS(24), .anchor_ms = 1000};
     send_takeover(sim, node, 0, 3, 8); // this incarnation was never signed
     send_takeover(sim, node, 0, 1, 7);
-    assert_int_equal(node->core->takeovers.waiting_count, 2);
+    assert_int_equal(sim_inspect_count(node, SIM_COUNT_EARLY_TAKEOVERS), 2);
     scenario_define(node, &later);
-    assert_int_equal(jobs_find(&node->core->jobs, "main/later")->ownership.promised.number, 7);
+    assert_int_equal(sim_inspect_job(node, "main/later").promised.number, 7);
     sim_run(sim, SECONDS(2));
-    assert_int_equal(node->core->takeovers.waiting_count, 0);
-    assert_int_equal(node->core->takeovers.promise_count, 0);
+    assert_int_equal(sim_inspect_count(node, SIM_COUNT_EARLY_TAKEOVERS), 0);
+    assert_int_equal(sim_inspect_count(node, SIM_COUNT_EARLY_PROMISES), 0);
     scenario_end(sim);
 }
 
@@ -279,11 +257,12 @@ static void run_due_during_drain_starts_in_time_or_never(void **state)
     scenario_until(sim, "2026-09-22 10:00:59");
     drain(node, false); // the node has already claimed the next due time
     scenario_until(sim, "2026-09-22 10:03:30");
-    assert_int_equal(status_of(node, "main/tick", scenario_time("2026-09-22 10:01:00")), LEDGER_BLOCKED);
+    assert_int_equal(sim_inspect_outcome(node, "main/tick", scenario_time("2026-09-22 10:01:00")),
+                     LEDGER_BLOCKED);
     drain(node, true);
     sim_run(sim, MINUTES(1));
     assert_int_equal(sim->check->denied_count, 0);
-    assert_int_equal(status_of(node, "main/tick", scenario_time("2026-09-22 10:04:00")), LEDGER_OK);
+    assert_int_equal(sim_inspect_outcome(node, "main/tick", scenario_time("2026-09-22 10:04:00")), LEDGER_OK);
     scenario_end(sim);
 }
 
@@ -301,7 +280,8 @@ static void replica_gets_missed_results_soon_after_power_cut(void **state)
         sim_node_switch_on(replica);
         scenario_wait(sim, scenario_all_connected, NULL, SECONDS(10));
         sim_run(sim, SECONDS(5));
-        assert_int_equal(status_of(replica, "main/tick", scenario_time("2026-09-22 10:01:00")), LEDGER_OK);
+        assert_int_equal(sim_inspect_outcome(replica, "main/tick", scenario_time("2026-09-22 10:01:00")),
+                         LEDGER_OK);
         sim_node_power_cut(owner);
         sim_run(sim, SECONDS(10));
         assert_ptr_equal(scenario_owner(sim, "tick"), replica);
@@ -325,14 +305,12 @@ static void forged_cursor_skips_no_due_time(void **state)
                                      .due_ms = due_ms,
                                      .due_count = COUNT_OF(due_ms),
                                      .work = {"for=300"}};
-        struct owner_rank rank;
         scenario_define(sim->nodes[0], &tick);
         scenario_until(sim, "2026-09-22 10:01:30");
-        owner_rank(&sim->nodes[0]->core->jobs, jobs_find(&sim->nodes[0]->core->jobs, "main/tick"), NULL, 0,
-                   &rank);
+        const struct sim_inspect_rank rank = sim_inspect_replicas(sim->nodes[0], "main/tick");
         struct sim_node *attacker = sim->nodes[0];
         for (size_t i = 0; i < 5; i++)
-            if (!is_among(&sim->nodes[i]->identity->id, &rank))
+            if (!sim_inspect_rank_has(rank, sim->nodes[i]))
                 attacker = sim->nodes[i];
         struct ledger_cursor cursor = {.incarnation = 1,
                                        .schedule_version =
@@ -379,8 +357,7 @@ static void node_that_crashes_while_leaving_returns_as_member(void **state)
         sim_run(sim, SECONDS(30));
         for (size_t i = 0; i < 3; i++)
             for (size_t k = 0; k < 3; k++)
-                assert_int_equal(fleet_state_of(&sim->nodes[i]->core->fleet, &sim->nodes[k]->identity->id),
-                                 FLEET_ALIVE);
+                assert_int_equal(sim_inspect_state(sim->nodes[i], sim->nodes[k]), CONTROL_ALIVE);
         size_t doubled = sim->check->duplicate_count;
         sim_run(sim, SECONDS(30));
         assert_int_equal(sim->check->duplicate_count, doubled);
@@ -403,8 +380,7 @@ static void node_retries_requests_soon_after_sleep(void **state)
         sim->net->loss = 0;
         sim_run(sim, SECONDS(30));
         for (size_t i = 0; i < 3; i++)
-            assert_int_equal(fleet_state_of(&sim->nodes[1]->core->fleet, &sim->nodes[i]->identity->id),
-                             FLEET_ALIVE);
+            assert_int_equal(sim_inspect_state(sim->nodes[1], sim->nodes[i]), CONTROL_ALIVE);
         scenario_end(sim);
     }
 }
@@ -488,7 +464,7 @@ static void retired_schedule_does_not_wait_for_later_joiners(void **state)
         deletes[i] = sim_job_delete(sim, names[i]);
     sim_node_switch_on(first);
     sim_run(sim, 100);
-    while (!first->core || !first->core->self.is_loaded)
+    while (!sim_inspect_is_loaded(first))
         sim_run(sim, 1);
     for (size_t i = 0; i < COUNT_OF(names); i++)
         assert_int_equal(sim_client_put(sim, first, deletes[i]), SIM_PUT_ADDED);
@@ -500,7 +476,7 @@ static void retired_schedule_does_not_wait_for_later_joiners(void **state)
         sim_node_switch_on(sim->nodes[i]);
     }
     sim_run(sim, MINUTES(4));
-    assert_int_equal(first->core->ingest.retired.count, 0);
+    assert_int_equal(sim_inspect_count(first, SIM_COUNT_RETIRED_SCHEDULES), 0);
     scenario_end(sim);
 }
 

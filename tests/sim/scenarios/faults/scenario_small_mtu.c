@@ -1,11 +1,9 @@
 // scenario_small_mtu.c - links with a small MTU that silently drop large datagrams, as some modems and
 // tunnels do.
 #include "gossip/failure_detector.h"
-#include "gossip/gossip.h"
-#include "gossip/members.h"
-#include "node/core/core_state.h"
 #include "proto/base/limits.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -33,7 +31,7 @@ static bool are_tables_equal(struct sim *sim, void *context)
 static void assert_all_alive(struct sim *sim)
 {
     for (size_t i = 0; i < NODES; i++)
-        assert_int_equal(gossip_members(sim->nodes[i]->core->fleet.gossip)->in_state[MEMBERS_ALIVE], NODES);
+        assert_int_equal(sim_inspect_count(sim->nodes[i], SIM_COUNT_ALIVE_MEMBERS), NODES);
 }
 
 static void changes_spread_over_small_mtu(void **state)
@@ -63,18 +61,17 @@ static void larger_mtu_is_detected(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(2, NODES, "2026-09-22 10:00:00");
-    const struct members_node *node =
-        gossip_find(sim->nodes[0]->core->fleet.gossip, &sim->nodes[1]->identity->id);
+    const struct sim_node *node = sim->nodes[0], *peer = sim->nodes[1];
     sim->net->datagram_max = SMALL_MAX;
-    for (int i = 0; i < (int)COUNT_OF(names) && !node->small_mtu_ms; i++) {
+    for (int i = 0; i < (int)COUNT_OF(names) && !sim_inspect_gossip(node, peer).has_small_mtu; i++) {
         define(sim->nodes[0], i);
         sim_run(sim, i % 4 == 3 ? SECONDS(10) : 0);
     }
-    assert_int_not_equal(node->small_mtu_ms, 0);
-    assert_int_equal(node->route.datagram_misses, 0);
+    assert_true(sim_inspect_gossip(node, peer).has_small_mtu);
+    assert_int_equal(sim_inspect_gossip(node, peer).missed_count, 0);
     sim->net->datagram_max = LIMIT_DATAGRAM_SIZE_MAX;
     sim_run(sim, DETECTOR_SMALL_MTU_MS + SECONDS(30));
-    assert_int_equal(node->small_mtu_ms, 0);
+    assert_false(sim_inspect_gossip(node, peer).has_small_mtu);
     assert_all_alive(sim);
     scenario_end(sim);
 }

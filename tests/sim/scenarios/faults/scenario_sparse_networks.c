@@ -1,10 +1,11 @@
 // scenario_sparse_networks.c - fleets in which few nodes reach each other, or only over lossy TCP, stay whole
 // and run every due time once.
-#include "node/core/core_state.h"
-#include "node/core/ownership/takeover.h"
 #include "proto/base/sorted_array.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_firewall.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 #include <string.h>
 
@@ -17,8 +18,7 @@ static void run_whole(struct sim *sim, uint64_t for_ms, int down)
         sim_run(sim, 250);
         for (int i = 0; i < (int)sim->node_count; i++)
             for (int k = 0; i != down && k < (int)sim->node_count; k++)
-                if (k != down &&
-                    fleet_state_of(&sim->nodes[i]->core->fleet, &sim->nodes[k]->identity->id) == FLEET_DEAD)
+                if (k != down && sim_inspect_state(sim->nodes[i], sim->nodes[k]) == CONTROL_DEAD)
                     fail_msg("node %d takes node %d for dead at %llu ms", i, k,
                              (unsigned long long)sim->now_ms);
     }
@@ -113,12 +113,10 @@ static void return_hub(uint64_t seed)
         sim_run(sim, 100);
         for (size_t i = 0; i < FREE_COUNT; i++) {
             bool has_owner = false;
-            for (size_t k = 0; k < sim->node_count; k++) {
-                const struct core *core = sim->nodes[k]->core;
-                const struct job *job =
-                    core ? jobs_find(&core->jobs, sim_jobs_find(sim, JOBS[i])->full) : NULL;
-                has_owner |= job && job->ownership.role == OWNER_STATE_OWNER;
-            }
+            const char *job = sim_jobs_find(sim, JOBS[i])->full;
+            for (size_t k = 0; k < sim->node_count; k++)
+                has_owner |=
+                    sim_inspect_has_job(sim->nodes[k], job) && sim_inspect_job(sim->nodes[k], job).is_owner;
             ownerless_ms[i] += has_owner ? 0 : 100;
         }
     }
@@ -226,20 +224,21 @@ static void returning_node_makes_no_owner_retake_its_jobs(void **state)
     define_jobs(sim->nodes[HUB], SECONDS(20));
     run_whole(sim, MINUTES(1), NO_NODE);
     for (int node = 1; node < (int)sim->node_count; node++) {
-        const struct job *jobs[JOB_COUNT];
+        const struct sim_node *owners[JOB_COUNT];
         struct ledger_epoch epochs[JOB_COUNT];
         run_to_a_pause(sim);
         for (size_t i = 0; i < JOB_COUNT; i++) {
-            const struct sim_node *owner = scenario_owner(sim, JOBS[i]);
-            const struct job *job = jobs_find(&owner->core->jobs, sim_jobs_find(sim, JOBS[i])->full);
-            jobs[i] = owner == sim->nodes[node] ? NULL : job;
-            epochs[i] = job->ownership.epoch;
+            owners[i] = scenario_owner(sim, JOBS[i]);
+            epochs[i] = sim_inspect_job(owners[i], sim_jobs_find(sim, JOBS[i])->full).epoch;
         }
         reboot(sim, node, SECONDS(15));
-        for (size_t i = 0; i < JOB_COUNT; i++)
-            if (jobs[i] && (jobs[i]->ownership.role != OWNER_STATE_OWNER ||
-                            ledger_epoch_compare(&jobs[i]->ownership.epoch, &epochs[i]) != 0))
+        for (size_t i = 0; i < JOB_COUNT; i++) {
+            if (owners[i] == sim->nodes[node])
+                continue;
+            const struct sim_inspect_job job = sim_inspect_job(owners[i], sim_jobs_find(sim, JOBS[i])->full);
+            if (!job.is_owner || ledger_epoch_compare(&job.epoch, &epochs[i]) != 0)
                 fail_msg("the return of node %d caused a takeover of %s", node, JOBS[i]);
+        }
     }
     scenario_end(sim);
 }
@@ -258,7 +257,7 @@ static void restarted_spoke_answers_takeover_before_clock_check_ends(void **stat
     for (size_t i = 1; i < sim->node_count; i++)
         sim_node_kill_network(sim->nodes[i]);
     sim_run(sim, 500);
-    takeover_repeat_all(&sim->nodes[HUB]->core->takeovers);
+    sim_inject_takeovers(sim->nodes[HUB]);
     sim_run(sim, SECONDS(3));
     assert_ptr_equal(scenario_owner(sim, "work"), sim->nodes[HUB]);
     scenario_end(sim);

@@ -1,7 +1,7 @@
 // scenario_stalls.c - nodes that answer probes but cannot work, and what a node's return costs the owners.
-#include "node/core/core_state.h"
-#include "node/core/membership/stall.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 #include <stdio.h>
 
@@ -56,7 +56,7 @@ static uint64_t epoch_of(struct sim *sim, const char *name)
     snprintf(full, sizeof full, "main/%s", name);
     struct sim_node *owner = scenario_owner(sim, name);
     assert_non_null(owner);
-    return jobs_find(&owner->core->jobs, full)->ownership.epoch.number;
+    return sim_inspect_job(owner, full).epoch.number;
 }
 
 static void stalled_owner_loses_its_jobs_and_gets_them_back(void **state)
@@ -77,8 +77,7 @@ static void stalled_owner_loses_its_jobs_and_gets_them_back(void **state)
         assert_in_range(starts_within(sim, "tick", MINUTES(2)), 59, 61);
         assert_int_equal(node->started_count, starts);
         // A suspicion of a starved node can end in its death, which `status` then reports instead.
-        for (int i = 0;
-             i < 100 && fleet_state_of(&sim->nodes[1]->core->fleet, &node->core->self.id) != FLEET_ALIVE; i++)
+        for (int i = 0; i < 100 && sim_inspect_state(sim->nodes[1], node) != CONTROL_ALIVE; i++)
             sim_run(sim, 100);
         assert_true(status_reports(sim->nodes[1], CAUSES[fault]));
         set_fault(node, fault, false);
@@ -174,7 +173,7 @@ static void two_nodes_without_tcp_agree_on_one_owner(void **state)
     sim_run(sim, SECONDS(50));
     assert_ptr_equal(scenario_owner(sim, "tick"), sim->nodes[0]);
     assert_in_range(starts_within(sim, "tick", MINUTES(1)), 29, 31);
-    assert_int_equal(sim->nodes[1]->core->fleet.stall.state, MEMBER_STALL_NONE);
+    assert_int_equal(sim_inspect_node(sim->nodes[1]).stall, MEMBER_STALL_NONE);
     scenario_end(sim);
 }
 
@@ -187,7 +186,7 @@ static void partition_is_not_a_stall(void **state)
     scenario_partition(sim, 0x001, 0x3fe);
     sim_run(sim, SECONDS(40));
     for (size_t i = 0; i < sim->node_count; i++)
-        assert_int_equal(sim->nodes[i]->core->fleet.stall.hold_ms, 0);
+        assert_int_equal(sim_inspect_node(sim->nodes[i]).stall_hold_ms, 0);
     scenario_end(sim);
 }
 
@@ -203,15 +202,14 @@ static void return_of_a_node_interrupts_no_owner(void **state)
         scenario_define(sim->nodes[0], &pinned);
         sim_run(sim, SECONDS(30));
         const uint64_t epoch = epoch_of(sim, "tick"), pinned_epoch = epoch_of(sim, "pinned");
-        const struct job *job = jobs_find(&sim->nodes[1]->core->jobs, "main/pinned");
         sim_node_power_cut(node);
         sim_run(sim, SECONDS(30));
         sim_node_switch_on(node);
         while (sim->now_ms < node->on_ms + SECONDS(30) && sim_step(sim))
-            assert_int_equal(jobs_takeover(job)->peer_count, 0);
+            assert_int_equal(sim_inspect_job(sim->nodes[1], "main/pinned").asked_count, 0);
         assert_int_equal(epoch_of(sim, "tick"), epoch);
         assert_int_equal(epoch_of(sim, "pinned"), pinned_epoch);
-        assert_int_equal(jobs_find(&node->core->jobs, "main/tick")->ownership.promised.number, epoch);
+        assert_int_equal(sim_inspect_job(node, "main/tick").promised.number, epoch);
         scenario_all(sim->nodes[0], "tick", LEDGER_OK);
         scenario_end(sim);
     }

@@ -2,7 +2,6 @@
 // behind NAT or out of disk space.
 #include "tests/sim/world/scenario.h"
 
-#include "node/core/core_state.h"
 #include "tests/sim/world/sim_votes.h"
 
 #define AT(time) "2026-09-22 " time

@@ -7,8 +7,10 @@
 
 #include <cmocka.h>
 
-#include "node/core/core_state.h"
+#include "node/core/voting/vote_store.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_protocol.h"
 #include "tests/sim/world/sim_votes.h"
 
 // Returns three voters that have finished their recovery, and a job that is not due for hours.
@@ -27,7 +29,7 @@ static struct vote_request request_of(const struct sim_node *node, int64_t date_
 {
     const struct hash run = hash_tagged("run", bytes_of(&date_ms, sizeof date_ms));
     return (struct vote_request){.ballot = {.job = "main/pay",
-                                            .value = {.list = node->core->voter.list.id,
+                                            .value = {.list = sim_protocol_voter_list(node),
                                                       .run = run,
                                                       .alias = run,
                                                       .date_ms = date_ms,
@@ -37,21 +39,14 @@ static struct vote_request request_of(const struct sim_node *node, int64_t date_
 
 static void cast(struct sim_node *node, struct vote_request request)
 {
-    struct buffer body;
-    voter_ask(&node->core->voter, &request.ballot.value.node, &request);
-    assert_false(
-        voter_pop_own_reply(&node->core->voter, &body)); // a vote waits for the disk, unlike a refusal
+    // A vote waits for the disk, unlike a refusal
+    assert_int_equal(sim_protocol_ask_voter(node, &request.ballot.value.node, &request), VOTE_NO_ANSWER);
 }
 
 static enum vote_answer pre_vote(struct sim_node *node, struct vote_request request)
 {
-    CLEANUP(buffer_deinit) struct buffer body = {0};
-    union vote_message message;
     request.is_pre_vote = true;
-    voter_ask(&node->core->voter, &node->identity->id, &request);
-    assert_true(voter_pop_own_reply(&node->core->voter, &body));
-    assert_int_equal(vote_message_decode(MESSAGE_VOTE, buffer_view(&body), &message), 0);
-    return message.reply.answer;
+    return sim_protocol_ask_voter(node, &node->identity->id, &request);
 }
 
 static void reboot(struct sim_node *node, bool is_restored)
@@ -69,7 +64,7 @@ static void only_a_receipt_frees_a_vote(void **state)
     (void)state;
     struct sim *sim = begin();
     struct sim_node *node = sim->nodes[0];
-    struct vote_request request = request_of(node, node->core->self.wall_ms);
+    struct vote_request request = request_of(node, sim_inspect_node(node).wall_ms);
     struct ballot_value *value = &request.ballot.value;
     const struct hash receipt = {{1}};
     ballot_set_nonce(value, &receipt);
@@ -95,7 +90,7 @@ static void voter_abstains_when_it_cannot_judge(void **state)
     (void)state;
     struct sim *sim = begin();
     struct sim_node *node = sim->nodes[0];
-    const struct vote_request valid = request_of(node, node->core->self.wall_ms);
+    const struct vote_request valid = request_of(node, sim_inspect_node(node).wall_ms);
     struct vote_request other_list = valid, other_job = valid;
     other_list.ballot.value.list.b[0]++;
     other_job.ballot.job[0]++;
@@ -105,7 +100,7 @@ static void voter_abstains_when_it_cannot_judge(void **state)
     assert_int_equal(pre_vote(node, valid), VOTE_WILLING);
     sim_node_step_clock(node, (int64_t)HOURS(1));
     sim_run(sim, SECONDS(15));
-    assert_int_equal(node->core->fleet.voter.state, MEMBER_VOTER_CLOCK_UNTRUSTED);
+    assert_int_equal(sim_inspect_node(node).voter.state, MEMBER_VOTER_CLOCK_UNTRUSTED);
     assert_int_equal(pre_vote(node, valid), VOTE_ABSTAINED);
     scenario_end(sim);
 }
@@ -115,15 +110,11 @@ static void pre_vote_holds_off_a_contender_briefly(void **state)
     (void)state;
     struct sim *sim = begin();
     struct sim_node *node = sim->nodes[0], *contender = sim->nodes[1];
-    const int64_t date_ms = node->core->self.wall_ms;
+    const int64_t date_ms = sim_inspect_node(node).wall_ms;
     struct vote_request request = request_of(contender, date_ms);
-    CLEANUP(buffer_deinit) struct buffer body = {0};
     request.is_pre_vote = true;
-    vote_message_encode(MESSAGE_VOTE_WANT, &request, &body);
-    assert_false(voter_receive(&node->core->voter, &sim->nodes[2]->identity->id, MESSAGE_VOTE_WANT,
-                               buffer_view(&body)));
-    assert_true(
-        voter_receive(&node->core->voter, &contender->identity->id, MESSAGE_VOTE_WANT, buffer_view(&body)));
+    assert_false(sim_protocol_request_vote(node, &sim->nodes[2]->identity->id, &request));
+    assert_true(sim_protocol_request_vote(node, &contender->identity->id, &request));
     assert_int_equal(pre_vote(node, request_of(node, date_ms)), VOTE_ABSTAINED);
     sim_run(sim, SECONDS(2));
     assert_int_equal(pre_vote(node, request_of(node, date_ms)), VOTE_WILLING);
@@ -146,12 +137,12 @@ static void forgotten_votes_stay_refused_after_a_reboot_and_a_restore(void **sta
             sim_run(sim, SECONDS(1));
     }
     reboot(node, false);
-    assert_int_equal(node->core->voter.store.count, VOTE_STORE_JOB_COUNT_MAX);
+    assert_int_equal(sim_inspect_count(node, SIM_COUNT_VOTES), VOTE_STORE_JOB_COUNT_MAX);
     assert_int_equal(pre_vote(node, request_of(node, first_ms)), VOTE_TOO_OLD);
     reboot(restored, true);
     assert_int_equal(pre_vote(restored, request_of(restored, first_ms + 9000)), VOTE_ABSTAINED);
     sim_run(sim, SECONDS(10));
-    assert_int_equal(restored->core->voter.store.count, VOTE_STORE_JOB_COUNT_MAX);
+    assert_int_equal(sim_inspect_count(restored, SIM_COUNT_VOTES), VOTE_STORE_JOB_COUNT_MAX);
     assert_int_equal(pre_vote(restored, request_of(restored, first_ms)), VOTE_TOO_OLD);
     assert_int_equal(pre_vote(restored, request_of(restored, first_ms + 1)), VOTE_TAKEN);
     assert_int_equal(pre_vote(restored, request_of(restored, first_ms + 9000)), VOTE_WILLING);
@@ -165,7 +156,7 @@ static void own_vote_does_not_outweigh_a_copied_one(void **state)
     (void)state;
     struct sim *sim = begin();
     struct sim_node *node = sim->nodes[0], *other = sim->nodes[1];
-    const int64_t date_ms = node->core->self.wall_ms;
+    const int64_t date_ms = sim_inspect_node(node).wall_ms;
     cast(node, request_of(node, date_ms));
     cast(other, request_of(other, date_ms));
     reboot(node, false);
@@ -179,11 +170,10 @@ static void idle_voters_send_nothing(void **state)
     (void)state;
     struct sim *sim = begin();
     sim_run(sim, MINUTES(2));
-    const struct metrics *metrics = &sim->nodes[0]->core->self.metrics;
-    const uint64_t before = metrics->received_bytes[metrics_class_of(MESSAGE_VOTE_COPY)];
+    const uint64_t before = sim_inspect_received_bytes(sim->nodes[0], MESSAGE_VOTE_COPY);
     assert_true(before > 0);
     sim_run(sim, MINUTES(10));
-    assert_int_equal(metrics->received_bytes[metrics_class_of(MESSAGE_VOTE_COPY)], before);
+    assert_int_equal(sim_inspect_received_bytes(sim->nodes[0], MESSAGE_VOTE_COPY), before);
     scenario_run_now(sim->nodes[0], "pay");
     sim_run(sim, SECONDS(1));
     assert_int_equal(scenario_starts(sim, "pay"), 1);

@@ -1,8 +1,8 @@
 // scenario_zone_rules.c - nodes whose rules for a job's time zone are an hour apart run each local time once.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_report.h"
 
 #include "node/core/alerts/alert_policy.h"
-#include "node/core/core_state.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
@@ -213,7 +213,7 @@ static void assert_warning(struct sim_node *node, const char *part)
                      get_warning, text);
     if (!*part || !strstr(text, part))
         assert_string_equal(text, part);
-    assert_int_equal(node->core->self.zones.differing_count, *part != 0);
+    assert_int_equal(sim_report_metrics(node).differing_zone_count, *part != 0);
 }
 
 static void only_a_zone_in_use_is_reported(void **state)
@@ -242,7 +242,7 @@ static void only_a_zone_in_use_is_reported(void **state)
     }
     sim_runner_set_zones(&sim->nodes[1]->runner, "");
     sim_run(sim, SECONDS(20));
-    assert_int_equal(sim->nodes[0]->core->self.zones.differing_count, 1);
+    assert_int_equal(sim_report_metrics(sim->nodes[0]).differing_zone_count, 1);
     install(sim->nodes[1], OLD);
     scenario_delete(sim->nodes[0], "bill");
     sim_run(sim, SECONDS(20));

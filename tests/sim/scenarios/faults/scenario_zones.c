@@ -1,14 +1,10 @@
 // scenario_zones.c - nodes with different time zone data: outdated names, outdated rules, or no data at all.
-#include "node/core/core_state.h"
-#include "node/core/job/owner_ranking.h"
-#include "node/core/replication/replication.h"
-#include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 #include "tests/sim/world/scenario.h"
-#include "tests/sim/world/sim_clone.h"
+#include "tests/sim/world/sim_inspect_job.h"
 #include "tests/sim/world/sim_malicious.h"
 
 #include <stdio.h>
@@ -119,16 +115,12 @@ static void node_with_broken_disk_is_last_choice_as_replica(void **state)
     (void)state;
     struct sim *sim = scenario_begin(203, 5, NOON);
     const struct sim_job job = in_berlin("j0");
-    struct owner_rank rank = {0};
     scenario_define(sim->nodes[0], &job);
     sim_run(sim, MINUTES(2));
     struct sim_node *owner = scenario_owner(sim, "j0");
-    assert_true(replication_find_replicas(&owner->core->ledger, "main/j0", &rank));
+    const struct sim_inspect_rank rank = sim_inspect_replicas(owner, "main/j0");
     for (size_t i = 0; i < sim->node_count; i++) {
-        bool is_replica = false;
-        for (size_t k = 0; k < rank.count; k++)
-            is_replica |= node_id_equal(&rank.nodes[k], &sim->nodes[i]->identity->id);
-        if (!is_replica)
+        if (!sim_inspect_rank_has(rank, sim->nodes[i]))
             sim_runner_set_zones(&sim->nodes[i]->runner, "");
         else if (sim->nodes[i] != owner)
             sim_disk_break(&sim->nodes[i]->disk);
@@ -140,8 +132,8 @@ static void node_with_broken_disk_is_last_choice_as_replica(void **state)
         sim_run(sim, 10);
     sim_run(sim, SECONDS(2));
     sim_node_power_cut(owner);
-    for (size_t k = 1; k < rank.count; k++) {
-        struct sim_node *replica = sim_clone_find(sim, &rank.nodes[k]);
+    for (size_t k = 1; k < COUNT_OF(rank.nodes); k++) {
+        struct sim_node *replica = rank.nodes[k];
         sim_disk_repair(&replica->disk);
         sim_node_kill_network(replica);
     }

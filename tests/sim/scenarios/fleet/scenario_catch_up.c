@@ -1,14 +1,14 @@
 // scenario_catch_up.c - history must not slow failover: the cost of a replica's catch-up, and of a takeover
 // in a fleet with a long and troubled past. All costs are counts, so they do not depend on the machine.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_protocol.h"
 
-#include "node/core/core_state.h"
 #include "node/core/ingest/ledger_apply.h"
-#include "node/core/job/jobs.h"
+#include "node/core/replication/anti_entropy.h"
 #include "node/core/transport/links.h"
-#include "node/ledger/run_outcome.h"
 #include "tests/sim/invariants/sim_replicas.h"
-#include "tests/sim/world/sim_clone.h"
 
 #include <sqlite3.h>
 #include <stdio.h>
@@ -50,8 +50,9 @@ bool __wrap_links_send(struct net *net, const struct node_id *node, enum message
     if (type == MESSAGE_COMPARE)
         count_comparison(body);
     static uint64_t burst_ms, burst;
-    burst = body.size + (burst_ms == net->self->now_ms ? burst : 0);
-    burst_ms = net->self->now_ms;
+    const uint64_t now_ms = sim_protocol_hop(net, node).now_ms;
+    burst = body.size + (burst_ms == now_ms ? burst : 0);
+    burst_ms = now_ms;
     cost.largest_burst = MAX_OF(cost.largest_burst, burst);
     cost.bytes += body.size;
     cost.pushed_bytes += type == MESSAGE_STORE ? body.size : 0;
@@ -99,19 +100,6 @@ static uint64_t record_bytes(const struct sim_node *node)
     return number_on_disk(node, "SELECT SUM(LENGTH(envelope)) FROM ledger");
 }
 
-// Counts the due times, older than `age_ms`, that the node has in memory without an outcome.
-static size_t count_open(const struct sim_node *node, uint64_t age_ms)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < node->core->jobs.count; i++) {
-        const struct attempt_table *table = &node->core->jobs.items[i]->attempts;
-        for (size_t k = 0; k < table->count; k++)
-            count += run_status_so_far(&table->items[k]) == LEDGER_OPEN && table->items[k].key.due_ms &&
-                     table->items[k].key.due_ms < sim_wall_ms(node->sim) - (int64_t)age_ms;
-    }
-    return count;
-}
-
 // Defines jobs that are all due together, so that each claim record covers many of them.
 static void define_jobs(struct sim *sim, size_t count, struct sim_job job)
 {
@@ -155,7 +143,7 @@ static void check_return(size_t job_count, uint64_t every_ms, uint64_t away_ms, 
     if (!disk_ms)                                          // a slow node repeats its requests
         assert_in_range(back.takeovers, 1, 4 * job_count); // each job twice, from two peers
     assert_in_range(back.largest_burst, 1, LINKS_FLOOD_BYTES);
-    assert_int_equal(count_open(late, 0), 0);
+    assert_int_equal(sim_inspect_open_count(late, 0), 0);
     assert_int_equal(sim->check->duplicate_count, 0);
     scenario_end(sim);
 }
@@ -194,12 +182,12 @@ static void open_claim_that_arrives_by_catch_up_is_settled(void **state)
     scenario_until(sim, "2026-09-22 11:05:00");
     sim_node_switch_on(late);
     sim_run(sim, SECONDS(40));
-    assert_int_equal(count_open(late, 0), 1);
+    assert_int_equal(sim_inspect_open_count(late, 0), 1);
     for (size_t i = 0; i < sim->node_count; i++)
         if (sim->nodes[i] != late)
             sim_node_power_cut(sim->nodes[i]);
     sim_run(sim, MINUTES(1));
-    assert_int_equal(count_open(late, 0), 0);
+    assert_int_equal(sim_inspect_open_count(late, 0), 0);
     assert_int_equal(scenario_starts(sim, "job"), 1);
     scenario_end(sim);
 }
@@ -263,7 +251,7 @@ static void takeover_cost_does_not_grow_with_history(void **state)
     inject_faults(sim, MINUTES(25));
     sim_run(sim, MINUTES(1));
     for (size_t i = 0; i < sim->node_count; i++) // nothing may stay open for ever, on any node
-        assert_int_equal(count_open(sim->nodes[i], MINUTES(3)), 0);
+        assert_int_equal(sim_inspect_open_count(sim->nodes[i], MINUTES(3)), 0);
     const struct cost old = drain_each(sim, "draining after 25 minutes of faults");
     assert_in_range(old.verified, 1, 2 * young.verified);
     // The young fleet has far fewer upstream results and recent runs than the 64 or so that a drain may
@@ -281,9 +269,8 @@ static void former_replica_compares_no_old_records_in_a_drain(void **state)
     scenario_define(sim->nodes[0],
                     &(struct sim_job){.name = "frequent", .every_ms = SECONDS(2), .work = {"say=20"}});
     sim_run(sim, SECONDS(30));
-    struct owner_rank rank;
-    assert_true(replication_find_replicas(&sim->nodes[0]->core->ledger, "main/frequent", &rank));
-    struct sim_node *replicas[] = {sim_clone_find(sim, &rank.nodes[1]), sim_clone_find(sim, &rank.nodes[2])};
+    const struct sim_inspect_rank rank = sim_inspect_replicas(sim->nodes[0], "main/frequent");
+    struct sim_node *replicas[] = {rank.nodes[1], rank.nodes[2]};
     for (size_t i = 0; i < COUNT_OF(replicas); i++)
         sim_node_power_cut(replicas[i]);
     sim_run(sim, MINUTES(2));
@@ -334,9 +321,8 @@ static void drain_ignores_old_attempts_without_a_result(void **state)
     scenario_define(sim->nodes[0],
                     &(struct sim_job){.name = "frequent", .every_ms = SECONDS(5), .work = {"for=3000"}});
     sim_run(sim, SECONDS(30));
-    struct owner_rank rank;
-    assert_true(replication_find_replicas(&sim->nodes[0]->core->ledger, "main/frequent", &rank));
-    struct sim_node *down[] = {sim_clone_find(sim, &rank.nodes[0]), sim_clone_find(sim, &rank.nodes[1])};
+    const struct sim_inspect_rank rank = sim_inspect_replicas(sim->nodes[0], "main/frequent");
+    struct sim_node *down[] = {rank.nodes[0], rank.nodes[1]};
     for (size_t i = 0; i < COUNT_OF(down); i++)
         sim_node_power_cut(down[i]);
     sim_run(sim, MINUTES(1));
@@ -358,9 +344,8 @@ static void drained_replica_and_its_stand_in_end_up_with_all_history(void **stat
     scenario_define(sim->nodes[0],
                     &(struct sim_job){.name = "long", .every_ms = SECONDS(10), .work = {"for=305000"}});
     sim_run(sim, MINUTES(5));
-    struct owner_rank rank;
-    assert_true(replication_find_replicas(&sim->nodes[0]->core->ledger, "main/long", &rank));
-    struct sim_node *drained = sim_clone_find(sim, &rank.nodes[1]);
+    const struct sim_inspect_rank rank = sim_inspect_replicas(sim->nodes[0], "main/long");
+    struct sim_node *drained = rank.nodes[1];
     const uint64_t lengths_ms[] = {SECONDS(40), ANTI_ENTROPY_STALE_MS + SECONDS(30)};
     for (size_t i = 0; i < 2 * COUNT_OF(lengths_ms); i++) {
         const struct control_request drain = {.kind = CONTROL_DRAIN, .undo = i % 2};
@@ -385,11 +370,10 @@ static void replica_at_its_quota_still_follows_the_owner(void **state)
     struct sim_node *replica = scenario_other(sim, scenario_owner(sim, "job"));
     sim_node_kill(replica);
     sim_node_start(replica); // loads more than its quota
-    while (!replica->core || !replica->core->self.is_loaded)
+    while (!sim_inspect_is_loaded(replica))
         assert_true(sim_step(sim));
-    const struct attempt_table *table = &jobs_find(&replica->core->jobs, "main/job")->attempts;
-    assert_true(table->items[table->count - 1].key.due_ms > sim_wall_ms(sim) - (int64_t)SECONDS(15));
-    assert_int_equal(count_open(replica, SECONDS(30)), 0);
+    assert_true(sim_inspect_job(replica, "main/job").newest_due_ms > sim_wall_ms(sim) - (int64_t)SECONDS(15));
+    assert_int_equal(sim_inspect_open_count(replica, SECONDS(30)), 0);
     scenario_end(sim);
 }
 

@@ -1,6 +1,7 @@
 // scenario_content.c - fetching content among three peers and two workers: holders, damage and permissions.
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_content.h"
+#include "tests/sim/world/sim_inspect.h"
 
 static const struct definition_trigger EVENT = {.kind = DEFINITION_EVENT, .name = "main/deploy"};
 static const struct sim_job DEPLOY = {
@@ -17,50 +18,31 @@ static struct sim *begin(void)
     return sim;
 }
 
-static void step(struct sim_node *node)
+static struct sim_content put(struct sim_node *node, size_t size)
 {
-    sim_node_step(node, &(struct event){.kind = EVENT_DEADLINE});
+    return sim_content_put(node, "main/deploy", bytes_of(noise, size));
 }
 
-static struct content_request put(struct sim_node *node, size_t size)
+static enum sim_content_outcome load(struct sim_node *node, const struct sim_content *request)
 {
-    content_put(&node->core->ledger.contents, jobs_find(&node->core->jobs, "main/deploy"),
-                bytes_of(noise, size));
-    step(node);
-    return (struct content_request){
-        .job = "main/deploy", .ref = content_ref_of(bytes_of(noise, size)), .hint = node->identity->id};
-}
-
-static void on_loaded(void *result, const struct content_result *loaded)
-{
-    assert_true(loaded->outcome != CONTENT_FOUND || memcmp(loaded->data.data, noise, loaded->data.size) == 0);
-    *(int *)result = (int)loaded->outcome;
-}
-
-static int load(struct sim_node *node, const struct content_request *request)
-{
-    int outcome = -1;
-    step(node);
-    content_load(&node->core->ledger.contents, request, on_loaded, &outcome);
-    step(node);
+    struct sim_content_load loaded;
+    sim_content_load(node, request, &loaded);
     sim_run(node->sim, SECONDS(40));
-    return outcome;
+    if (loaded.outcome == SIM_CONTENT_FOUND)
+        assert_memory_equal(loaded.data.data, noise, loaded.data.size);
+    buffer_deinit(&loaded.data);
+    return loaded.outcome;
 }
 
-static void on_stored(void *count, const struct content_result *result)
-{
-    *(size_t *)count += result->outcome == CONTENT_FOUND;
-}
-
-static size_t fetch(struct sim_node *node, const struct content_request *requests, size_t count)
+static size_t fetch(struct sim_node *node, const struct sim_content *requests, size_t count)
 {
     size_t stored_count = 0;
-    step(node);
-    for (size_t i = 0; i < count; i++)
-        content_fetch(&node->core->ledger.contents, &requests[i], on_stored, &stored_count);
-    step(node);
+    AUTO_FREE enum sim_content_outcome *outcomes = base_alloc(count, sizeof *outcomes);
+    sim_content_fetch(node, requests, count, outcomes);
     sim_run(node->sim, SECONDS(40));
-    assert_int_equal(node->core->ledger.contents.transfers.count, 0);
+    assert_int_equal(sim_inspect_count(node, SIM_COUNT_TRANSFERS), 0);
+    for (size_t i = 0; i < count; i++)
+        stored_count += outcomes[i] == SIM_CONTENT_FOUND;
     return stored_count;
 }
 
@@ -68,15 +50,15 @@ static void a_burst_is_copied_and_outlives_its_source(void **state)
 {
     (void)state;
     struct sim *sim = begin();
-    struct content_request requests[150] = {put(sim->nodes[0], sizeof noise),
-                                            put(sim->nodes[0], CONTENT_CHUNK_SIZE_MAX),
-                                            put(sim->nodes[0], CONTENT_CHUNK_SIZE_MAX + 1)};
+    struct sim_content requests[150] = {put(sim->nodes[0], sizeof noise),
+                                        put(sim->nodes[0], CONTENT_CHUNK_SIZE_MAX),
+                                        put(sim->nodes[0], CONTENT_CHUNK_SIZE_MAX + 1)};
     for (size_t i = 3; i < COUNT_OF(requests); i++)
         requests[i] = put(sim->nodes[0], 8000 + i);
     assert_int_equal(fetch(sim->nodes[1], requests, COUNT_OF(requests)), COUNT_OF(requests));
     sim_node_power_cut(sim->nodes[0]);
     assert_int_equal(fetch(sim->nodes[2], requests, COUNT_OF(requests)), COUNT_OF(requests));
-    assert_int_equal(load(sim->nodes[2], &requests[0]), CONTENT_FOUND);
+    assert_int_equal(load(sim->nodes[2], &requests[0]), SIM_CONTENT_FOUND);
     scenario_end(sim);
 }
 
@@ -90,16 +72,16 @@ static void damage_is_repaired_and_never_passed_on(void **state)
 {
     (void)state;
     struct sim *sim = begin();
-    const struct content_request request = put(sim->nodes[0], 200000);
+    const struct sim_content request = put(sim->nodes[0], 200000);
     assert_int_equal(fetch(sim->nodes[1], &request, 1), 1);
     damage(sim->nodes[0]);
-    assert_int_equal(load(sim->nodes[0], &request), CONTENT_FOUND);
+    assert_int_equal(load(sim->nodes[0], &request), SIM_CONTENT_FOUND);
     damage(sim->nodes[1]);
-    assert_int_equal(load(sim->nodes[2], &request), CONTENT_FOUND);
+    assert_int_equal(load(sim->nodes[2], &request), SIM_CONTENT_FOUND);
     assert_int_equal(database_execute(&sim->nodes[0]->disk.database, "DELETE FROM chunk"), 0);
-    assert_int_equal(load(sim->nodes[2], &request), CONTENT_MISSING);
+    assert_int_equal(load(sim->nodes[2], &request), SIM_CONTENT_MISSING);
     sim_node_power_cut(sim->nodes[0]);
-    assert_int_equal(load(sim->nodes[2], &request), CONTENT_UNREACHABLE);
+    assert_int_equal(load(sim->nodes[2], &request), SIM_CONTENT_UNREACHABLE);
     scenario_end(sim);
 }
 
@@ -111,14 +93,14 @@ static void knowing_a_hash_is_no_permission(void **state)
     other.name = "other";
     other.node = "n5";
     scenario_define(sim->nodes[0], &other);
-    struct content_request request = put(sim->nodes[0], 8000);
-    assert_int_equal(load(sim->nodes[3], &request), CONTENT_FOUND);
+    struct sim_content request = put(sim->nodes[0], 8000);
+    assert_int_equal(load(sim->nodes[3], &request), SIM_CONTENT_FOUND);
     sim->nodes[4]->is_malicious = true;
-    assert_int_equal(load(sim->nodes[4], &request), CONTENT_UNREACHABLE);
+    assert_int_equal(load(sim->nodes[4], &request), SIM_CONTENT_UNREACHABLE);
     request.job = "main/other";
-    assert_int_equal(load(sim->nodes[4], &request), CONTENT_MISSING);
+    assert_int_equal(load(sim->nodes[4], &request), SIM_CONTENT_MISSING);
     request = put(sim->nodes[3], 9000);
-    assert_int_equal(load(sim->nodes[1], &request), CONTENT_FOUND);
+    assert_int_equal(load(sim->nodes[1], &request), SIM_CONTENT_FOUND);
     scenario_end(sim);
 }
 

@@ -1,6 +1,6 @@
 // scenario_features.c - a fleet in which some nodes lack a feature that a job needs.
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -13,8 +13,8 @@ static struct sim *begin(uint64_t seed, unsigned newer)
         skip(); // a release build has no feature that a node could lack
     struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:00");
     for (size_t i = 0; i < sim->node_count; i++) {
-        sim->nodes[i]->core->self.features = newer >> i & 1 ? features_of_build() : (struct features){0};
-        fleet_renew(&sim->nodes[i]->core->fleet);
+        sim_inject_features(sim->nodes[i], newer >> i & 1 ? features_of_build() : (struct features){0});
+        sim_inject_announce(sim->nodes[i]);
     }
     sim_run(sim, SECONDS(15));
     return sim;

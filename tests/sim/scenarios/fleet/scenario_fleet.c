@@ -1,9 +1,9 @@
 // scenario_fleet.c - basic fleet behavior: one owner, one run and the same history on all nodes; failover and
 // handoff.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
 #include "proto/local/control_protocol.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
@@ -264,16 +264,13 @@ static void owner_asks_a_restarted_peer_again(void **state)
         scenario_define(sim->nodes[0], &digest);
         sim_run(sim, SECONDS(30));
         struct sim_node *owner = scenario_owner(sim, "digest"), *other = scenario_other(sim, owner);
-        const struct job *job = jobs_find(&owner->core->jobs, "main/digest");
-        struct job *copy = jobs_find(&other->core->jobs, "main/digest");
-        const uint64_t promised = job->ownership.epoch.number + 5;
-        owner_state_observe(copy, &(struct ledger_epoch){promised, other->identity->id});
-        takeover_write_promise(&other->core->takeovers, copy);
+        const uint64_t promised = sim_inspect_job(owner, "main/digest").epoch.number + 5;
+        sim_inject_promise(other, "main/digest", promised);
         sim_run(sim, SECONDS(2));
         sim_node_kill_network(other);
         sim_run(sim, SECONDS(20));
         assert_ptr_equal(scenario_owner(sim, "digest"), owner);
-        assert_true(job->ownership.epoch.number > promised);
+        assert_true(sim_inspect_job(owner, "main/digest").epoch.number > promised);
         scenario_end(sim);
     }
 }
@@ -321,7 +318,7 @@ static void change_made_on_leaving_node_survives(void **state)
         sim_answer_free(sim_client_request(sim, sim->nodes[0], &leave));
         sim_run(sim, SECONDS(20));
         assert_false(sim_node_is_up(sim->nodes[0]));
-        assert_non_null(jobs_find(&sim->nodes[1]->core->jobs, "main/digest"));
+        assert_true(sim_inspect_has_job(sim->nodes[1], "main/digest"));
         scenario_end(sim);
     }
 }

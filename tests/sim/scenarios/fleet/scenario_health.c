@@ -1,11 +1,12 @@
 // scenario_health.c - overdue jobs, pending retries and sleeping nodes, as every view and every node reports
 // them, and the alerts that they cause.
 #include "node/core/alerts/alert_policy.h"
-#include "node/core/core_state.h"
+#include "node/core/alerts/job_health.h"
 #include "proto/record/authority_records.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_fleet.h"
-#include "tests/unit/support/support_force.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_protocol.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -409,10 +410,7 @@ static void replicas_report_an_owner_that_does_nothing(void **state)
     struct sim *sim = begin(5, NULL);
     scenario_define(sim->nodes[0], &(struct sim_job){.name = "backup", .node = "n2", .every_ms = MINUTES(1)});
     scenario_until(sim, "2026-09-22 10:05:30");
-    struct jobs *jobs = &sim->nodes[1]->core->jobs;
-    struct job *job = jobs_find(jobs, "main/backup");
-    FORCE(job->spec.expect_within_ms) = DEFINITION_EXPECT_MS_NONE;
-    cursor_advance(&job->triggers[0], scenario_time("2026-09-22 11:00:00"));
+    sim_inject_neglect(sim->nodes[1], "main/backup", scenario_time("2026-09-22 11:00:00"));
     sim_check_disturbed(sim);
     sim_run(sim, MINUTES(13));
     assert_health(sim, "backup", HEALTH_OVERDUE, REASON_OVERDUE_UNCLAIMED);
@@ -648,8 +646,8 @@ static void dropped_reports_are_in_status(void **state)
     for (uint32_t i = 1; i <= HEALTH_REPORT_COUNT_MAX + 1; i++) {
         if (i == HEALTH_REPORT_COUNT_MAX + 1)
             assert_int_equal(ask(sim->nodes[1], "phone", CONTROL_STATUS).problem_count, 0);
-        health_receive(&sim->nodes[0]->core->sources, &(struct node_id){{(uint8_t)(i >> 8), (uint8_t)i}},
-                       &report);
+        sim_protocol_deliver_health(sim->nodes[0], &(struct node_id){{(uint8_t)(i >> 8), (uint8_t)i}},
+                                    &report);
     }
     for (size_t i = 0; i < 2; i++)
         assert_true(ask(sim->nodes[i], "phone", CONTROL_STATUS).is_named);

@@ -1,7 +1,7 @@
 // scenario_history.c - pruned history causes no reruns, and a replica with a failed disk is not relied on.
-#include "node/core/core_state.h"
 #include "node/io/store/prune_storage.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
 #include <stdio.h>
 
@@ -49,11 +49,7 @@ static void replica_with_failed_disk_accumulates_no_receipts(void **state)
     sim_run(sim, MINUTES(1));
     sim_disk_break(&sim->nodes[2]->disk);
     sim_run(sim, MINUTES(5));
-    const struct replication *replication = &sim->nodes[2]->core->ledger.replication;
-    size_t receipt_count = 0;
-    for (size_t k = 0; k < replication->sender_count; k++)
-        receipt_count += replication->senders[k].count;
-    assert_in_range(receipt_count, 0, 10);
+    assert_in_range(sim_inspect_count(sim->nodes[2], SIM_COUNT_OWED_RECEIPTS), 0, 10);
     scenario_end(sim);
 }
 

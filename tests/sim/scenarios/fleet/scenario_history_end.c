@@ -1,8 +1,9 @@
 // scenario_history_end.c - queries say where pruned history ends, and the size limit spares short histories.
-#include "node/core/core_state.h"
+#include "node/core/replication/anti_entropy.h"
 #include "node/io/store/prune_storage.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
 #include <string.h>
 
@@ -144,8 +145,8 @@ static void replica_says_which_history_it_did_not_receive(void **state)
     const int64_t count = number_of(late, COUNT);
     assert_in_range(count, ANTI_ENTROPY_ITEM_COUNT_MAX, number_of(full, COUNT) - 100);
     for (size_t i = 0; i < sim->node_count; i++) { // the different ends do not keep the nodes comparing
-        const struct anti_entropy *anti_entropy = &sim->nodes[i]->core->ledger.anti_entropy;
-        assert_false(anti_entropy->is_wanted || anti_entropy->is_walking);
+        const struct sim_inspect_node node = sim_inspect_node(sim->nodes[i]);
+        assert_false(node.is_repair_wanted || node.is_repairing);
     }
     assert_string_equal(
         ask(full, (struct control_request){.kind = CONTROL_RUNS, .since_ms = why.at_ms, .local = true})

@@ -1,7 +1,7 @@
 // scenario_history_search.c - filters and counts cover the whole history without transferring it.
-#include "node/core/core_state.h"
 #include "node/ledger/run_outcome.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
 struct found {
     uint64_t row_count, ok_count, duplicate_count, open_count, log_count;
@@ -123,7 +123,7 @@ static void runs_are_found_by_key_behind_20000_others(void **state)
     (void)state;
     struct sim *sim = scenario_begin(4, 1, "2026-09-22 10:00:00");
     const char *const job = "main/beat";
-    const int64_t first_ms = sim->nodes[0]->core->self.wall_ms / 1000 * 1000 + 60000;
+    const int64_t first_ms = sim_inspect_node(sim->nodes[0]).wall_ms / 1000 * 1000 + 60000;
     scenario_define(sim->nodes[0], &(struct sim_job){.name = "beat",
                                                      .every_ms = SECONDS(1),
                                                      .not_before_ms = first_ms,
@@ -197,7 +197,7 @@ static void old_run_that_lacks_an_offline_node_is_found_however_long_it_takes(vo
     for (size_t i = 0; i < 300; i++) {
         sim_run(sim, SECONDS(2));
         assert_int_equal(
-            sim_client_put(sim, sim->nodes[0], sim_job_run_on(sim, "a", &sim->nodes[0]->core->self.id)),
+            sim_client_put(sim, sim->nodes[0], sim_job_run_on(sim, "a", &sim->nodes[0]->identity->id)),
             SIM_PUT_ADDED);
     }
     sim_run(sim, MINUTES(1));

@@ -5,8 +5,9 @@
 //
 // Starting such a fleet takes long, so the tests share one. Each leaves all nodes online and no job running.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/os/clock.h"
 
@@ -43,7 +44,8 @@ static int check_links(void **state)
     struct sim *sim = *state;
     size_t outbound_only_count = 0;
     for (size_t i = 0; i < node_count; i++)
-        outbound_only_count += sim->nodes[i]->core && sim->nodes[i]->core->fleet.is_outbound_only;
+        outbound_only_count +=
+            sim_inspect_has_process(sim->nodes[i]) && sim_inspect_node(sim->nodes[i]).is_outbound_only;
     print_message("so far: %llu s, %llu connections, %llu refused, %llu MB, %.0f s of CPU\n",
                   (unsigned long long)sim->now_ms / 1000, (unsigned long long)sim->net->accepted / 2,
                   (unsigned long long)sim->net->refused_count,
@@ -79,13 +81,7 @@ static int start_fleet(void **state)
 
 static struct sim_node *replica_of(struct sim *sim, const char *name, size_t place)
 {
-    struct jobs *jobs = &sim->nodes[0]->core->jobs;
-    struct owner_rank rank;
-    size_t i = 0;
-    owner_rank(jobs, jobs_find(jobs, sim_jobs_find(sim, name)->full), NULL, 0, &rank);
-    while (!node_id_equal(&sim->nodes[i]->identity->id, &rank.nodes[place]))
-        i++;
-    return sim->nodes[i];
+    return sim_inspect_replicas(sim->nodes[0], sim_jobs_find(sim, name)->full).nodes[place];
 }
 
 struct tally {
@@ -228,7 +224,8 @@ static void extra_channel_fires_once_for_failures_everywhere(void **state)
     scenario_run_now(sim->nodes[0], "broken");
     run_for(sim, SECONDS(10));
     assert_int_equal(scenario_starts(sim, "phone"), 1);
-    assert_in_range(scenario_owner(sim, "phone")->core->sources.health.report_count, node_count, SIZE_MAX);
+    assert_in_range(sim_inspect_count(scenario_owner(sim, "phone"), SIM_COUNT_HEALTH_REPORTS), node_count,
+                    SIZE_MAX);
     scenario_delete(sim->nodes[0], "phone");
     scenario_delete(sim->nodes[0], "broken");
 }

@@ -1,7 +1,8 @@
 // scenario_idle_rounds.c - an idle metered node defers its housekeeping rounds, and its jobs stay punctual.
 #include "tests/sim/world/scenario.h"
-
-#include "node/core/core_state.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_report.h"
 
 #include <string.h>
 
@@ -23,10 +24,10 @@ static size_t count_rounds(struct sim_node *node)
 {
     size_t count = 0;
     for (int i = 0; i < 600; i++) {
-        const uint64_t before_ms = node->core->housekeeping_ms;
+        const uint64_t before_ms = sim_inspect_upkeep(node).next_round_ms;
         sim_run(node->sim, SECONDS(1));
-        count += node->core->housekeeping_ms != before_ms;
-        assert_true(sim_node_now_ms(node) <= node->core->housekeeping_ms + SECONDS(10));
+        count += sim_inspect_upkeep(node).next_round_ms != before_ms;
+        assert_true(sim_node_now_ms(node) <= sim_inspect_upkeep(node).next_round_ms + SECONDS(10));
     }
     return count;
 }
@@ -101,9 +102,7 @@ static void paused_job_rests_and_resumes_on_time(void **state)
     assert_int_equal(sim_client_put(sim, node, sim_job_pause_until(sim, "work", due_ms - 1000)),
                      SIM_PUT_ADDED);
     scenario_until(sim, "2026-09-22 12:33:30");
-    const struct heap *upkeep = &node->core->jobs.upkeep;
-    const uint32_t position = upkeep->positions[jobs_find(&node->core->jobs, "main/work")->index] - 1;
-    assert_true((uint64_t)upkeep->entries[position].due_ms > sim_node_now_ms(node));
+    assert_true(sim_inspect_visit_ms(node, "main/work") > sim_node_now_ms(node));
     assert_start_after(sim, (uint64_t)(due_ms - sim_node_wall_ms(node)));
     scenario_end(sim);
 }
@@ -112,12 +111,11 @@ static void retention_advances_every_minute(void **state)
 {
     (void)state;
     struct sim *sim = begin_idle(1);
-    const char *next = sim->nodes[0]->core->ledger.retention.next;
     for (int i = 0; i < 10; i++) {
-        char before[NAME_JOB_SIZE];
-        memcpy(before, next, sizeof before);
+        const struct sim_inspect_upkeep before = sim_inspect_upkeep(sim->nodes[0]);
         sim_run(sim, SECONDS(71));
-        assert_string_not_equal(before, next);
+        const struct sim_inspect_upkeep after = sim_inspect_upkeep(sim->nodes[0]);
+        assert_string_not_equal(before.next_pruned, after.next_pruned);
     }
     scenario_end(sim);
 }
@@ -129,11 +127,11 @@ static void starvation_is_detected_and_ends(void **state)
     struct sim_node *node = sim->nodes[0];
     sim_node_starve(node, true);
     sim_run(sim, SECONDS(25));
-    assert_int_equal(node->core->fleet.stall.state, MEMBER_STALL_STARVED);
-    assert_false(core_is_idle(node->core));
+    assert_int_equal(sim_inspect_node(node).stall, MEMBER_STALL_STARVED);
+    assert_false(sim_inspect_upkeep(node).is_idle);
     sim_node_starve(node, false);
     sim_run(sim, SECONDS(35));
-    assert_int_equal(node->core->fleet.stall.state, MEMBER_STALL_NONE);
+    assert_int_equal(sim_inspect_node(node).stall, MEMBER_STALL_NONE);
     sim_run(sim, MINUTES(5));
     assert_in_range(count_rounds(node), 54, 150);
     scenario_end(sim);
@@ -145,7 +143,7 @@ static void wrong_clock_is_detected(void **state)
     struct sim *sim = begin_idle(3);
     sim_node_step_clock(sim->nodes[0], HOURS(24));
     sim_run(sim, SECONDS(15));
-    assert_true(sim->nodes[0]->core->self.clock.is_distrusted);
+    assert_false(sim_report_status(sim->nodes[0]).is_clock_trusted);
     scenario_end(sim);
 }
 

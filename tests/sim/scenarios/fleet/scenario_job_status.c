@@ -1,13 +1,11 @@
 // scenario_job_status.c - every node reports correct job results, offline nodes and skipped runs to the user.
-#include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
-#include "node/core/job/owner_ranking.h"
-#include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -149,15 +147,12 @@ static void status_names_a_machine_that_holds_up_jobs(void **state)
     for (size_t i = 0, count = 0; i < 3; i++)
         if (sim->nodes[i] != owner)
             others[count++] = sim->nodes[i];
-    struct owner_rank rank;
-    owner_rank(&owner->core->jobs, jobs_find(&owner->core->jobs, "main/backup"), &owner->identity->id, 1,
-               &rank);
-    mute = node_id_equal(&rank.nodes[0], &others[0]->identity->id) ? others[1] : others[0];
+    mute = sim_inspect_successors(owner, "main/backup").nodes[0] == others[0] ? others[1] : others[0];
     sim_node_power_cut(owner);
     for (size_t i = 0; i < 12000;
          // A node that is not ready ignores takeovers; repeat because each runner heartbeat resets the flag
          i++) {
-        mute->core->self.is_ready = false;
+        sim_inject_not_ready(mute);
         sim_check_disturbed(sim); // the simulator must know of this injected fault
         sim_run(sim, 10);
     }

@@ -1,7 +1,10 @@
 // scenario_kept_files.c - which of five peers and two workers keep attached and collected files.
-#include "node/core/core_state.h"
+#include "node/core/job/owner_ranking.h"
 #include "proto/record/transient_job.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_content.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 #include <stdio.h>
 
@@ -38,10 +41,7 @@ static struct content_ref upload(struct sim_node *node, const char *name, uint8_
     const uint8_t data[SIZE] = {number};
     char job[NAME_JOB_SIZE];
     name_join_job("main", name, job);
-    const struct content_ref ref = content_ref_of(bytes_of(data, SIZE));
-    const struct content_request wanted = {.job = job, .ref = ref, .whole = ref.hash};
-    content_state_write(&node->core->ledger.contents, EFFECT_WRITE_CONTENT, &wanted);
-    content_put_chunk(&node->core->ledger.contents, &wanted, bytes_of(data, SIZE));
+    const struct content_ref ref = sim_content_upload(node, job, bytes_of(data, SIZE)).ref;
     assert_int_equal(request(node, (struct control_request){.kind = CONTROL_CONTENT,
                                                             .action = CONTROL_CONTENT_FETCH,
                                                             .job = job,
@@ -60,7 +60,7 @@ static unsigned holders(struct sim *sim, int need, int64_t count)
                                          "SELECT count(*) FROM content WHERE state = 2 AND need = ?1",
                                          SQL_VALUES(SQL_NUMBER(need)), &found),
                          0);
-        bits |= (unsigned)(sim->nodes[i]->core && found == count) << i;
+        bits |= (unsigned)(sim_inspect_has_process(sim->nodes[i]) && found == count) << i;
     }
     return bits;
 }
@@ -69,8 +69,10 @@ static unsigned replicas(struct sim *sim)
 {
     unsigned bits = 0;
     for (size_t i = 0; i < PEER_COUNT; i++) {
-        struct core *core = sim->nodes[i]->core;
-        bits |= (unsigned)(core && owner_is_replica(&core->jobs, core->jobs.items[0])) << i;
+        const struct sim_node *node = sim->nodes[i];
+        bits |= (unsigned)(sim_inspect_has_process(node) &&
+                           sim_inspect_is_replica(node, sim->jobs->names[0].full))
+                << i;
     }
     assert_int_equal(__builtin_popcount(bits), OWNER_REPLICA_COUNT);
     return bits;
@@ -102,7 +104,7 @@ static void attachments_follow_replicas_labels_and_edits(void **state)
     scenario_define(sim->nodes[0], &job);
     sim_run(sim, SECONDS(10));
     struct sim_node *origin = first_of(sim, ~replicas(sim));
-    assert_null(origin->core->ledger.contents.keeper);
+    assert_false(sim_inspect_node(origin).keeps_files);
     job.files.attached = upload(origin, "a", 1);
     scenario_define(origin, &job);
     sim_run(sim, SECONDS(15));

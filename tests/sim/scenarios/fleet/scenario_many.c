@@ -2,12 +2,11 @@
 //
 // The work per step is counted, not timed (sim_check_stepped), so results do not depend on the host.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_protocol.h"
 
-#include "gossip/gossip.h"
-#include "node/core/core_state.h"
-#include "node/core/transport/table_sync.h"
 #include "proto/base/bytes.h"
-#include "proto/base/ids.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -58,7 +57,7 @@ static void a_hundred_machines_that_start_at_once_see_each_other(void **state)
 
 static uint64_t incarnation_of(const struct sim_node *node)
 {
-    return gossip_find(node->core->fleet.gossip, &node->identity->id)->incarnation;
+    return sim_inspect_gossip(node, node).incarnation;
 }
 
 // Every new membership record costs each node a signature check. Announcing each change in clock error would
@@ -83,21 +82,17 @@ static void stale_record_costs_no_signature_check(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin(3, 3, "2026-09-22 10:00:00");
-    struct core *core = sim->nodes[0]->core;
-    const struct node_id *id = &sim->nodes[1]->identity->id;
+    struct sim_node *node = sim->nodes[0], *member = sim->nodes[1];
     struct buffer former = {0};
     for (int i = 0; i < 2; i++) { // the newest record is recognized by its signature, so use an older one
-        struct bytes record = buffer_view(&gossip_find(core->fleet.gossip, id)->record);
+        struct bytes record = sim_protocol_alive_record(node, member);
         if (!former.size)
             buffer_add(&former, record.data, record.size);
-        gossip_refute(sim->nodes[1]->core->fleet.gossip);
+        sim_inject_refutation(member);
         sim_run(sim, SECONDS(2));
-        assert_false(
-            bytes_equal(buffer_view(&former), buffer_view(&gossip_find(core->fleet.gossip, id)->record)));
+        assert_false(bytes_equal(buffer_view(&former), sim_protocol_alive_record(node, member)));
     }
-    uint64_t before = core->self.effort.signatures;
-    sync_member_record(&core->net, buffer_view(&former), &sim->nodes[2]->identity->id, GOSSIP_NOT_VOUCHED);
-    assert_int_equal(core->self.effort.signatures, before);
+    assert_int_equal(sim_protocol_deliver_alive(node, sim->nodes[2], buffer_view(&former)), 0);
     buffer_deinit(&former);
     scenario_end(sim);
 }
@@ -189,13 +184,12 @@ static void any_of_100_nodes_lists_all_runs_or_flags_gaps(void **state)
 }
 
 // Counts the jobs that are waiting to be woken, ranked or otherwise processed.
-static size_t count_backlog(const struct core *core, size_t out[3])
+static size_t count_backlog(const struct sim_node *node, size_t out[3])
 {
-    out[0] = 0;
-    for (size_t i = 0; i < core->jobs.due.count; i++)
-        out[0] += core->jobs.due.entries[i].due_ms <= core->self.wall_ms;
-    out[1] = core->jobs.owners.end - core->jobs.owners.next;
-    out[2] = core->round.is_open;
+    const struct sim_inspect_upkeep upkeep = sim_inspect_upkeep(node);
+    out[0] = upkeep.due_count;
+    out[1] = upkeep.unranked_count;
+    out[2] = upkeep.is_in_round;
     return out[0] + out[1] + out[2];
 }
 
@@ -204,22 +198,18 @@ static void backlog_is_processed_only_on_timer_events(void **state)
 {
     size_t count = 3000, before[3], after[3];
     struct sim *sim = scenario_begin(1, 1, "2026-09-22 10:00:00");
-    struct core *core = sim->nodes[0]->core;
     (void)state;
     scenario_define_many(sim->nodes[0], count);
     (void)wait_for(sim, scenario_all_owned, &count);
-    for (size_t i = 0; i < count; i++)
-        heap_set(&core->jobs.due, core->jobs.items[i]->index, core->self.wall_ms);
-    core->housekeeping_ms = 0;
-    fleet_dirty(&core->fleet);
+    sim_inject_upkeep(sim->nodes[0]);
     sim_node_step(sim->nodes[0], &(struct event){.kind = EVENT_DEADLINE});
-    (void)count_backlog(core, before);
+    (void)count_backlog(sim->nodes[0], before);
     assert_true(before[0] && before[1] && before[2]);
     sim_node_step(sim->nodes[0], &(struct event){.kind = EVENT_STORED});
-    (void)count_backlog(core, after);
+    (void)count_backlog(sim->nodes[0], after);
     assert_memory_equal(before, after, sizeof before);
     sim_run(sim, 10);
-    assert_int_equal(count_backlog(core, after), 0);
+    assert_int_equal(count_backlog(sim->nodes[0], after), 0);
     scenario_end(sim);
 }
 

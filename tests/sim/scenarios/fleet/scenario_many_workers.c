@@ -1,8 +1,12 @@
 // scenario_many_workers.c - peers answer for a fleet of workers that are too many to ask.
 #include "node/core/alerts/alert_policy.h"
-#include "node/core/core_state.h"
+#include "node/core/alerts/job_health.h"
 #include "node/core/job/worker_scope.h"
+#include "node/ledger/attempt_table.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_protocol.h"
 
 #include <string.h>
 
@@ -23,8 +27,9 @@ bool __wrap_links_send(struct net *net, const struct node_id *node, enum message
                        struct bytes body);
 bool __wrap_links_send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body)
 {
-    const bool is_report = type == MESSAGE_HEALTH && fleet_is_worker(net->fleet, &net->self->id);
-    if ((message_is_query((uint8_t)type) || type == MESSAGE_WATCH) && fleet_is_worker(net->fleet, node) &&
+    const struct sim_protocol_hop hop = sim_protocol_hop(net, node);
+    const bool is_report = type == MESSAGE_HEALTH && hop.is_from_worker;
+    if ((message_is_query((uint8_t)type) || type == MESSAGE_WATCH) && hop.is_to_worker &&
         !node_id_is_among(node, traffic.asked, traffic.asked_count))
         traffic.asked[traffic.asked_count++] = *node;
     traffic.report_count += is_report;
@@ -177,7 +182,7 @@ static void queries_reach_a_bounded_number_of_workers(void **state)
 static void assert_health(struct sim *sim, enum health_state health)
 {
     for (size_t i = 0; i < PEER_COUNT; i++) {
-        if (!sim->nodes[i]->core)
+        if (!sim_inspect_has_process(sim->nodes[i]))
             continue;
         const struct result result = ASK(sim->nodes[i], CONTROL_JOBS);
         assert_int_equal(result.health, health);
@@ -200,8 +205,7 @@ static size_t count_alerts(const struct sim *sim, enum alert_kind kind)
 static struct sim_node *find_peer(struct sim *sim, bool is_replica)
 {
     size_t i = 0;
-    while (owner_is_replica(&sim->nodes[i]->core->jobs, jobs_find(&sim->nodes[i]->core->jobs, "main/work")) !=
-           is_replica)
+    while (sim_inspect_is_replica(sim->nodes[i], "main/work") != is_replica)
         i++;
     return sim->nodes[i];
 }
@@ -217,8 +221,7 @@ static void a_hung_task_is_reported_despite_losses_and_restarts(void **state)
                                  .expect_within_ms = SECONDS(20),
                                  .work = {"for=200000"}});
     const struct sim_node *outsider = find_peer(sim, false);
-    char name[NAME_SIZE];
-    strcpy(name, fleet_node_name(&outsider->core->fleet, &outsider->identity->id));
+    const char *name = outsider->identity->name;
     scenario_define(sim->nodes[0], &(struct sim_job){.name = "phone", .waits = &OF_JOBS, .node = name});
     assert_int_equal(
         sim_client_put(sim, sim->nodes[0], sim_job_run_on(sim, "work", &sim->nodes[20]->identity->id)),

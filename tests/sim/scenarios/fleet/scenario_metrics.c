@@ -1,8 +1,8 @@
 // scenario_metrics.c - every node reports the same fleet metrics, counts each outcome once, and keeps the
 // last success.
-#include "node/core/core_state.h"
 #include "proto/local/metrics_counters.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_report.h"
 
 #include <string.h>
 
@@ -79,7 +79,8 @@ static void the_last_success_outlives_restarts_and_its_owner(void **state)
     for (size_t i = 0; i < sim->node_count; i++)
         assert_int_equal(scrape(sim->nodes[i]).backup.last_success_ms, success_ms);
     struct sim_node *owner = scenario_owner(sim, "backup"), *other = scenario_other(sim, owner);
-    const uint64_t takeovers = scrape(other).sum.takeovers - owner->core->self.metrics.takeovers;
+    const uint64_t of_owner = sim_report_metrics(owner).takeover_count;
+    const uint64_t takeovers = scrape(other).sum.takeovers - of_owner;
     sim_node_power_cut(owner);
     for (int i = 0; i < 30; i++, sim_run(sim, SECONDS(1))) {
         const struct scrape reported = scrape(other);

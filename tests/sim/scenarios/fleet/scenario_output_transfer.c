@@ -1,9 +1,11 @@
 // scenario_output_transfer.c - the bytes and links that it takes to store a run's output and to read it back.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
-#include "node/core/membership/worker_refusals.h"
-#include "node/core/transport/links.h"
+#include "node/core/job/owner_ranking.h"
+#include "node/core/transport/net.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/sim_clone.h"
 
@@ -83,7 +85,6 @@ static struct roles begin_run(size_t node_count, struct sim_job job)
 {
     struct sim *sim = scenario_begin(1, node_count, "2026-09-22 10:00:00");
     struct roles roles = {.sim = sim};
-    struct owner_rank rank;
     job.name = "loud";
     job.at_ms = sim_wall_ms(sim) + 20000;
     if (!job.output_limit_bytes)
@@ -91,11 +92,11 @@ static struct roles begin_run(size_t node_count, struct sim_job job)
     scenario_define(sim->nodes[0], &job);
     reset_cost();
     sim_run(sim, SECONDS(21));
-    assert_true(replication_find_replicas(&sim->nodes[0]->core->ledger, JOB, &rank));
+    const struct sim_inspect_rank rank = sim_inspect_replicas(sim->nodes[0], JOB);
     for (size_t i = 0; i < OWNER_REPLICA_COUNT; i++)
-        roles.replicas[i] = sim_clone_find(sim, &rank.nodes[i]);
+        roles.replicas[i] = rank.nodes[i];
     for (size_t i = 0; i < node_count; i++)
-        if (!node_id_is_among(&sim->nodes[i]->core->self.id, rank.nodes, rank.count))
+        if (!sim_inspect_rank_has(rank, sim->nodes[i]))
             roles.outsider = sim->nodes[i];
     return roles;
 }
@@ -291,16 +292,16 @@ static void executor_of_a_task_in_progress_is_asked_through_the_window(void **st
     (void)state;
     const struct roles roles =
         begin_run(6, (struct sim_job){.spread = DEFINITION_SPREAD_ALL, .work = {"for=400000", "say=100"}});
-    const struct answers *answers = &roles.outsider->core->answers;
     size_t windowed_count = 0;
     sim_run(roles.sim, MINUTES(5));
     for (size_t i = 0; i < roles.sim->node_count; i++) {
         char run[2 * RUN_ID_SIZE + 1];
-        hex_encode(roles.sim->nodes[i]->core->runs.items[0]->id.b, RUN_ID_SIZE, run);
+        const struct run_id id = sim_inspect_run(roles.sim->nodes[i], JOB).id;
+        hex_encode(id.b, RUN_ID_SIZE, run);
         struct sim_answer *answer = start_reading(roles.outsider, run, false);
         while (!answer->is_done && sim_step(roles.sim)) {
-            assert_in_range(answers->peer_count, 0, 1);
-            windowed_count += answers->peer_count && answers->peers[0].is_in_window;
+            assert_in_range(sim_inspect_count(roles.outsider, SIM_COUNT_QUERIES), 0, 1);
+            windowed_count += sim_inspect_count(roles.outsider, SIM_COUNT_WINDOWED_QUERIES);
         }
         const struct reading reading = finish_reading(roles.sim, answer);
         assert_int_equal(reading.exit_status, 0);
@@ -321,10 +322,8 @@ static void output_of_a_worker_counts_uncompressed(void **state)
                                                      .work = {"for=2000", "say=900000"}});
     sim_run(sim, SECONDS(25));
     assert_true(output_on_disk(sim->nodes[0]) > 0);
-    struct core *peer = sim->nodes[0]->core;
-    const struct worker_refusal *account = worker_refusals_get(&peer->fleet, &sim->nodes[1]->core->self.id);
-    assert_true(account->limiters[1].paid_us / 1000 >
-                peer->self.now_ms + SECONDS(5)); // 900 kB are worth 14 s
+    // 900 kB are worth 14 s
+    assert_true(sim_inspect_rate_debt_ms(sim->nodes[0], sim->nodes[1]) > (int64_t)SECONDS(5));
     scenario_end(sim);
 }
 
@@ -335,7 +334,7 @@ enum { LIMIT = 300000 };
 // Checks that the node reads the head, one omission and the newest output of the run on `executor`.
 static void assert_current(struct sim_node *node, const struct sim_node *executor)
 {
-    const uint64_t printed = executor->core->runs.items[0]->log.offset;
+    const uint64_t printed = sim_inspect_run(executor, JOB).output_bytes;
     const struct reading reading = finish_reading(node->sim, start_reading(node, "", false));
     assert_int_equal(reading.exit_status, 5);
     assert_int_equal(reading.gap_count, 1);
@@ -372,7 +371,7 @@ static void window_follows_a_long_run_through_faults(void **state)
     sim_node_kill_network(roles.replicas[2]); // all nodes offer it their records
     sim_run(sim, MINUTES(5));
     for (size_t i = 0; i < sim->node_count; i++) {
-        assert_false(sim->nodes[i]->core->ledger.anti_entropy.is_wanted);
+        assert_false(sim_inspect_node(sim->nodes[i]).is_repair_wanted);
         assert_in_range(output_on_disk(sim->nodes[i]), 0, size + size / 4);
         const struct reading reading = finish_reading(sim, start_reading(sim->nodes[i], "", false));
         assert_int_equal(reading.end, 6000000);
@@ -413,8 +412,8 @@ static void window_waits_for_an_old_replica(void **state)
     (void)state;
     const struct roles roles =
         begin_run(3, (struct sim_job){.output_limit_bytes = LIMIT, .work = {"for=400000", "say=1600000"}});
-    roles.replicas[1]->core->self.features = (struct features){0};
-    fleet_renew(&roles.replicas[1]->core->fleet);
+    sim_inject_features(roles.replicas[1], (struct features){0});
+    sim_inject_announce(roles.replicas[1]);
     sim_run(roles.sim, MINUTES(3));
     assert_in_range(finish_reading(roles.sim, start_reading(roles.replicas[0], "", false)).end, 1, LIMIT);
     sim_node_kill_network(roles.replicas[1]); // the new process has all features

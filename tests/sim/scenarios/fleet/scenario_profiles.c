@@ -1,8 +1,10 @@
 // scenario_profiles.c - fleets that mix the profiles lan, wan and metered: traffic, failover and placement.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_report.h"
 
-#include "gossip/gossip.h"
-#include "node/core/core_state.h"
+#include "gossip/monitors.h"
+#include "node/core/clock/clock_trust.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -45,13 +47,13 @@ static uint64_t bytes_per_day(struct sim_node *node, uint64_t minutes, const cha
     }
     const uint64_t bytes = (node->wire_bytes - before) * 24 * 60 / minutes;
     print_message("%s: %.2f MB a day, estimated %.2f\n", title, (double)bytes / 1e6,
-                  (double)keepalive_idle_bytes_per_day(&node->core->net) / 1e6);
+                  (double)sim_report_member(node, node).idle_bytes_per_day / 1e6);
     return bytes;
 }
 
-static void assert_estimate(const struct sim_node *node, uint64_t bytes)
+static void assert_estimate(struct sim_node *node, uint64_t bytes)
 {
-    assert_in_range(keepalive_idle_bytes_per_day(&node->core->net), bytes * 7 / 10, bytes * 13 / 10);
+    assert_in_range(sim_report_member(node, node).idle_bytes_per_day, bytes * 7 / 10, bytes * 13 / 10);
 }
 
 static void assert_healthy(struct sim *sim)
@@ -255,8 +257,7 @@ static void edits_and_manual_runs_reach_a_quiet_slow_node_at_once(void **state)
         sim_run(sim, 1500);
         sim_net_heal_all(sim);
         sim_run(sim, SECONDS(4));
-        assert_true(scenario_tables_equal(sim) &&
-                    jobs_find(&sim->nodes[4]->core->jobs, "main/job")->spec.is_paused);
+        assert_true(scenario_tables_equal(sim) && sim_report_job(sim->nodes[4], "main/job").is_paused);
         scenario_end(sim);
     }
 }
@@ -279,15 +280,16 @@ static void failure_is_noticed_although_the_monitors_restart(void **state)
 {
     (void)state;
     struct sim *sim = begin(1, "llllllm");
-    const struct node_id *id = &last_node(sim)->identity->id;
-    const struct members_node watched = *gossip_find(last_node(sim)->core->fleet.gossip, id);
+    bool is_monitor[6];
+    for (size_t i = 0; i < 6; i++)
+        is_monitor[i] = sim_inspect_is_monitor(last_node(sim), sim->nodes[i]);
     sim_node_power_cut(last_node(sim));
     for (size_t i = 0; i < 6; i++)
-        if (monitors_include(&watched, &sim->nodes[i]->identity->id))
+        if (is_monitor[i])
             sim_node_kill_network(sim->nodes[i]);
     sim_run(sim, MINUTES(2));
     for (size_t i = 0; i < 6; i++)
-        assert_int_equal(fleet_state_of(&sim->nodes[i]->core->fleet, id), FLEET_DEAD);
+        assert_int_equal(sim_report_member(sim->nodes[i], last_node(sim)).state, CONTROL_DEAD);
     scenario_end(sim);
 }
 
@@ -305,7 +307,7 @@ static void wrong_clock_is_outvoted_by_slow_nodes(void **state)
         sim_run(sim, CLOCK_QUERY_MS);
         for (int round = 0; round < 2; round++) {
             for (size_t k = 0; k < sim->node_count; k++)
-                assert_int_equal(sim->nodes[k]->core->self.clock.is_distrusted, k == CASES[i].wrong);
+                assert_int_equal(sim_report_status(sim->nodes[k]).is_clock_trusted, k != CASES[i].wrong);
             sim_run(sim, MINUTES(6));
         }
         scenario_end(sim);
@@ -319,7 +321,7 @@ static void clocks_stay_measured_when_round_trips_vary(void **state)
     sim->net->max_ms = 200;
     for (int i = 0; i < 30; i++) {
         sim_run(sim, SECONDS(10));
-        assert_int_equal(last_node(sim)->core->self.clock.peer_count, 2);
+        assert_int_equal(sim_report_status(last_node(sim)).clock_peer_count, 2);
     }
     scenario_end(sim);
 }
@@ -354,7 +356,7 @@ static void hidden_node_soon_finds_its_only_way_in_again(void **state)
         sim_run(sim, MINUTES(4) + SECONDS(17 * seed));
         sim_net_heal_all(sim);
         sim_run(sim, 3 * profile_interval_ms(PROFILE_WAN));
-        assert_true(fleet_is_counted(&last_node(sim)->core->fleet, &sim->nodes[0]->identity->id));
+        assert_true(sim_inspect_member(last_node(sim), sim->nodes[0]).is_counted);
         scenario_wait(sim, scenario_all_connected, NULL, MINUTES(2));
         scenario_end(sim);
     }

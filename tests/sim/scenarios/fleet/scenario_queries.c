@@ -1,9 +1,13 @@
 // scenario_queries.c - queries reach the nodes that know something, over a bounded number of links.
 #include "node/core/api/watch_tree.h"
-#include "node/core/core_state.h"
+#include "node/core/job/owner_ranking.h"
 #include "node/core/query/query_window.h"
+#include "node/core/transport/links.h"
 #include "node/io/store/prune_storage.h"
+#include "node/ledger/run_outcome.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 #include <string.h>
 
@@ -54,7 +58,7 @@ static void finish(struct sim_answer *answer, struct result *result)
 
 static uint64_t query_bytes(const struct sim_node *node)
 {
-    return node->core ? node->core->self.metrics.sent_bytes[metrics_class_of(MESSAGE_REPLY)] : 0;
+    return sim_inspect_has_process(node) ? sim_inspect_sent_bytes(node, MESSAGE_REPLY) : 0;
 }
 
 static struct result request(struct sim_node *node, struct control_request sent)
@@ -68,7 +72,7 @@ static struct result request(struct sim_node *node, struct control_request sent)
     struct sim_answer *answer = sim_client_send(sim, node, &sent);
     while (!answer->is_done) {
         assert_true(sim_step(sim) && sim_wall_ms(sim) < end_ms);
-        result.link_peak = MAX_OF(result.link_peak, node->core->net.links.count);
+        result.link_peak = MAX_OF(result.link_peak, sim_inspect_count(node, SIM_COUNT_LINKS));
     }
     for (size_t i = 0; i < sim->node_count; i++) {
         result.asked += sim->nodes[i] != node && query_bytes(sim->nodes[i]) > before[i];
@@ -92,15 +96,10 @@ static struct result run_and_wait(struct sim_node *node, const char *name)
     return request(node, (struct control_request){.kind = CONTROL_WAIT, .run = id});
 }
 
-static bool is_replica(const struct sim_node *node, const char *job)
-{
-    return owner_is_replica(&node->core->jobs, jobs_find(&node->core->jobs, job));
-}
-
 // Returns the first node from index `first` on that is no replica of the job.
 static struct sim_node *outsider(struct sim *sim, const char *job, size_t first)
 {
-    while (is_replica(sim->nodes[first], job))
+    while (sim_inspect_is_replica(sim->nodes[first], job))
         first++;
     return sim->nodes[first];
 }
@@ -147,7 +146,7 @@ static void history_is_found_after_all_replicas_were_drained(void **state)
     struct sim_node *asker = outsider(sim, "main/backup", 0), *replicas[NODE_COUNT];
     size_t count = 0;
     for (size_t i = 0; i < NODE_COUNT; i++)
-        if (is_replica(sim->nodes[i], "main/backup"))
+        if (sim_inspect_is_replica(sim->nodes[i], "main/backup"))
             replicas[count++] = sim->nodes[i];
     while (count)
         assert_int_equal(ask(replicas[--count], CONTROL_DRAIN, "").exit_status, 0);
@@ -223,7 +222,7 @@ static void run_in_a_partition_is_found_as_soon_as_its_node_is_back(void **state
     assert_int_equal(ask(lone, CONTROL_RUNS, "main/backup").exit_status, 5);
     assert_int_equal(ask(lone, CONTROL_COUNTS, "").uncounted, 1);
     sim_net_heal_all(sim);
-    while (fleet_state_of(&asker->core->fleet, &lone->identity->id) != FLEET_ALIVE)
+    while (sim_inspect_state(asker, lone) != CONTROL_ALIVE)
         assert_true(sim_step(sim));
     assert_int_equal(ask(asker, CONTROL_RUNS, "main/backup").runs[LEDGER_OK], 2);
     sim_run(sim, MINUTES(1));
@@ -383,7 +382,7 @@ static void large_fleet_is_asked_and_watched_over_few_links(void **state)
     const struct result waited = run_and_wait(asker, "each");
     assert_int_equal(waited.tasks, LARGE_COUNT);
     sim_run(sim, SECONDS(1));
-    assert_in_range(watcher->core->net.links.count, 1, WATCH_TREE_DIRECT_COUNT + 16);
+    assert_in_range(sim_inspect_count(watcher, SIM_COUNT_LINKS), 1, WATCH_TREE_DIRECT_COUNT + 16);
     struct result watched = {0};
     finish(watch, &watched);
     assert_int_equal(watched.tasks, LARGE_COUNT);
@@ -405,7 +404,7 @@ static void one_restarted_replica_does_not_send_a_query_to_all(void **state)
     struct sim_node *asker = outsider(sim, "main/backup", 0);
     sim_run(sim, SECONDS(10));
     for (size_t i = 0, restarted = 0; restarted < 2; i++) {
-        if (!is_replica(sim->nodes[i], "main/backup"))
+        if (!sim_inspect_is_replica(sim->nodes[i], "main/backup"))
             continue;
         sim_node_kill_network(sim->nodes[i]);
         sim_run(sim, SECONDS(12));

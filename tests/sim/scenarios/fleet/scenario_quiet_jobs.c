@@ -1,7 +1,6 @@
 // scenario_quiet_jobs.c - idle jobs cost no housekeeping and no replies, and hide no problem.
 #include "tests/sim/world/scenario.h"
-
-#include "node/core/core_state.h"
+#include "tests/sim/world/sim_inspect.h"
 
 #include <string.h>
 
@@ -45,7 +44,7 @@ static void run_until_quiet(struct sim *sim)
 {
     sim_run(sim, MINUTES(2));
     for (size_t i = 0; i < sim->node_count; i++)
-        assert_int_equal(jobs_skip_quiet(&sim->nodes[i]->core->jobs, 0), sim->nodes[i]->core->jobs.count);
+        assert_true(sim_inspect_upkeep(sim->nodes[i]).are_jobs_quiet);
 }
 
 static void overview_has_the_next_jobs_and_few_others(void **state)
@@ -108,11 +107,7 @@ static void alert_channel_lets_jobs_rest_and_still_gets_failures(void **state)
     run_until_quiet(sim);
     scenario_define(node, &(struct sim_job){.name = "phone", .waits = &ALERTS});
     sim_run(sim, MINUTES(2));
-    const struct heap *upkeep = &node->core->jobs.upkeep;
-    size_t due_count = 0;
-    for (size_t i = 0; i < upkeep->count; i++)
-        due_count += upkeep->entries[i].due_ms < (int64_t)(sim_node_now_ms(node) + MINUTES(1));
-    assert_int_equal(due_count, 1); // the channel
+    assert_int_equal(sim_inspect_visit_count(node, MINUTES(1)), 1); // the channel
     scenario_until(sim, "2026-09-22 13:00:30");
     assert_int_equal(scenario_starts(sim, "phone"), 1);
     scenario_end(sim);

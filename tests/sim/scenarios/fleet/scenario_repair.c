@@ -1,9 +1,8 @@
 // scenario_repair.c - the network cost of anti-entropy, which finds the records that a replica is missing.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
-#include "node/core/transport/links.h"
+#include "node/core/transport/net.h"
 #include "node/io/store/prune_storage.h"
 
 #include <stdio.h>
@@ -42,12 +41,11 @@ static void define_jobs(struct sim *sim)
 // Prunes history as the real store does. The simulated disk never prunes on its own.
 static void drop_history(struct sim_node *node)
 {
-    const struct jobs *jobs = &node->core->jobs;
     for (size_t i = 0; i < JOBS; i++) {
         struct prune_task task;
         const char *name = sim_jobs_find(node->sim, names[i])->full;
-        const struct jobs_retention history = jobs_retention(jobs, name);
-        assert_int_equal(prune_plan(&node->disk.database, name, 0, history.drop_runs, &task), 0);
+        const uint32_t limit = sim_inspect_history_limit(node, name);
+        assert_int_equal(prune_plan(&node->disk.database, name, 0, limit, &task), 0);
         while (!prune_is_done(&task))
             assert_int_equal(prune_step(&node->disk.database, &task), 0);
     }

@@ -1,13 +1,10 @@
 // scenario_replicas.c - ledger records reach a job's replicas when nodes join, leave or lose data.
 #include "tests/sim/invariants/sim_replicas.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
-#include "node/core/job/owner_ranking.h"
-#include "node/core/replication/replication.h"
-#include "node/core/run/local_runs.h"
 #include "node/io/store/prune_storage.h"
-#include "proto/base/ids.h"
 #include "proto/local/control_protocol.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
@@ -27,14 +24,11 @@ static void assert_replicated(struct sim *sim, const char *job)
 
 static struct sim_node *replica(struct sim *sim, const char *job, size_t place)
 {
-    struct owner_rank rank;
     for (size_t up = 0; up < sim->node_count; up++) {
-        if (!sim_node_is_up(sim->nodes[up]))
-            continue;
-        assert_true(replication_find_replicas(&sim->nodes[up]->core->ledger, job, &rank));
-        for (size_t i = 0; i < sim->node_count; i++)
-            if (node_id_equal(&sim->fleet->identities[i].id, &rank.nodes[place]))
-                return sim->nodes[i];
+        struct sim_node *found =
+            sim_node_is_up(sim->nodes[up]) ? sim_inspect_replicas(sim->nodes[up], job).nodes[place] : NULL;
+        if (found)
+            return found;
     }
     return NULL;
 }
@@ -87,7 +81,7 @@ static void leaving_node_transfers_its_history(void **state)
     sim_run(sim, SECONDS(1));
     sim_answer_free(sim_client_request(sim, sim->nodes[0], &leave));
     sim_run(sim, SECONDS(30));
-    assert_false(sim_node_is_up(sim->nodes[0]) && sim->nodes[0]->core);
+    assert_false(sim_node_is_up(sim->nodes[0]));
     scenario_all(sim->nodes[1], "beat", LEDGER_OK);
     scenario_end(sim);
 }
@@ -168,11 +162,10 @@ static void nodes_agree_on_replicas_of_deleted_job(void **state)
     sim_run(sim, MINUTES(1));
     sim_node_switch_on(sim->nodes[3]);
     sim_run(sim, MINUTES(1));
-    struct owner_rank first, other;
-    assert_true(replication_find_replicas(&sim->nodes[0]->core->ledger, "main/pinned", &first));
+    const struct sim_inspect_rank first = sim_inspect_replicas(sim->nodes[0], "main/pinned");
     for (size_t i = 1; i < sim->node_count; i++) {
-        assert_true(replication_find_replicas(&sim->nodes[i]->core->ledger, "main/pinned", &other));
-        assert_memory_equal(other.nodes, first.nodes, first.count * sizeof *first.nodes);
+        const struct sim_inspect_rank other = sim_inspect_replicas(sim->nodes[i], "main/pinned");
+        assert_memory_equal(other.nodes, first.nodes, sizeof first.nodes);
     }
     assert_replicated(sim, "main/pinned");
     scenario_end(sim);
@@ -266,7 +259,7 @@ static void record_sent_to_one_replica_reaches_the_others(void **state)
         if (sim->nodes[i] != executor && sim->nodes[i] != replica(sim, "main/slow", 0))
             others |= 1u << i;
     scenario_partition(sim, 1u << executor->index, others);
-    while (executor->core->runs.count)
+    while (sim_inspect_count(executor, SIM_COUNT_RUNS))
         sim_run(sim, 1);
     sim_run(sim, 10);
     sim_node_power_cut(executor);

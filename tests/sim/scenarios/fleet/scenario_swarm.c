@@ -1,48 +1,30 @@
 // scenario_swarm.c - large content among five peers and two workers: sharing the load, resuming, edits and
 // damage.
-#include "node/core/content/swarm.h"
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_content.h"
+#include "tests/sim/world/sim_inspect.h"
 
-enum { NODE_COUNT = 7, OPEN = -1 };
+enum { NODE_COUNT = 7 };
 static uint8_t noise[5 * 1024 * 1024];
-static struct content_request request;
-static int outcomes[NODE_COUNT];
-
-static struct contents *contents_of(struct sim_node *node)
-{
-    sim_node_step(node, &(struct event){.kind = EVENT_DEADLINE});
-    return &node->core->ledger.contents;
-}
-
-static void on_done(void *outcome, const struct content_result *result)
-{
-    *(int *)outcome = (int)result->outcome;
-}
+static struct sim_content request;
+static enum sim_content_outcome outcomes[NODE_COUNT];
 
 static void start(struct sim_node *node)
 {
-    outcomes[node->index] = OPEN;
-    swarm_fetch(contents_of(node), &request, on_done, &outcomes[node->index]);
-    contents_of(node);
+    sim_content_fetch(node, &request, 1, &outcomes[node->index]);
 }
 
-static int await(struct sim_node *node)
+static enum sim_content_outcome await(struct sim_node *node)
 {
-    for (unsigned i = 0; i < 1200 && outcomes[node->index] == OPEN; i++)
+    for (unsigned i = 0; i < 1200 && outcomes[node->index] == SIM_CONTENT_OPEN; i++)
         sim_run(node->sim, 100);
     return outcomes[node->index];
 }
 
-static int fetch(struct sim_node *node)
+static enum sim_content_outcome fetch(struct sim_node *node)
 {
     start(node);
     return await(node);
-}
-
-static void on_cut(void *contents, struct bytes chunk)
-{
-    content_put_chunk(contents, &request, chunk);
 }
 
 // Uploads the noise on the first node, and then defines a job with it.
@@ -53,13 +35,8 @@ static void attach(struct sim *sim, const char *job)
         .name = name_short_job(job), .waits = &EVENT, .workers = DEFINITION_WORKERS_YES};
     scenario_define(sim->nodes[0], &definition);
     sim_run(sim, SECONDS(20));
-    struct content_builder builder = {.on_chunk = on_cut, .context = contents_of(sim->nodes[0])};
-    const struct content_ref ref = content_ref_of(bytes_of(noise, sizeof noise));
-    request = (struct content_request){.job = job, .ref = ref, .whole = ref.hash};
-    content_state_write(builder.context, EFFECT_WRITE_CONTENT, &request);
-    content_builder_add(&builder, bytes_of(noise, sizeof noise));
-    content_builder_finish(&builder);
-    assert_int_equal(fetch(sim->nodes[0]), CONTENT_FOUND);
+    request = sim_content_upload(sim->nodes[0], job, bytes_of(noise, sizeof noise));
+    assert_int_equal(fetch(sim->nodes[0]), SIM_CONTENT_FOUND);
     definition.files.attached = request.ref;
     scenario_define(sim->nodes[0], &definition);
 }
@@ -77,7 +54,7 @@ static uint64_t sent_bytes(const struct sim *sim, size_t from, size_t until)
 {
     uint64_t total = 0;
     for (size_t i = from; i < until; i++)
-        total += sim->nodes[i]->core->self.metrics.sent_bytes[metrics_class_of(MESSAGE_CHUNK)];
+        total += sim_inspect_sent_bytes(sim->nodes[i], MESSAGE_CHUNK);
     return total;
 }
 
@@ -87,7 +64,7 @@ static void fetch_everywhere(struct sim *sim)
     for (size_t i = 1; i < NODE_COUNT; i++)
         start(sim->nodes[i]);
     for (size_t i = 1; i < NODE_COUNT; i++)
-        assert_int_equal(await(sim->nodes[i]), CONTENT_FOUND);
+        assert_int_equal(await(sim->nodes[i]), SIM_CONTENT_FOUND);
 }
 
 static void peers_share_the_load_and_an_edit_sends_little(void **state)
@@ -108,7 +85,7 @@ static void peers_share_the_load_and_an_edit_sends_little(void **state)
 
     // A job that has not attached the content gets none of it, although the disk has all.
     request.job = "main/first";
-    assert_int_equal(fetch(sim->nodes[1]), CONTENT_MISSING);
+    assert_int_equal(fetch(sim->nodes[1]), SIM_CONTENT_MISSING);
     scenario_end(sim);
 }
 
@@ -120,18 +97,17 @@ static void a_fetch_resumes_after_both_ends_lost_power(void **state)
         sim_node_power_cut(sim->nodes[i]);
     attach(sim, "main/first");
     start(sim->nodes[1]);
-    while (swarm_progress(&sim->nodes[1]->core->ledger.contents, request.job, 0).held_bytes <
-           sizeof noise / 2) {
-        assert_int_equal(outcomes[1], OPEN);
+    while (sim_content_held_bytes(sim->nodes[1], request.job) < sizeof noise / 2) {
+        assert_int_equal(outcomes[1], SIM_CONTENT_OPEN);
         sim_step(sim);
     }
     sim_node_power_cut(sim->nodes[0]);
-    assert_int_equal(await(sim->nodes[1]), CONTENT_UNREACHABLE);
+    assert_int_equal(await(sim->nodes[1]), SIM_CONTENT_UNREACHABLE);
     sim_node_power_cut(sim->nodes[1]);
     sim_node_switch_on(sim->nodes[0]);
     sim_node_switch_on(sim->nodes[1]);
     sim_run(sim, SECONDS(30));
-    assert_int_equal(fetch(sim->nodes[1]), CONTENT_FOUND);
+    assert_int_equal(fetch(sim->nodes[1]), SIM_CONTENT_FOUND);
     assert_in_range(sent_bytes(sim, 0, 1), 100 * 1000, sizeof noise * 6 / 10);
     scenario_end(sim);
 }
@@ -143,16 +119,15 @@ static void replicas_stand_in_for_a_damaged_origin(void **state)
     struct sim_node *worker = sim->nodes[NODE_COUNT - 1];
     sim_node_power_cut(worker);
     attach(sim, "main/first");
-    outcomes[0] = OPEN;
-    swarm_replicate(contents_of(sim->nodes[0]), &request, on_done, &outcomes[0]);
-    assert_int_equal(await(sim->nodes[0]), CONTENT_FOUND);
+    sim_content_replicate(sim->nodes[0], &request, &outcomes[0]);
+    assert_int_equal(await(sim->nodes[0]), SIM_CONTENT_FOUND);
     assert_true(sent_bytes(sim, 0, 5) > 2 * sizeof noise);
     assert_int_equal(
         database_execute(&sim->nodes[0]->disk.database, "UPDATE chunk SET data = x'0001' WHERE row % 2"), 0);
     sim_node_switch_on(worker);
     sim_run(sim, SECONDS(30));
     request.hint = sim->nodes[0]->identity->id;
-    assert_int_equal(fetch(worker), CONTENT_FOUND);
+    assert_int_equal(fetch(worker), SIM_CONTENT_FOUND);
     scenario_end(sim);
 }
 

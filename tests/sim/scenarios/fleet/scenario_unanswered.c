@@ -1,7 +1,8 @@
 // scenario_unanswered.c - no report calls a job healthy without an answer from its owner, and queries outlast
 // packet loss and broken links.
-#include "node/core/core_state.h"
+#include "node/core/query/pending_answer.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -155,7 +156,7 @@ static void status_just_after_a_start_waits_for_the_other_nodes(void **state)
         if (is_cut_off)
             sim_net_isolate(sim, 0);
         sim_node_start(asker);
-        while (!asker->core || !asker->core->self.is_ready)
+        while (!sim_inspect_is_ready(asker))
             assert_true(sim_step(sim));
         assert_int_equal(ask(asker, CONTROL_STATUS, "").exit_status, is_cut_off);
         sim_run(sim, SECONDS(20));

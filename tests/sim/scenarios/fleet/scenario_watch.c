@@ -1,7 +1,8 @@
 // scenario_watch.c - a client that watches one node gets events from all nodes, and causes no traffic after
 // it leaves.
-#include "node/core/core_state.h"
+#include "node/core/query/subscriptions.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
 static const struct sim_job everywhere = {
     .name = "ping", .every_ms = MINUTES(1), .spread = DEFINITION_SPREAD_ALL, .work = {"for=300", "exit=1"}};
@@ -37,7 +38,9 @@ static size_t count_leases(const struct sim *sim)
 {
     size_t count = 0;
     for (size_t i = 0; i < sim->node_count; i++)
-        count += sim->nodes[i]->core ? sim->nodes[i]->core->answers.watch.peer_count : 0;
+        count += sim_inspect_has_process(sim->nodes[i])
+                     ? sim_inspect_count(sim->nodes[i], SIM_COUNT_WATCH_LEASES)
+                     : 0;
     return count;
 }
 

@@ -1,8 +1,7 @@
 // scenario_why.c - the `why` command: the reason, who paused the job, node events, and the nearest due times.
-#include "node/core/core_state.h"
-#include "node/core/job/event_log.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -215,8 +214,7 @@ static void why_shows_the_run_and_says_so_if_the_event_log_is_cut(void **state)
     struct sim *sim = scenario_begin(1, 1, "2026-09-22 10:00:20");
     scenario_define(sim->nodes[0], &minutely);
     scenario_until(sim, "2026-09-22 10:01:30");
-    for (uint64_t i = 0; i < 500; i++)
-        event_log_add(&sim->nodes[0]->core->self, NULL, NULL, REASON_LOG_SLEPT, i);
+    sim_inject_log_entries(sim->nodes[0], 500);
     sim_run(sim, SECONDS(5));
     expect_text(why(sim->nodes[0], "main/job", "2026-09-22 10:01:00").lines, "started run");
     struct sim_answer *answer = sim_client_request(

@@ -1,5 +1,4 @@
 // scenario_worker_chains.c - dependencies between jobs whose workers do not hold each other's definitions.
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
 
 static const struct label NUMBER_4 = {"number", "4"};

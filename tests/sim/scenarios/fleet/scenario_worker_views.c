@@ -1,12 +1,17 @@
 // scenario_worker_views.c - what attached workers hold and are sent, and how peers follow their liveness.
-#include "gossip/state.h"
-#include "node/core/core_state.h"
+#include "crdt/event_set.h"
+#include "crdt/set_reconcile.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/arena.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/sim/world/sim_hostile.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 #include "tests/sim/world/sim_malicious.h"
+#include "tests/sim/world/sim_protocol.h"
+#include "tests/sim/world/sim_report.h"
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,16 +77,9 @@ static size_t starts_on(const struct sim *sim, const char *name, size_t node)
 
 static bool holds(const struct sim_node *node, const char *name)
 {
-    const struct table_job *row = table_find_job(&node->core->self.table, "main", name);
-    return row && row->records;
-}
-
-static struct sim_node *home_of(const struct sim_node *worker)
-{
-    for (size_t i = 0; i < worker->sim->node_count; i++)
-        if (node_id_equal(gossip_home(worker->core->fleet.gossip), &worker->sim->nodes[i]->identity->id))
-            return worker->sim->nodes[i];
-    return NULL;
+    char job[NAME_JOB_SIZE];
+    name_join_job("main", name, job);
+    return sim_inspect_records(node, job).has_records;
 }
 
 // Asserts that every worker holds exactly its view, and that all peers see it online.
@@ -89,20 +87,14 @@ static void expect_agreement(struct sim *sim)
 {
     assert_string_equal(sim->failure, "");
     for (size_t i = PEER_COUNT; i < NODE_COUNT; i++) {
-        const struct node_id *id = &sim->nodes[i]->identity->id;
+        const struct sim_node *worker = sim->nodes[i];
         for (size_t k = 0; k < PEER_COUNT; k++) {
-            struct core *peer = sim->nodes[k]->core;
-            if (fleet_state_of(&peer->fleet, id) != FLEET_ALIVE)
+            const struct sim_node *peer = sim->nodes[k];
+            if (sim_inspect_state(peer, worker) != CONTROL_ALIVE)
                 fail_msg("seed %d: n%zu is offline for n%zu", (int)sim->seed, i + 1, k + 1);
-            if (!fleet_is_attached(&peer->fleet, id))
-                continue;
-            CLEANUP(view_set_deinit)
-            struct view_set wanted = views_list(&peer->net.views, directory_find(&peer->self.directory, id));
-            CLEANUP(view_set_deinit) struct view_set held = views_list_own(&sim->nodes[i]->core->net.views);
-            if (held.count != wanted.count ||
-                memcmp(held.items, wanted.items, held.count * sizeof *held.items) != 0)
-                fail_msg("seed %d: n%zu holds %zu records, and its view has %zu", (int)sim->seed, i + 1,
-                         held.count, wanted.count);
+            if (sim_inspect_member(peer, worker).is_attached && !sim_inspect_holds_view(worker, peer))
+                fail_msg("seed %d: n%zu does not hold the view that n%zu computes", (int)sim->seed, i + 1,
+                         k + 1);
         }
     }
 }
@@ -110,26 +102,19 @@ static void expect_agreement(struct sim *sim)
 // Asks the peer for every record that it has: by id, and by claiming to have nothing.
 static void ask_for_everything(struct sim_node *spy, struct sim_node *peer)
 {
-    struct self *self = &peer->core->self;
-    const struct reconcile_view sets[] = {table_live(&self->table), event_set_live(&self->events),
-                                          directory_live(&self->directory)};
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    for (size_t i = 0; i < COUNT_OF(sets); i++)
-        for (size_t k = 0; k < sets[i].count; k++, buffer_clear(&body)) {
-            message_ids_encode(&sets[i].items[k].id, 1, &body);
-            sim_hostile_send(spy, &self->id, MESSAGE_WANT, buffer_view(&body));
-        }
+    sim_protocol_want_all(spy, peer);
     for (const char *topic = "\1\2\4\6"; *topic; topic++, buffer_clear(&body)) {
         buffer_add(&body, topic, 1);
         reconcile_start(&(struct reconcile_view){0}, 1, &body);
-        sim_hostile_send(spy, &self->id, MESSAGE_RECONCILE, buffer_view(&body));
+        sim_hostile_send(spy, &peer->identity->id, MESSAGE_RECONCILE, buffer_view(&body));
     }
 }
 
 static void pose_as_old_version(struct sim_node *spy, struct sim_node *peer)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    struct node_keys keys = directory_find(&spy->core->self.directory, &spy->identity->id)->keys->body.keys;
+    struct node_keys keys = sim_protocol_keys(spy);
     keys.serial = NODE_KEYS_VIEWS_SERIAL - 1;
     buffer_add_u8(&body, ENVELOPE_KEYS);
     node_keys_encode(&keys, &body);
@@ -172,8 +157,8 @@ static void worker_sees_nothing_of_other_nodes_work(void **state)
     assert_int_equal(marker_counts[SPY], 0);
     assert_false(stores_marker(spy) || holds(spy, "moves"));
     assert_true(marker_counts[4] && stores_marker(sim->nodes[4]));
-    assert_int_equal(gossip_members(spy->core->fleet.gossip)->all_count, PEER_COUNT + 1);
-    assert_null(directory_find(&spy->core->self.directory, &sim->nodes[6]->identity->id));
+    assert_int_equal(sim_inspect_count(spy, SIM_COUNT_MEMBERS), PEER_COUNT + 1);
+    assert_false(sim_inspect_member(spy, sim->nodes[6]).is_admitted);
     scenario_end(sim);
 }
 
@@ -182,14 +167,14 @@ static void node_that_left_loses_its_open_link_when_it_is_expelled(void **state)
     (void)state;
     struct sim *sim = begin(1);
     struct sim_node *peer = sim->nodes[0], *spy = sim->nodes[1];
-    fleet_leave(&spy->core->fleet);
+    sim_inject_departure(spy);
     sim_run(sim, SECONDS(5));
     ask_for_everything(spy, peer);
     sim_run(sim, SECONDS(1));
-    assert_true(links_is_open(&peer->core->net, &spy->identity->id));
+    assert_true(sim_inspect_member(peer, spy).is_linked);
     scenario_expel(peer, spy);
     scenario_define(peer, &(struct sim_job){.name = "hidden", .node = "n1", .every_ms = HOURS(1)});
-    assert_false(links_is_open(&peer->core->net, &spy->identity->id));
+    assert_false(sim_inspect_member(peer, spy).is_linked);
     ask_for_everything(spy, peer);
     sim_run(sim, SECONDS(3));
     assert_int_equal(marker_counts[spy->index], 0);
@@ -228,7 +213,8 @@ static void labels_selectors_and_roles_bring_and_remove_jobs(void **state)
         assert_int_equal(starts_on(sim, "site", SPY), step / 2 + 1);
         assert_int_equal(holds(node, "site"), is_selected);
         assert_int_equal(holds(node, "peers"), !is_worker);
-        assert_int_equal(node->core->self.directory.nodes.count, is_worker ? PEER_COUNT + 1 : NODE_COUNT);
+        assert_int_equal(sim_inspect_count(node, SIM_COUNT_ADMITTED_NODES),
+                         is_worker ? PEER_COUNT + 1 : NODE_COUNT);
         expect_agreement(sim);
     }
     scenario_end(sim);
@@ -283,7 +269,7 @@ static void withdrawal_lasts_and_loses_no_history(void **state)
     define(sim, (struct sim_job){.name = "own", .node = "n1", .nodes_since_ms = sim_wall_ms(sim)});
     sim_run(sim, SECONDS(10));
     sim_net_heal_all(sim);
-    while (!table_find_job(&node->core->self.table, "main", "own")->is_withdrawn)
+    while (!sim_inspect_records(node, "main/own").is_withdrawn)
         assert_true(sim_step(sim) && sim->now_ms < MINUTES(4));
     sim_net_isolate(sim, SPY);
     sim_run(sim, SECONDS(2));
@@ -359,19 +345,17 @@ static void event_arrives_although_other_workers_have_filled_the_set(void **stat
 {
     (void)state;
     struct sim *sim = begin(4);
-    struct event_set *events = &home_of(sim->nodes[SPY])->core->self.events;
-    for (size_t i = 0; i < LIMIT_EVENT_COUNT_MAX; i++)
-        share_charge(&events->shares, &(struct share_owner){{{(uint8_t)(i >> 8), (uint8_t)i}}, SHARE_WORKER},
-                     SHARE_ONE);
+    struct sim_node *home = sim_inspect_home(sim->nodes[SPY]);
+    sim_inject_fill_event_share(home);
     for (size_t i = 0; i <= EVENT_SET_WORKER_COUNT_MIN; i++)
         emit(sim->nodes[SPY], true, "go");
     sim_run(sim, SECONDS(2));
-    assert_int_equal(events->count, EVENT_SET_WORKER_COUNT_MIN);
-    assert_true(status_lists(home_of(sim->nodes[SPY]), REASON_SHARE_USED_UP, sim->nodes[SPY]));
-    events->shares.entry_counts[SHARE_WORKER] -= LIMIT_EVENT_COUNT_MAX;
+    assert_int_equal(sim_inspect_count(home, SIM_COUNT_EVENTS), EVENT_SET_WORKER_COUNT_MIN);
+    assert_true(status_lists(sim_inspect_home(sim->nodes[SPY]), REASON_SHARE_USED_UP, sim->nodes[SPY]));
+    sim_inject_free_event_share(home);
     sim_run(sim, MINUTES(2));
-    assert_int_equal(events->count, EVENT_SET_WORKER_COUNT_MIN + 1);
-    assert_false(status_lists(home_of(sim->nodes[SPY]), REASON_SHARE_USED_UP, sim->nodes[SPY]));
+    assert_int_equal(sim_inspect_count(home, SIM_COUNT_EVENTS), EVENT_SET_WORKER_COUNT_MIN + 1);
+    assert_false(status_lists(sim_inspect_home(sim->nodes[SPY]), REASON_SHARE_USED_UP, sim->nodes[SPY]));
     scenario_end(sim);
 }
 
@@ -384,7 +368,7 @@ static void peer_with_few_sockets_admits_a_crowd_and_says_so(void **state)
     sim_run(sim, SECONDS(4) + 500);
     assert_int_equal(scenario_starts(sim, "all"), sim->node_count);
     for (size_t i = 1; i < sim->node_count; i++) // all call at once, without their usual jitter
-        (void)!links_dial(&sim->nodes[i]->core->net, &sim->nodes[0]->identity->id);
+        sim_protocol_dial(sim->nodes[i], sim->nodes[0]);
     sim_node_stop(sim->nodes[0]);
     sim_run(sim, SECONDS(1));
     sim_node_continue(sim->nodes[0]);
@@ -401,13 +385,12 @@ static void restarted_worker_is_asked_before_its_first_heartbeat(void **state)
 {
     (void)state;
     struct sim *sim = scenario_begin_with_workers(1, 1, 1, "2026-09-22 10:00:00");
-    const struct core *peer = sim->nodes[0]->core;
-    const struct node_id *id = &sim->nodes[1]->identity->id;
+    struct sim_node *peer = sim->nodes[0], *worker = sim->nodes[1];
     define(sim, (struct sim_job){.name = "all", .spread = DEFINITION_SPREAD_ALL});
     sim_run(sim, 500);
-    assert_true(links_is_open(&peer->net, id));
+    assert_true(sim_inspect_member(peer, worker).is_linked);
     // The state after the worker's new alive record has arrived over the link
-    members_find(&peer->fleet.gossip->members, id)->confirmed = false;
+    sim_inject_belief(peer, worker, SIM_BELIEF_UNCONFIRMED);
     struct sim_answer *answer = sim_client_send(
         sim, sim->nodes[0], &(struct control_request){.kind = CONTROL_RUNS, .job = "main/all"});
     sim_run(sim, SECONDS(3));
@@ -463,7 +446,8 @@ static void worker_judges_the_signer_of_an_upstream_result(void **state)
         upstream.lacks_outline = false;
         define(sim, upstream);
         sim_run(sim, SECONDS(30));
-        assert_null(table_find_job(&sim->nodes[SPY]->core->self.table, "main", "b")->active);
+        const struct sim_inspect_records records = sim_inspect_records(sim->nodes[SPY], "main/b");
+        assert_true(records.is_known && !records.is_defined);
         sim_node_power_cut(sim->nodes[SPY]);
         sim_node_switch_on(sim->nodes[SPY]);
         scenario_until(sim, "2026-09-22 10:02:10");
@@ -510,12 +494,7 @@ static void peers_show_the_wrong_clock_of_a_worker(void **state)
         sim_node_step_clock(sim->nodes[SPY], offset_ms - sim->nodes[SPY]->wall_offset_ms);
         sim_run(sim, SECONDS(10));
         for (size_t i = 0; i < PEER_COUNT; i++) {
-            struct core *peer = sim->nodes[i]->core;
-            struct control_member member;
-            char address[ADDRESS_TEXT_SIZE];
-            fleet_show_member(&peer->fleet,
-                              directory_find(&peer->self.directory, &sim->nodes[SPY]->identity->id), &member,
-                              address);
+            const struct sim_report_member member = sim_report_member(sim->nodes[i], sim->nodes[SPY]);
             assert_true(llabs(member.clock_offset_ms - offset_ms) < 1000);
         }
     }
@@ -550,8 +529,7 @@ static void moving_a_job_to_a_worker_repeats_no_run(void **state)
 static bool sees_dead_worker(struct sim *sim, void *peer)
 {
     for (size_t i = PEER_COUNT; i < NODE_COUNT; i++)
-        if (fleet_state_of(&((struct sim_node *)peer)->core->fleet, &sim->nodes[i]->identity->id) ==
-            FLEET_DEAD)
+        if (sim_inspect_state(peer, sim->nodes[i]) == CONTROL_DEAD)
             return true;
     return false;
 }
@@ -567,13 +545,13 @@ static void workers_outlive_their_home_and_move_back(void **state)
         sim_firewall_set(worker, seed % 2 ? SIM_FIREWALL_SYMMETRIC_NAT : SIM_FIREWALL_NONE);
         sim_node_start(worker);
         sim_run(sim, MINUTES(3) + seed * 1100);
-        struct sim_node *home = home_of(worker), *other = sim->nodes[(home->index + 1) % PEER_COUNT];
+        struct sim_node *home = sim_inspect_home(worker), *other = sim->nodes[(home->index + 1) % PEER_COUNT];
         (seed < 6 ? sim_node_power_cut : sim_node_kill_network)(home);
         assert_false(sim_run_until(sim, sees_dead_worker, other, SECONDS(90)));
         if (seed < 6)
             sim_node_switch_on(home);
         assert_false(sim_run_until(sim, sees_dead_worker, other, MINUTES(3)));
-        assert_ptr_equal(home_of(worker), home);
+        assert_ptr_equal(sim_inspect_home(worker), home);
         expect_agreement(sim);
         sim_node_power_cut(worker);
         scenario_wait(sim, sees_dead_worker, other,

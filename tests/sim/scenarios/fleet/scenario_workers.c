@@ -1,7 +1,8 @@
 // scenario_workers.c - three peers and three workers: who owns, runs and stores which jobs.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_report.h"
 
-#include "node/core/core_state.h"
+#include "node/core/backlog/backlog.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/arena.h"
 #include "proto/reason/reason.h"
@@ -581,7 +582,7 @@ static uint64_t count_rejected(const struct sim *sim)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < NODE_COUNT; i++)
-        count += sim->nodes[i]->core->self.rejected;
+        count += sim_report_status(sim->nodes[i]).rejected_count;
     return count;
 }
 

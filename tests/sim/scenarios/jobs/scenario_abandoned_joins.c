@@ -1,6 +1,7 @@
 // scenario_abandoned_joins.c - every window or chain that a join gives up gets a row, however it was opened.
-#include "node/core/core_state.h"
+#include "node/core/triggers/sources/open_joins.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
 
 #include <string.h>
 
@@ -176,7 +177,7 @@ static void manual_chains_beyond_the_limit_are_recorded_as_skipped(void **state)
     define(sim, daily("a", "2026-09-22 02:30:00"));
     define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A});
     define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT});
-    sim->nodes[0]->core->self.store_space.size_max_bytes = 1024; // no room beyond JOINS_OPEN_MIN
+    sim_inject_store_limit(sim->nodes[0], 1024); // no room beyond JOINS_OPEN_MIN
     for (size_t i = 0; i < JOINS_OPEN_MIN + 3; i++) {
         sim_run(sim, MINUTES(2));
         scenario_run_now(sim->nodes[0], "b");

@@ -7,9 +7,9 @@
 
 #include <cmocka.h>
 
-#include "node/core/alerts/health_check.h"
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 #include "tests/sim/world/sim_votes.h"
 
 #define AT(time) "2026-09-22 " time
@@ -41,8 +41,7 @@ static struct sim *begin(const struct sim_job *job)
     scenario_until(sim, AT("10:00:55"));
     scenario_define(sim->nodes[0], job);
     scenario_until(sim, AT("10:01:00"));
-    assert_int_equal(fleet_voter(&sim->nodes[4]->core->fleet, &sim->nodes[0]->identity->id).state,
-                     MEMBER_VOTER_READY);
+    assert_int_equal(sim_inspect_member(sim->nodes[4], sim->nodes[0]).voter.state, MEMBER_VOTER_READY);
     return sim;
 }
 
@@ -52,12 +51,9 @@ static struct sim *begin(const struct sim_job *job)
         assert_int_equal(scenario_starts(sim, "pay"), count);                                                \
     } while (0)
 
-static struct health_check health_on(const struct sim_node *node)
+static struct sim_inspect_health health_on(const struct sim_node *node)
 {
-    struct health_check check;
-    health_check_job(&node->core->schedule, jobs_find(&node->core->jobs, "main/pay"), HEALTH_FOR_ALERTS,
-                     &check);
-    return check;
+    return sim_inspect_health(node, "main/pay");
 }
 
 static void expect_rising_fences(const struct sim *sim)
@@ -91,13 +87,13 @@ static void only_the_side_with_the_majority_runs(void **state)
     expect_starts_by(sim, "10:01:05", 1);
     scenario_partition(sim, N1 | N4, N2 | N3 | N5);
     expect_starts_by(sim, "10:02:10", 4);
-    const struct health_check health = health_on(sim->nodes[0]);
-    assert_int_equal(health.summary.state, HEALTH_PROBLEM);
+    const struct sim_inspect_health health = health_on(sim->nodes[0]);
+    assert_int_equal(health.state, HEALTH_PROBLEM);
     assert_string_equal(reason_string(health.problem.packed, "missing").text, "n2, n3");
     sim_net_heal_all(sim);
     expect_starts_by(sim, "10:03:10", 7);
     scenario_all(sim->nodes[0], "pay", LEDGER_OK);
-    assert_int_equal(health_on(sim->nodes[0]).summary.state, HEALTH_OK);
+    assert_int_equal(health_on(sim->nodes[0]).state, HEALTH_OK);
     scenario_end(sim);
 }
 
@@ -165,7 +161,7 @@ static void death_during_the_run_is_lost(void **state)
     sim_node_power_cut(owner);
     expect_starts_by(sim, "10:02:25", 1);
     scenario_all(scenario_owner(sim, "pay"), "pay", LEDGER_LOST);
-    assert_int_equal(health_on(scenario_owner(sim, "pay")).summary.state, HEALTH_FAILED);
+    assert_int_equal(health_on(scenario_owner(sim, "pay")).state, HEALTH_FAILED);
     sim_node_switch_on(owner);
     expect_starts_by(sim, "10:03:30", 1);
     scenario_run_now(owner, "pay");
@@ -279,7 +275,7 @@ static void no_vote_is_cast_before_conditions_and_permits(void **state)
                                                      .group = job.group,
                                                      .work = {"for=20000"}});
     expect_starts_by(sim, "10:02:20", 0);
-    assert_int_equal(sim->nodes[0]->core->voter.store.count, 0);
+    assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_VOTES), 0);
     sim_node_power_cut(sim->nodes[3]);
     expect_starts_by(sim, "10:03:00", 1);
     scenario_end(sim);
@@ -364,15 +360,15 @@ static void restored_voter_abstains_until_it_has_copied_all_votes(void **state)
     struct sim *sim = begin_with_hidden_run();
     restore_second_voter(sim);
     expect_starts_by(sim, "10:03:30", 1);
-    const struct core *restored = sim->nodes[1]->core;
-    assert_int_equal(restored->fleet.voter.state, MEMBER_VOTER_RECOVERING);
-    assert_int_equal(restored->fleet.voter.awaited, N1);
+    const struct sim_node *restored = sim->nodes[1];
+    assert_int_equal(sim_inspect_node(restored).voter.state, MEMBER_VOTER_RECOVERING);
+    assert_int_equal(sim_inspect_node(restored).voter.awaited, N1);
     scenario_run_now(sim->nodes[2], "pay"); // a later date needs no copy
     expect_starts_by(sim, "10:03:50", 2);
     sim_net_heal_all(sim);
     expect_starts_by(sim, "10:04:30", 2);
-    assert_int_equal(restored->fleet.voter.state, MEMBER_VOTER_READY);
-    assert_int_equal(restored->voter.store.count, 2);
+    assert_int_equal(sim_inspect_node(restored).voter.state, MEMBER_VOTER_READY);
+    assert_int_equal(sim_inspect_count(restored, SIM_COUNT_VOTES), 2);
     scenario_end(sim);
 }
 
@@ -384,10 +380,10 @@ static void new_list_waits_for_seals_and_refuses_older_runs(void **state)
     set_voters(sim->nodes[2], N3 | N4 | N5, false);
     set_voters(sim->nodes[2], N3 | N4 | N5, false);
     expect_starts_by(sim, "10:02:40", 1);
-    assert_int_equal(sim->nodes[3]->core->fleet.voter.state, MEMBER_VOTER_AWAITS_SEALS);
+    assert_int_equal(sim_inspect_node(sim->nodes[3]).voter.state, MEMBER_VOTER_AWAITS_SEALS);
     restore_second_voter(sim);
     expect_starts_by(sim, "10:03:30", 1);
-    assert_int_equal(sim->nodes[3]->core->fleet.voter.state, MEMBER_VOTER_READY);
+    assert_int_equal(sim_inspect_node(sim->nodes[3]).voter.state, MEMBER_VOTER_READY);
     scenario_run_now(sim->nodes[2], "pay");
     expect_starts_by(sim, "10:03:40", 2);
     scenario_end(sim);

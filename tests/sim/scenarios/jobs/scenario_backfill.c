@@ -1,7 +1,7 @@
 // scenario_backfill.c - each due time of a backfill runs once or gets a record, through failovers and edits.
-#include "node/core/core_state.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 #include <string.h>
 
@@ -139,9 +139,8 @@ static void backfill_that_an_edit_overtakes_is_missed(void **state)
 
 static bool knows_a_backfill(struct sim *sim, void *node)
 {
-    const struct job *job = jobs_find(&((struct sim_node *)node)->core->jobs, "main/digest");
     (void)sim;
-    return job->attempts.count > 0;
+    return sim_inspect_job(node, "main/digest").occurrence_count > 0;
 }
 
 // The claims of 150 days take three records. The owner dies before the last has reached its only replica.
@@ -159,7 +158,7 @@ static struct sim_node *lose_claims(struct sim *sim)
     sim_net_isolate(sim, owner->index);
     sim_node_power_cut(owner);
     sim_run(sim, 100);
-    assert_in_range(jobs_find(&other->core->jobs, "main/digest")->attempts.count, 1, 149);
+    assert_in_range(sim_inspect_job(other, "main/digest").occurrence_count, 1, 149);
     return other;
 }
 

@@ -1,10 +1,13 @@
 // scenario_backlog.c - accepted work waits until it runs or is cancelled, and runs in order.
-#include "node/core/core_state.h"
-#include "node/core/triggers/manual_runs.h"
-#include "node/core/triggers/sources/run_cause.h"
-#include "node/core/triggers/triggers.h"
-#include "node/ledger/finished_causes.h"
+#include "node/core/backlog/backlog.h"
+#include "node/core/job/jobs.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/triggers/sources/job_completions.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_report.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -179,16 +182,15 @@ static void finished_runs_leave_memory_and_are_not_repeated(void **state)
     for (unsigned i = 0; i < 4; i++) {
         struct trial trial = begin(i % 2 ? UPSTREAM : EVENT, 5, (struct sim_job){.work = {"for=10"}});
         cause_runs(&trial, 4 * JOBS_SETTLED_KEEP_COUNT);
-        struct core *core = scenario_owner(trial.sim, "job")->core;
-        struct job *job = jobs_find(&core->jobs, "main/job");
-        assert_int_equal(job->attempts.count, JOBS_SETTLED_KEEP_COUNT);
-        assert_in_range(core->sources.completions.count, 0, 2 * JOBS_SETTLED_KEEP_COUNT);
-        assert_int_equal(cause_count_since(job, 0, 0), trial.count);
+        struct sim_node *owner = scenario_owner(trial.sim, "job");
+        assert_int_equal(sim_inspect_job(owner, "main/job").occurrence_count, JOBS_SETTLED_KEEP_COUNT);
+        assert_in_range(sim_inspect_count(owner, SIM_COUNT_UPSTREAM_RESULTS), 0, 2 * JOBS_SETTLED_KEEP_COUNT);
+        assert_int_equal(sim_inspect_triggered_count(owner, "main/job"), trial.count);
         if (i / 2) {
-            finished_expire(job->attempts.finished, INT64_MAX);
-            triggers_reconsider(&core->schedule, job);
+            sim_inject_forget_causes(owner, "main/job");
+            sim_inject_repeat_causes(owner, "main/job");
             sim_run(trial.sim, SECONDS(10));
-            assert_int_equal(outcomes_of(job)->failure.due_ms, 0);
+            assert_int_equal(sim_inspect_job(owner, "main/job").failure_due_ms, 0);
         }
         for (size_t k = 0; !(i / 2) && k < 3; k++) {
             sim_node_power_cut(scenario_owner(trial.sim, "job"));
@@ -212,16 +214,15 @@ static void manual_and_sharded_runs_leave_memory_too(void **state)
         struct trial trial = begin(i ? EVENT : REQUEST, 3, definition);
         cause_runs(&trial, 2 * JOBS_SETTLED_KEEP_COUNT);
         sim_run(trial.sim, MINUTES(30));
-        struct core *core = scenario_owner(trial.sim, "job")->core;
-        struct job *job = jobs_find(&core->jobs, "main/job");
-        assert_int_equal(job->attempts.count, JOBS_SETTLED_KEEP_COUNT);
+        struct sim_node *owner = scenario_owner(trial.sim, "job");
+        assert_int_equal(sim_inspect_job(owner, "main/job").occurrence_count, JOBS_SETTLED_KEEP_COUNT);
         for (unsigned k = 0; k < 2; k++) {
-            triggers_reconsider(&core->schedule, job);
-            manual_runs_resume(&core->schedule, job->name);
+            sim_inject_repeat_causes(owner, "main/job");
+            sim_inject_repeat_requests(owner, "main/job");
             sim_run(trial.sim, MINUTES(1));
-            finished_expire(job->attempts.finished, INT64_MAX);
+            sim_inject_forget_causes(owner, "main/job");
         }
-        assert_int_equal(outcomes_of(job)->failure.due_ms, 0);
+        assert_int_equal(sim_inspect_job(owner, "main/job").failure_due_ms, 0);
         assert_in_order(&trial, 0, SIZE_MAX);
         end(&trial);
     }
@@ -271,7 +272,7 @@ static void sender_is_refused_at_the_bound_and_all_accepted_events_run(void **st
     struct trial trial = begin(EVENT, 1, (struct sim_job){.work = {"for=1000"}});
     struct sim *sim = trial.sim;
     size_t count = 0;
-    sim->nodes[0]->core->self.store_space.size_max_bytes = 32 * 1024;
+    sim_inject_store_limit(sim->nodes[0], 32 * 1024);
     while (sim_client_put(sim, sim->nodes[0], sim_job_emit(sim, "go", MINUTES(5))) == SIM_PUT_ADDED)
         assert_true(++count < 200);
     sim_run(sim, MINUTES(8));
@@ -393,8 +394,8 @@ static void throttled_events_count_once_in_the_metrics(void **state)
     for (int i = 0; i < 40; i++)
         cause_runs(&trial, 1);
     sim_run(trial.sim, MINUTES(2));
-    assert_int_equal(*metrics_outcome(&trial.sim->nodes[0]->core->self.metrics, LEDGER_SKIPPED,
-                                      reason_make(REASON_EVENT_THROTTLED, HOURS(1)).packed),
+    assert_int_equal(sim_report_outcome_count(trial.sim->nodes[0], LEDGER_SKIPPED,
+                                              reason_make(REASON_EVENT_THROTTLED, HOURS(1)).packed),
                      39);
     end(&trial);
 }
@@ -445,12 +446,8 @@ static void idle_job_rests(void **state)
     struct trial trial = begin(EVENT, 3, (struct sim_job){0});
     cause_runs(&trial, 1);
     sim_run(trial.sim, MINUTES(2));
-    for (size_t i = 0; i < trial.sim->node_count; i++) {
-        const struct core *core = trial.sim->nodes[i]->core;
-        struct heap_entry first;
-        assert_true(heap_first(&core->jobs.upkeep, &first));
-        assert_true((uint64_t)first.due_ms > core->self.now_ms + MINUTES(1));
-    }
+    for (size_t i = 0; i < trial.sim->node_count; i++)
+        assert_int_equal(sim_inspect_visit_count(trial.sim->nodes[i], MINUTES(1)), 0);
     end(&trial);
 }
 
@@ -530,9 +527,9 @@ static void limits_apply_to_a_long_backlog_without_claiming_it(void **state)
     const struct sim_job jobs[] = {{.wait_limit_ms = MINUTES(5)}, {.total_limit_ms = MINUTES(5)}};
     for (size_t i = 0; i < COUNT_OF(jobs); i++) {
         struct trial trial = begin(EVENT, 1, jobs[i]);
-        struct core *core = trial.sim->nodes[0]->core;
+        struct sim_node *node = trial.sim->nodes[0];
         cause_runs(&trial, CAUSE_COUNT);
-        const size_t claimed_count = jobs_find(&core->jobs, "main/job")->pending.count;
+        const size_t claimed_count = sim_inspect_job(node, "main/job").claimed_count;
         assert_in_range(claimed_count, 1, jobs[i].wait_limit_ms ? 2 : SCHEDULE_QUEUE_MAX + 2);
         sim_run(trial.sim, MINUTES(5) - SECONDS(3));
         const size_t count = scenario_starts(trial.sim, "job");
@@ -543,8 +540,7 @@ static void limits_apply_to_a_long_backlog_without_claiming_it(void **state)
         const struct reason reason = jobs[i].wait_limit_ms
                                          ? reason_make(REASON_WAIT_LIMIT_PREVIOUS_RUN, MINUTES(5))
                                          : reason_make(REASON_TOTAL_LIMIT_BEFORE_START);
-        assert_int_equal(*metrics_outcome(&core->self.metrics, LEDGER_MISSED, reason.packed),
-                         CAUSE_COUNT - count);
+        assert_int_equal(sim_report_outcome_count(node, LEDGER_MISSED, reason.packed), CAUSE_COUNT - count);
         end(&trial);
     }
 }

@@ -1,7 +1,6 @@
 // scenario_batches.c - batches under faults and over long times. Each task takes a whole node.
 #include "tests/sim/world/scenario.h"
 
-#include "node/core/core_state.h"
 #include "proto/record/transient_job.h"
 
 enum { CHUNK_COUNT = 2, CHUNK_TASK_COUNT = 20, TASK_COUNT = CHUNK_COUNT * CHUNK_TASK_COUNT };

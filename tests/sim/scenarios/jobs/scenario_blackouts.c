@@ -2,6 +2,7 @@
 // start no run and are recorded as one range.
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
 #include <string.h>
 
@@ -81,7 +82,7 @@ static void events_in_blackout_are_one_range(void **state)
     // The next owner must neither record these events again nor run them
     sim_node_kill(scenario_owner(sim, "roll"));
     scenario_until(sim, "2026-09-22 10:55:00");
-    emit(sim->nodes[0]->core ? sim->nodes[0] : sim->nodes[1]);
+    emit(sim_inspect_has_process(sim->nodes[0]) ? sim->nodes[0] : sim->nodes[1]);
     sim_run(sim, SECONDS(20));
     assert_int_equal(scenario_starts(sim, "roll"), 2);
     assert_skipped(sim, "main/roll", "blackout", 1, 6);

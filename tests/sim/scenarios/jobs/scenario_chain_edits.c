@@ -1,6 +1,5 @@
 // scenario_chain_edits.c - the triggers of a job are edited while a chain of jobs on every node is under way.
 #include "crdt/hlc_stamp.h"
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
 #include "tests/unit/support/support_trust.h"
 

@@ -6,9 +6,9 @@
 // KATYDID_CASES=FIRST,COUNT runs other cases; a single one is run with the simulator's log.
 #include "crdt/hlc_stamp.h"
 #include "node/cli/jobfile/job_change.h"
-#include "node/core/core_state.h"
 #include "tests/sim/world/job_samples.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect_job.h"
 #include "tests/unit/support/support_records.h"
 #include "tests/unit/support/support_trust.h"
 
@@ -71,9 +71,9 @@ static const struct envelope_signer *key_at(const struct trial *trial, const str
     return &trial->keys[node == trial->adopting || trial->healed_ms];
 }
 
-static struct table_job *row_at(const struct sim_node *node)
+static struct sim_inspect_records records_at(const struct sim_node *node)
 {
-    return jobs_row(&node->core->jobs, "main/job");
+    return sim_inspect_records(node, "main/job");
 }
 
 static void put(struct sim_node *node, struct sim_record record)
@@ -107,20 +107,20 @@ static void put_definition(struct trial *trial, struct sim_node *node, struct de
 static void define(struct trial *trial, struct sim_node *node, const char *text, const char *base_text)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    const struct table_job *row = row_at(node);
+    const struct sim_inspect_records records = records_at(node);
     struct definition before, definition;
     struct job_change_base base = {.definition = &before};
     buffer_add_format(&trial->log, "-- %s defines\n%s\n", node->identity->name, text ? text : "the same");
     if (text)
         assert_true(job_samples_read(text, base_text, &arena, &definition));
     else
-        table_record_definition(row->active, &arena, &definition);
-    if (row && row->active) {
-        table_record_definition(row->active, &arena, &before);
-        base.id = row->active->id.hash;
+        sim_inspect_definition(node, "main/job", &arena, &definition);
+    if (records.is_defined) {
+        sim_inspect_definition(node, "main/job", &arena, &before);
+        base.id = records.definition;
         job_change_set_next(&definition, &base, next_stamp(trial->sim));
     } else {
-        job_change_set_first(&definition, row ? row->incarnation + 1 : 1, next_stamp(trial->sim));
+        job_change_set_first(&definition, records.incarnation + 1, next_stamp(trial->sim));
     }
     put_definition(trial, node, &definition);
 }
@@ -136,13 +136,13 @@ static void edit_key(struct trial *trial, struct sim_node *node, size_t key)
 }
 
 // Pauses the job, or lifts the pause `lifted`.
-static void put_pause(struct trial *trial, struct sim_node *node, const struct table_record *lifted)
+static void put_pause(struct trial *trial, struct sim_node *node, const struct hash *lifted)
 {
     const struct pause pause = {.namespace_name = "main",
                                 .name = "job",
-                                .incarnation = row_at(node)->incarnation,
+                                .incarnation = records_at(node).incarnation,
                                 .stamp = next_stamp(trial->sim),
-                                .lifts = lifted ? &lifted->id.hash : NULL,
+                                .lifts = lifted,
                                 .lift_count = lifted != NULL,
                                 .authority_number = 3};
     struct sim_record record = {0};
@@ -155,7 +155,7 @@ static void put_removal(struct trial *trial, struct sim_node *node)
 {
     const struct removal removal = {.namespace_name = "main",
                                     .name = "job",
-                                    .incarnation = row_at(node)->incarnation + 1,
+                                    .incarnation = records_at(node).incarnation + 1,
                                     .stamp = next_stamp(trial->sim),
                                     .authority_number = 3};
     struct sim_record record = {0};
@@ -168,11 +168,13 @@ static void put_removal(struct trial *trial, struct sim_node *node)
 static void adopt(struct trial *trial, struct sim_node *node)
 {
     struct authority_entry entry = support_revoke(FIRST_KEY_SEED, next_stamp(trial->sim));
-    struct record_prefix keep[8];
+    const struct sim_inspect_records records = records_at(node);
+    struct record_prefix keep[SIM_INSPECT_RECORD_COUNT];
     struct sim_record record = {0};
     entry.revoke.keep = keep;
-    for (const struct table_record *kept = NULL; (kept = table_job_next_record(row_at(node), kept));)
-        memcpy(&keep[entry.revoke.keep_count++], &kept->id, sizeof *keep);
+    assert_in_range(records.count, 0, COUNT_OF(keep));
+    for (size_t i = 0; i < records.count; i++)
+        memcpy(&keep[entry.revoke.keep_count++], &records.ids[i], sizeof *keep);
     trial->adopting = node;
     define(trial, node, NULL, NULL);
     record.id = support_sign_entry(&trial->sim->fleet->root, 4, &trial->granted, entry, &record.envelope);
@@ -182,8 +184,8 @@ static void adopt(struct trial *trial, struct sim_node *node)
 static void operate(struct trial *trial, struct sim_node *node)
 {
     struct sim *sim = trial->sim;
-    const struct table_job *row = row_at(node);
-    const uint64_t choice = sim_random(sim, row && row->active ? 10 : 7);
+    const struct sim_inspect_records records = records_at(node);
+    const uint64_t choice = sim_random(sim, records.is_defined ? 10 : 7);
     if (choice < 4)
         define(trial, node, SCHEDULES[sim_random(sim, COUNT_OF(SCHEDULES))], trial->policy);
     else if (choice < 7)
@@ -193,7 +195,7 @@ static void operate(struct trial *trial, struct sim_node *node)
     else if (choice == 8 && !trial->adopting)
         adopt(trial, node);
     else
-        put_pause(trial, node, table_job_next_pause(row, NULL));
+        put_pause(trial, node, records.has_pause ? &records.pause : NULL);
 }
 
 static void begin(struct trial *trial, uint64_t seed, bool is_loud)
@@ -273,17 +275,27 @@ static bool has_own_pace(const struct definition *definition)
     return has;
 }
 
+static bool is_compiled_alike(const struct sim_node *node)
+{
+    if (!sim_inspect_has_job(node, "main/job") || !sim_inspect_has_job(node, "main/reference"))
+        return false;
+    const struct sim_inspect_job job = sim_inspect_job(node, "main/job");
+    const struct sim_inspect_job reference = sim_inspect_job(node, "main/reference");
+    return job.trigger_count == reference.trigger_count && job.has_problem == reference.has_problem;
+}
+
 static void compare_with_reference(struct trial *trial)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct sim *sim = trial->sim;
     struct sim_node *node = sim->nodes[0];
     struct definition reference = {0};
-    for (const struct table_record *pause;
-         !sim->failure[0] && (pause = table_job_next_pause(row_at(node), NULL));)
-        put_pause(trial, node, pause);
-    if (row_at(node)->active) {
-        table_record_definition(row_at(node)->active, &arena, &reference);
+    while (!sim->failure[0] && records_at(node).has_pause) {
+        const struct hash pause = records_at(node).pause;
+        put_pause(trial, node, &pause);
+    }
+    if (records_at(node).is_defined) {
+        sim_inspect_definition(node, "main/job", &arena, &reference);
         snprintf(reference.name, sizeof reference.name, "reference");
         job_change_set_first(&reference, 1, next_stamp(sim));
         put_definition(trial, node, &reference);
@@ -297,12 +309,9 @@ static void compare_with_reference(struct trial *trial)
                  wanted = count_starts(trial, "main/reference", is_exact);
     if (is_exact ? count != wanted : !count && wanted > 4)
         sim_fail(sim, "the job started %zu times, and the reference %zu times", count, wanted);
-    for (size_t i = 0; reference.version && i < NODE_COUNT; i++) {
-        const struct jobs *jobs = &sim->nodes[i]->core->jobs;
-        const struct job *job = jobs_find(jobs, "main/job"), *other = jobs_find(jobs, "main/reference");
-        if (!job || !other || job->trigger_count != other->trigger_count || !job->problem != !other->problem)
+    for (size_t i = 0; reference.version && i < NODE_COUNT; i++)
+        if (!is_compiled_alike(sim->nodes[i]))
             sim_fail(sim, "n%zu has compiled the job differently from the reference", i + 1);
-    }
 }
 
 // Checks that the merge has not repeated a due time that had succeeded before it.
@@ -338,9 +347,10 @@ static void check_row(const struct control_reply *reply, void *context)
 // edit.
 static bool is_blocked(const struct sim *sim)
 {
-    const struct jobs *jobs = &sim->nodes[0]->core->jobs;
-    const struct job *reference = jobs_find(jobs, "main/reference");
-    return reference && (reference->spec.is_at_most_once || !jobs_next_node(jobs, reference, NULL));
+    const struct sim_node *node = sim->nodes[0];
+    const char *job = "main/reference";
+    return sim_inspect_has_job(node, job) &&
+           (sim_inspect_job(node, job).is_at_most_once || !sim_inspect_selects_a_node(node, job));
 }
 
 // Checks the history. A claim of a deleted job counts as abandoned only after three minutes.

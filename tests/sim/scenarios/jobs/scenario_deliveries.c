@@ -1,8 +1,10 @@
 // scenario_deliveries.c - each accepted webhook request runs once and in order, for every placement and
 // disturbance. SIM_SEED replays one combination, and SIM_SEEDS sets how many are tried.
-#include "node/core/core_state.h"
-#include "node/core/deliveries/inbox_sync.h"
+#include "node/ledger/backlog_row.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_protocol.h"
 #include "tests/sim/world/sim_votes.h"
 
 #include <stdlib.h>
@@ -304,7 +306,7 @@ static void only_a_full_share_refuses_and_a_cancellation_frees_it(void **state)
     struct trial trial = {0};
     begin(&trial, 1);
     struct sim_node *gateway = trial.sim->nodes[0];
-    gateway->core->self.store_space.size_max_bytes = 400 * 1000;
+    sim_inject_store_limit(gateway, 400 * 1000);
     scenario_pause(gateway, "job");
     sim_run(trial.sim, SECONDS(5));
     while (post(&trial, 232) == WEBHOOK_ACCEPTED)
@@ -323,7 +325,7 @@ static void only_a_full_share_refuses_and_a_cancellation_frees_it(void **state)
     post_many(&trial, 3);
     scenario_delete(gateway, "job");
     assert_int_equal(drain(trial.sim), 0);
-    assert_int_equal(gateway->core->sources.deliveries.count, 1);
+    assert_int_equal(sim_inspect_count(gateway, SIM_COUNT_INBOXES), 1);
     assert_int_equal(trial.sim->check->start_count, 1);
     scenario_end(trial.sim);
 }
@@ -394,15 +396,11 @@ static void other_nodes_get_no_copy_and_cannot_settle(void **state)
     sim_run(sim, SECONDS(5));
     post_many(&trial, 5);
     sim_run(sim, MINUTES(1));
-    const struct inbox *inbox = sim->nodes[0]->core->sources.deliveries.items[0];
-    struct inbox_message lie = {.kind = INBOX_OFFER, .settled = {{inbox->held.items[0]}, 1}};
     for (size_t i = 0; i < NODE_COUNT; i++) {
         holder_count += count_stored(sim->nodes[i]) > 0;
         for (size_t k = 0; i != 0 && i != 2 && i < PEER_COUNT && k < PEER_COUNT; k++)
             if (k != i)
-                inbox_sync_send(
-                    &(struct inbox){.id = inbox->id, .deliveries = &sim->nodes[i]->core->sources.deliveries},
-                    &sim->nodes[k]->identity->id, &lie);
+                sim_protocol_claim_settled(sim->nodes[i], sim->nodes[k], sim->nodes[0]);
     }
     assert_in_range(holder_count, 3, 4);
     sim_run(sim, MINUTES(1));
@@ -437,7 +435,7 @@ static void requests_wait_for_a_month_and_are_then_recorded_and_forgotten(void *
         sim_answer_free(runs);
         sim_node_set_time_source(sim->nodes[0], true);
         sim_run(sim, MINUTES(62));
-        assert_int_equal(sim->nodes[0]->core->sources.deliveries.items[0]->seen.count, days < 30);
+        assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_DELIVERY_IDS), days < 30);
         scenario_end(sim);
     }
 }

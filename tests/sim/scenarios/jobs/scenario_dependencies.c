@@ -1,6 +1,6 @@
 // scenario_dependencies.c - job dependencies: chains, fan-in, and owners that die partway through.
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
 
 #include <string.h>
 
@@ -217,8 +217,7 @@ static void runs_that_wait_for_the_rate_survive_eviction_and_failover(void **sta
     struct sim_node *owner = scenario_owner(sim, "b");
     for (size_t i = 0; i < sim->node_count; i++)
         if (sim->nodes[i] != owner)
-            attempts_evict_oldest(&jobs_find(&sim->nodes[i]->core->jobs, "main/b")->attempts,
-                                  &owner->identity->id, 2);
+            sim_inject_eviction(sim->nodes[i], "main/b", owner, 2);
     sim_node_power_cut(owner);
     sim_run(sim, MINUTES(10));
     assert_int_equal(scenario_starts(sim, "b"), 4);

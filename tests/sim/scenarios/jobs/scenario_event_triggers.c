@@ -1,13 +1,15 @@
 // scenario_event_triggers.c - event-triggered jobs: boot, custom events and membership changes.
 #include "crdt/event_set.h"
-#include "node/core/core_state.h"
-#include "node/core/job/jobs.h"
 #include "proto/base/arena.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_report.h"
 
 #include <string.h>
 
@@ -282,11 +284,10 @@ static void events_are_rate_limited_per_hour(void **state)
     }
     sim_run(sim, MINUTES(10));
     assert_int_equal(scenario_starts(sim, "roll"), 60);
-    const char *problem = jobs_warning(jobs_find(&node->core->jobs, "main/roll"));
-    assert_non_null(problem);
-    assert_non_null(strstr(reason_text(problem).text, "more than 60 deploy* events an hour"));
+    const struct reason problem = sim_report_job(node, "main/roll").problem;
+    assert_non_null(strstr(reason_text(problem.packed).text, "more than 60 deploy* events an hour"));
     sim_run(sim, HOURS(3)); // all events have run or expired
-    assert_null(jobs_warning(jobs_find(&node->core->jobs, "main/roll")));
+    assert_false(sim_inspect_job(node, "main/roll").has_warning);
     assert_int_equal(scenario_starts(sim, "roll"), 60);
     assert_throttled(node, "roll", 1, 140);
     scenario_end(sim);
@@ -299,7 +300,7 @@ static void events_of_operators_are_limited_only_beside_an_old_runner(void **sta
         struct sim *sim = scenario_begin(35, 1, "2026-09-22 10:00:20");
         struct sim_node *node = sim->nodes[0];
         if (is_mixed)
-            node->core->self.features = (struct features){0};
+            sim_inject_features(node, (struct features){0});
         scenario_define(node, &(struct sim_job){.name = "roll", .waits = &ON_DEPLOY, .work = {"for=10"}});
         sim_run(sim, SECONDS(5));
         for (int i = 0; i < 100; i++)
@@ -352,7 +353,7 @@ static void a_storm_of_events_is_refused_at_little_cost(void **state)
     assert_int_equal(taken, EVENT_SET_SIGNER_COUNT_MAX);
     assert_int_equal(refused, 500);
     sim_run(sim, HOURS(2)); // all events have expired
-    assert_int_equal(node->core->self.events.count, 0);
+    assert_int_equal(sim_inspect_count(node, SIM_COUNT_EVENTS), 0);
     emit(node, "deploy");
     sim_run(sim, SECONDS(5));
     assert_int_equal(scenario_starts(sim, "roll"), 1);

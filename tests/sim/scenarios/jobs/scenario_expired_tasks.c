@@ -1,8 +1,7 @@
 // scenario_expired_tasks.c - a throttled or debounced event, or a `run --on`, expires while a node of a
 // `--spread all` job is offline.
 #include "tests/sim/scenarios/jobs/missed_work.h"
-
-#include "node/core/core_state.h"
+#include "tests/sim/world/sim_report.h"
 
 static const struct definition_trigger PACED[] = {
     {.kind = DEFINITION_EVENT, .name = "main/go", .throttle_ms = MINUTES(10)},
@@ -187,9 +186,8 @@ static void each_of_many_offline_workers_gets_a_record(void **state)
     for (size_t i = 0; i < 3; i++)
         emit(sim, "go", MINUTES(1));
     sim_run(sim, MINUTES(3));
-    assert_int_equal(*metrics_outcome(&sim->nodes[0]->core->self.metrics, LEDGER_MISSED,
-                                      REASON_CONST(EXPIRED_WHILE_OFFLINE)),
-                     270);
+    assert_int_equal(
+        sim_report_outcome_count(sim->nodes[0], LEDGER_MISSED, REASON_CONST(EXPIRED_WHILE_OFFLINE)), 270);
     scenario_end(sim);
 }
 

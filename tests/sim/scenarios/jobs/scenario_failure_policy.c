@@ -1,9 +1,9 @@
 // scenario_failure_policy.c - a job's failure policy (retries, limits, patterns, auto-pause) holds across
 // owner changes.
-#include "node/core/core_state.h"
-#include "node/ledger/circuit_breaker.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -191,7 +191,7 @@ static void failure_count_survives_takeover_and_all_report_pause(void **state)
         for (size_t i = 0; i < 3; i++) {
             const struct control_request why = {.kind = CONTROL_WHY,
                                                 .at_ms = scenario_time("2026-09-22 10:04:00")};
-            if (!sim->nodes[i]->core)
+            if (!sim_inspect_has_process(sim->nodes[i]))
                 continue;
             assert_true(runs_have(sim->nodes[i], PAUSED));
             assert_true(reply_has(sim->nodes[i], why, PAUSED));
@@ -247,11 +247,10 @@ static void failed_read_of_old_failures_is_repeated(void **state)
     sim_node_kill_network(node);
     node->disk.failing_queries = UINT64_MAX;
     sim_run(sim, SECONDS(20));
-    const struct breaker *breaker = jobs_find(&node->core->jobs, "main/flaky")->breaker;
-    assert_false(breaker->is_read);
+    assert_false(sim_inspect_has_read_failures(node, "main/flaky"));
     node->disk.failing_queries = 0;
     sim_run(sim, HOURS(1));
-    assert_true(breaker->is_read);
+    assert_true(sim_inspect_has_read_failures(node, "main/flaky"));
     assert_int_equal(scenario_starts(sim, "flaky"), 1);
     scenario_end(sim);
 }

@@ -1,7 +1,8 @@
 // scenario_fanout.c - fan-out runs: shards, runs on N nodes, and rolling runs across all nodes.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
@@ -65,7 +66,7 @@ static void shards_spread_evenly_and_run_is_ok_when_all_are(void **state)
     assert_fanout(sim, LEDGER_OPEN, NULL);
     scenario_until(sim, "2026-09-22 10:01:30");
     assert_fanout(sim, LEDGER_OK, "6 of 6 shards ok");
-    assert_int_equal(jobs_find(&scenario_owner(sim, "work")->core->jobs, "main/work")->attempts.count, 1);
+    assert_int_equal(sim_inspect_job(scenario_owner(sim, "work"), "main/work").occurrence_count, 1);
     scenario_end(sim);
 }
 
@@ -189,7 +190,7 @@ static void restored_node_runs_its_task(void **state)
     sim_disk_restore(&node->disk);
     sim_node_switch_on(node);
     scenario_until(sim, "2026-09-22 10:01:10");
-    assert_true(node->core->self.announced > node->core->self.generation);
+    assert_true(sim_inspect_node(node).announced_generation > sim_inspect_node(node).generation);
     assert_fanout(sim, LEDGER_OK, "2 of 2 nodes ok");
     scenario_end(sim);
 }

@@ -1,9 +1,9 @@
 // scenario_fanout_changes.c - a fan-out run in progress has its job edited or deleted, or its outcome decided
 // by another node.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
-#include "node/core/job/owner_ranking.h"
+#include "node/core/job/jobs.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/sim_malicious.h"
 
@@ -308,10 +308,8 @@ static void success_that_arrives_after_days_raises_its_run(void **state)
                     &(struct sim_job){.name = "next", .waits = &after, .catch_up_within_ms = HOURS(72)});
     scenario_until(sim, "2026-09-22 10:01:19");
     struct sim_node *other = NULL;
-    for (size_t i = 0; i < sim->node_count; i++) {
-        struct jobs *jobs = &sim->nodes[i]->core->jobs;
-        other = owner_is_replica(jobs, jobs_find(jobs, "main/work")) ? other : sim->nodes[i];
-    }
+    for (size_t i = 0; i < sim->node_count; i++)
+        other = sim_inspect_is_replica(sim->nodes[i], "main/work") ? other : sim->nodes[i];
     assert_non_null(other);
     scenario_partition(sim, 1U << other->index, 31 ^ 1U << other->index);
     sim_run(sim, SECONDS(3));

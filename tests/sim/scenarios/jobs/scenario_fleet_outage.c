@@ -1,13 +1,13 @@
 // scenario_fleet_outage.c - an event or run request expires while every node that knows it is offline.
 #include "tests/sim/scenarios/jobs/missed_work.h"
-
-#include "node/core/clock/clock_trust.h"
-#include "node/core/core_state.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_report.h"
 
 static void cut_power(struct sim *sim, uint64_t for_ms)
 {
     for (size_t i = 0; i < sim->node_count; i++) {
-        if (sim->nodes[i]->core)
+        if (sim_inspect_has_process(sim->nodes[i]))
             sim_node_power_cut(sim->nodes[i]);
         sim_node_set_time_source(sim->nodes[i], true); // or events would be pruned only gradually
     }
@@ -29,7 +29,7 @@ static void restore_power(struct sim *sim, size_t first)
     }
     sim_run(sim, MINUTES(4));
     for (size_t i = 0; i < sim->node_count; i++)
-        assert_int_equal(sim->nodes[i]->core->self.events.by_id.count, 0);
+        assert_int_equal(sim_inspect_count(sim->nodes[i], SIM_COUNT_KEPT_EVENTS), 0);
 }
 
 static struct sim_job job_on_n3(bool is_per_node)
@@ -84,9 +84,9 @@ static void handled_event_is_not_missed(void **state)
         restore_power(sim, i % 5);
         assert_int_equal(ask(sim->nodes[1], CONTROL_RUNS).run_count, run_count);
         for (size_t k = 0; k < sim->node_count; k++)
-            assert_int_equal(*metrics_outcome(&sim->nodes[k]->core->self.metrics, LEDGER_MISSED,
-                                              REASON_CONST(EXPIRED_WHILE_OFFLINE)),
-                             0);
+            assert_int_equal(
+                sim_report_outcome_count(sim->nodes[k], LEDGER_MISSED, REASON_CONST(EXPIRED_WHILE_OFFLINE)),
+                0);
         assert_named(sim, false);
         scenario_end(sim);
     }
@@ -299,13 +299,12 @@ static void node_with_an_unknown_clock_goes_on_pruning(void **state)
     sim_node_step_clock(node, -(int64_t)HOURS(24 * 365 * 56));
     sim_node_switch_on(node);
     sim_run(sim, MINUTES(1));
-    const struct self *self = &node->core->self;
-    assert_false(clock_is_known(self));
-    assert_int_equal(self->events.by_id.count, 1);
-    assert_non_null(table_next_request_of(&self->table, WORK[0], RUN_REQUEST_RUN, NULL));
+    assert_false(sim_inspect_node(node).is_clock_known);
+    assert_int_equal(sim_inspect_count(node, SIM_COUNT_KEPT_EVENTS), 1);
+    assert_true(sim_inspect_has_request(node, WORK[0]));
     sim_run(sim, HOURS(28));
-    assert_int_equal(self->events.by_id.count, 0);
-    assert_null(table_next_request_of(&self->table, WORK[0], RUN_REQUEST_RUN, NULL));
+    assert_int_equal(sim_inspect_count(node, SIM_COUNT_KEPT_EVENTS), 0);
+    assert_false(sim_inspect_has_request(node, WORK[0]));
     assert_int_equal(scenario_starts(sim, "work"), 2);
     scenario_end(sim);
 }

@@ -3,10 +3,10 @@
 //
 // The group limit itself is checked at every start (sim_group.h).
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_protocol.h"
+#include "tests/sim/world/sim_report.h"
 
-#include "gossip/gossip.h"
-#include "gossip/members.h"
-#include "node/core/core_state.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/sim_malicious.h"
 #include "tests/unit/support/support_trust.h"
@@ -31,10 +31,10 @@ static struct fixture begin(void)
         sim_node_switch_on(fixture.sim->nodes[i]);
     }
     sim_run(fixture.sim, SECONDS(20));
-    const struct node_id owner = *groups_find_owner(&fixture.sim->nodes[0]->core->groups, GROUP);
+    const struct sim_node *owner = sim_inspect_group_owner(fixture.sim->nodes[0], GROUP);
     for (size_t i = 0, count = 0; i < fixture.sim->node_count; i++) {
         struct sim_node *node = fixture.sim->nodes[i];
-        *(node_id_equal(&node->identity->id, &owner) ? &fixture.owner : others[count++]) = node;
+        *(node == owner ? &fixture.owner : others[count++]) = node;
     }
     return fixture;
 }
@@ -147,8 +147,7 @@ static void waiting_run_uses_no_slot_and_reports_blocker(void **state)
     assert_int_equal(report.turn.group_held, 1);
     assert_string_equal(report.text, "main/first");
     assert_int_equal(query(fixture.c, CONTROL_QUEUE, "").count, 2);
-    assert_memory_equal(&fixture.b->core->jobs.queue.free, &fixture.b->core->jobs.queue.capacity,
-                        sizeof(struct queue_amounts));
+    assert_false(sim_inspect_node(fixture.b).has_reservations);
     sim_run(fixture.sim, SECONDS(80));
     assert_string_equal(query(fixture.c, CONTROL_RUNS, "main/second").text,
                         "waited 1m5s for group backups, behind first");
@@ -278,7 +277,7 @@ static void pause_cancel_or_delete_ends_wait(void **state)
     scenario_cancel(fixture.a, "cancelled");
     scenario_delete(fixture.a, "deleted");
     sim_run(fixture.sim, SECONDS(3));
-    assert_int_equal(fixture.c->core->groups.permits.count, 0);
+    assert_int_equal(sim_inspect_count(fixture.c, SIM_COUNT_USED_GROUPS), 0);
     end_in_order(&fixture);
 }
 
@@ -364,7 +363,7 @@ static void forged_grants_and_unknown_groups_are_ignored(void **state)
 {
     (void)state;
     struct fixture fixture = begin_waiting();
-    struct permit_list list = permits_list(&fixture.b->core->groups.permits, GROUP, 0);
+    struct permit_list list = sim_protocol_permits(fixture.b, GROUP, 0);
     list.items[0].is_held = true;
     forge(fixture.c, fixture.b, MESSAGE_PERMITTED, &list);
     list.items[0].is_held = false;
@@ -375,8 +374,8 @@ static void forged_grants_and_unknown_groups_are_ignored(void **state)
     permit_list_deinit(&list);
     sim_malicious_send(fixture.c, fixture.owner, MESSAGE_PERMITS, bytes_of_text("no list at all"));
     sim_run(fixture.sim, SECONDS(2));
-    assert_int_equal(fixture.owner->core->groups.count, 1);
-    assert_int_equal(fixture.owner->core->self.rejected, 1);
+    assert_int_equal(sim_inspect_count(fixture.owner, SIM_COUNT_OWNED_GROUPS), 1);
+    assert_int_equal(sim_report_status(fixture.owner).rejected_count, 1);
     end_in_order(&fixture);
 }
 
@@ -385,10 +384,10 @@ static void a_grant_from_before_the_last_answer_is_void(void **state)
 {
     (void)state;
     struct fixture fixture = begin_waiting();
-    struct permits *permits = &fixture.b->core->groups.permits;
-    struct permit_list list = permits_list(permits, GROUP, 0), answer = permits_list(permits, GROUP, 1);
+    struct permit_list list = sim_protocol_permits(fixture.b, GROUP, 0);
+    struct permit_list answer = sim_protocol_permits(fixture.b, GROUP, 1);
     list.items[0].is_held = true;
-    permits_receive(permits, &list);
+    sim_protocol_deliver_grants(fixture.b, &list);
     permit_list_deinit(&list);
     permit_list_deinit(&answer);
     end_in_order(&fixture);
@@ -405,8 +404,7 @@ static void permits_of_expelled_node_are_released(void **state)
                                      .serial = UINT64_MAX,
                                      .items = &item,
                                      .count = 1};
-    const struct permit *waiting = tree_find_first(&fixture.b->core->groups.permits.groups[0]->permits);
-    item.scope = waiting->scope;
+    item.scope = sim_protocol_permit_scope(fixture.b);
     forge(fixture.c, fixture.owner, MESSAGE_PERMITS, &list);
     sim_run(sim, SECONDS(80));
     assert_string_equal(query(fixture.b, CONTROL_QUEUE, "main/second").text, "main/stolen");

@@ -1,7 +1,10 @@
 // scenario_joins.c - jobs that wait for several upstream jobs: paired by root or by window, across restarts
 // and failovers.
-#include "node/core/core_state.h"
+#include "node/core/triggers/sources/open_joins.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 #include <string.h>
 
@@ -42,12 +45,9 @@ static void restart(struct sim_node *node)
     sim_run(node->sim, SECONDS(30));
 }
 
-static struct joins_wait wait_of(struct sim *sim)
+static struct sim_inspect_join wait_of(struct sim *sim)
 {
-    struct core *core = scenario_owner(sim, "join")->core;
-    struct joins_wait wait = {0};
-    (void)joins_find_wait(&core->sources, jobs_find(&core->jobs, "main/join"), &wait);
-    return wait;
+    return sim_inspect_join(scenario_owner(sim, "join"), "main/join");
 }
 
 static void run_both_by_hand(struct sim *sim, struct sim_node *node)
@@ -112,7 +112,7 @@ static void backfill_of_a_failed_job_completes_the_window(void **state)
     define(sim, b);
     define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY});
     scenario_until(sim, "2026-09-22 02:35:00");
-    const struct joins_wait wait = wait_of(sim);
+    const struct sim_inspect_join wait = wait_of(sim);
     assert_string_equal(wait.upstream, "main/b");
     assert_in_range(wait.since_ms - scenario_time("2026-09-22 02:30:00"), 0, SECONDS(5));
     assert_int_equal(wait.due_ms, scenario_time("2026-09-23 02:30:00"));
@@ -173,14 +173,12 @@ static void join_on_a_node_without_the_upstream_history_gets_it(void **state)
     (void)state;
     static const char *const NAMES[] = {"n1", "n2", "n3", "n4", "n5"};
     struct sim *sim = scenario_begin(7, COUNT_OF(NAMES), "2026-09-22 02:29:00");
-    struct core *core = sim->nodes[0]->core;
-    struct owner_rank rank;
     size_t other = 0;
     define(sim, daily("a", "2026-09-22 02:30:00"));
     define(sim, daily("b", "2026-09-22 02:33:00"));
     scenario_until(sim, "2026-09-22 02:32:00");
-    owner_rank(&core->jobs, jobs_find(&core->jobs, "main/a"), NULL, 0, &rank);
-    while (node_id_is_among(&sim->nodes[other]->identity->id, rank.nodes, rank.count))
+    const struct sim_inspect_rank rank = sim_inspect_replicas(sim->nodes[0], "main/a");
+    while (sim_inspect_rank_has(rank, sim->nodes[other]))
         other++;
     define(sim, (struct sim_job){.name = "join", .waits = &BY_DAY, .node = NAMES[other]});
     scenario_until(sim, "2026-09-22 02:34:00");
@@ -228,12 +226,12 @@ static void keys_beyond_the_limit_are_recorded_as_missed(void **state)
         define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(2), .spread = spread});
         define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}, .spread = spread});
         define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT, .spread = spread});
-        sim->nodes[0]->core->self.store_space.size_max_bytes = 1024; // no room beyond JOINS_OPEN_MIN
+        sim_inject_store_limit(sim->nodes[0], 1024); // no room beyond JOINS_OPEN_MIN
         sim_run(sim, MINUTES(2 * JOINS_OPEN_MIN));
         assert_int_equal(missed_count(sim->nodes[0]), 0);
         if (restarts)
             restart(sim->nodes[0]);
-        sim->nodes[0]->core->self.store_space.size_max_bytes = 1024;
+        sim_inject_store_limit(sim->nodes[0], 1024);
         sim_run(sim, MINUTES(20));
         assert_int_equal(missed_count(sim->nodes[0]), scenario_starts(sim, "a") - JOINS_OPEN_MIN);
         scenario_end(sim);
@@ -249,7 +247,7 @@ static void stay_off_for_a_month(struct sim *sim)
         sim_node_switch_on(sim->nodes[i]);
     sim_run(sim, SECONDS(20));
     for (size_t i = 0; i < sim->node_count; i++) // it would take this clock days to catch up
-        sim->nodes[i]->core->self.clock.aging_ms = sim_wall_ms(sim);
+        sim_inject_aging(sim->nodes[i]);
 }
 
 static void key_older_than_the_history_is_recorded_as_missed(void **state)
@@ -348,7 +346,7 @@ static void every_open_key_completes_after_a_restart(void **state)
     assert_int_equal(scenario_starts(sim, "join"), count);
     assert_int_equal(missed_count(sim->nodes[0]), 0);
     sim_run(sim, MINUTES(2));
-    assert_in_range(sim->nodes[0]->core->sources.joins->count, 0, 40);
+    assert_in_range(sim_inspect_count(sim->nodes[0], SIM_COUNT_OPEN_JOINS), 0, 40);
     scenario_end(sim);
 }
 
@@ -379,16 +377,14 @@ static void later_owner_gets_all_open_keys(void **state)
                                                  .period_ms = MINUTES(1),
                                                  .anchor_ms = first_ms};
     struct sim *sim = scenario_begin(7, COUNT_OF(NAMES), "2026-09-22 10:00:30");
-    struct core *core = sim->nodes[0]->core;
     struct sim_job b = {.name = "b", .every_ms = MINUTES(1), .work = {"exit=1"}};
     struct sim_job join = {.name = "join", .waits = &by_minute};
-    struct owner_rank rank;
     size_t other = 0;
     define(sim, (struct sim_job){.name = "a", .every_ms = MINUTES(1)});
     define(sim, b);
     sim_run(sim, SECONDS(5));
-    owner_rank(&core->jobs, jobs_find(&core->jobs, "main/a"), NULL, 0, &rank);
-    while (node_id_is_among(&sim->nodes[other]->identity->id, rank.nodes, rank.count))
+    const struct sim_inspect_rank rank = sim_inspect_replicas(sim->nodes[0], "main/a");
+    while (sim_inspect_rank_has(rank, sim->nodes[other]))
         other++;
     join.node = scenario_owner(sim, "a")->identity->name;
     define(sim, join);
@@ -460,23 +456,14 @@ static void edit_of_a_quarantined_join_records_its_open_keys(void **state)
         define(sim, (struct sim_job){.name = "b", .waits = &AFTER_A, .work = {"exit=1"}});
         define(sim, (struct sim_job){.name = "join", .waits = variant == 2 ? &BY_MINUTE : &BY_ROOT});
         scenario_until(sim, "2026-09-22 10:06:20");
-        const struct quarantine_mark mark = {
-            .record = jobs_find(&sim->nodes[0]->core->jobs, "main/join")->spec.definition_id,
-            .job = "main/join"};
-        for (size_t i = 0; i < node_count; i++) {
-            sim_node_kill(sim->nodes[i]);
-            sim_node_start(sim->nodes[i]);
-            while (!sim->nodes[i]->core)
-                sim_run(sim, 1);
-            for (size_t k = 0; k < 2; k++)
-                quarantine_add_crash(&sim->nodes[i]->core->self.quarantine, &mark);
-        }
+        for (size_t i = 0; i < node_count; i++)
+            sim_inject_crashes(sim->nodes[i], "main/join", 2);
         scenario_until(sim, "2026-09-22 10:10:20");
-        assert_true(jobs_find(&sim->nodes[0]->core->jobs, "main/join")->spec.is_quarantined);
+        assert_true(sim_inspect_job(sim->nodes[0], "main/join").is_quarantined);
         if (keeps_join) {
             define(sim, (struct sim_job){.name = "join", .waits = &BY_ROOT, .work = {"for=10"}});
             sim_run(sim, SECONDS(30));
-            assert_int_equal(sim->nodes[0]->core->sources.joins->count, 5);
+            assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_OPEN_JOINS), 5);
         }
         define(sim, (struct sim_job){.name = "join", .waits = &AFTER_B});
         sim_run(sim, MINUTES(5));
@@ -566,7 +553,7 @@ static void new_schedule_with_the_same_join_keeps_its_keys_open(void **state)
             restart(sim->nodes[0]);
         assert_int_equal(wait_of(sim).since_ms, since_ms);
         assert_int_equal(missed_count(sim->nodes[0]), 0);
-        sim->nodes[0]->core->self.store_space.size_max_bytes = 1024; // no room beyond JOINS_OPEN_MIN
+        sim_inject_store_limit(sim->nodes[0], 1024); // no room beyond JOINS_OPEN_MIN
         sim_run(sim, MINUTES(2 * JOINS_OPEN_MIN + 10));
         assert_int_equal(missed_count(sim->nodes[0]), scenario_starts(sim, "a") - JOINS_OPEN_MIN);
         scenario_end(sim);
@@ -575,8 +562,7 @@ static void new_schedule_with_the_same_join_keeps_its_keys_open(void **state)
 
 static bool is_waiting(struct sim_node *node)
 {
-    struct joins_wait wait = {0};
-    return joins_find_wait(&node->core->sources, jobs_find(&node->core->jobs, "main/join"), &wait);
+    return sim_inspect_join(node, "main/join").is_waiting;
 }
 
 // `b` fails on n2 only. In the second variant `a` runs on one node, so all nodes get its result for n2's

@@ -1,7 +1,7 @@
 // scenario_long_waits.c - runs that wait, or causes that stay valid, for longer than the history is kept.
-#include "node/core/core_state.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
 #define KEEP_MS MINUTES(10)
 
@@ -357,7 +357,7 @@ static void retry_outlives_its_event_across_a_reboot(void **state)
     sim_run(sim, MINUTES(20));
     reboot_all(sim);
     sim_run(sim, MINUTES(25));
-    assert_int_equal(sim->nodes[0]->core->self.events.by_id.count, 0);
+    assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_KEPT_EVENTS), 0);
     end_with_starts(sim, 2);
 }
 

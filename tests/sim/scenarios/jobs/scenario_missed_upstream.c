@@ -2,8 +2,8 @@
 // it has missed are no longer offered from memory. Also covers a run whose tasks are pruned before it has
 // ended.
 #include "tests/sim/scenarios/jobs/missed_work.h"
-
-#include "node/core/core_state.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
 static const char *const UP[] = {"main/up", "main/other"};
 static const struct definition_trigger AFTER_UP = {.kind = DEFINITION_AFTER, .jobs = UP, .job_count = 1};
@@ -312,7 +312,7 @@ static void worker_gets_no_result_from_before_it_was_selected(void **state)
     scenario_define(sim->nodes[0], &work);
     sim_node_switch_on(sim->nodes[3]);
     sim_run(sim, MINUTES(3));
-    assert_int_equal(sim->nodes[3]->core->sources.completions.count, 0);
+    assert_int_equal(sim_inspect_count(sim->nodes[3], SIM_COUNT_UPSTREAM_RESULTS), 0);
     assert_int_equal(scenario_starts(sim, "work"), 3);
     scenario_end(sim);
 }
@@ -370,7 +370,7 @@ static void run_with_pruned_tasks_is_reported(void **state)
         struct sim_node *survivor = NULL;
         bool survives[PEER_COUNT];
         for (size_t i = 0; i < PEER_COUNT; i++)
-            survives[i] = !jobs_find(&sim->nodes[i]->core->jobs, WORK[0])->evidence.replica_ms;
+            survives[i] = !sim_inspect_job(sim->nodes[i], WORK[0]).has_replica_role;
         for (size_t i = 0; i < PEER_COUNT; i++)
             if (survives[i])
                 survivor = sim->nodes[i];

@@ -1,7 +1,9 @@
 // scenario_node_preference.c - jobs that prefer one node, and jobs that exclude one.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_report.h"
 
-#include "node/core/core_state.h"
 #include "proto/reason/reason.h"
 
 #include <string.h>
@@ -36,14 +38,9 @@ static size_t starts_on(const struct sim *sim, const char *job, size_t node)
 static void assert_owner(struct sim *sim, const struct sim_node *owner)
 {
     assert_ptr_equal(scenario_owner(sim, "work"), owner);
-    for (size_t i = 0; i < NODE_COUNT; i++) {
-        struct owner_rank rank;
-        struct jobs *jobs = sim->nodes[i]->core ? &sim->nodes[i]->core->jobs : NULL;
-        if (!jobs)
-            continue;
-        owner_rank(jobs, jobs_find(jobs, "main/work"), NULL, 0, &rank);
-        assert_true(node_id_equal(&rank.nodes[0], &owner->identity->id));
-    }
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        if (sim_inspect_has_process(sim->nodes[i]))
+            assert_ptr_equal(sim_inspect_replicas(sim->nodes[i], "main/work").nodes[0], owner);
 }
 
 static void preferred_node_owns_job_unless_offline(void **state)
@@ -148,9 +145,9 @@ static void excluded_node_is_not_used_as_last_resort(void **state)
     sim_node_kill(sim->nodes[0]);
     sim_run(sim, SECONDS(60));
     assert_int_equal(starts_on(sim, "work", 1), 0);
-    const char *problem = jobs_find(&sim->nodes[1]->core->jobs, "main/work")->problem;
-    assert_non_null(strstr(reason_text(problem).text, "n1 is offline"));
-    assert_non_null(strstr(reason_text(problem).text, "n2 is excluded by not_node"));
+    const struct reason problem = sim_report_job(sim->nodes[1], "main/work").problem;
+    assert_non_null(strstr(reason_text(problem.packed).text, "n1 is offline"));
+    assert_non_null(strstr(reason_text(problem.packed).text, "n2 is excluded by not_node"));
     scenario_end(sim);
 }
 

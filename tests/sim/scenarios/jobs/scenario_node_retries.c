@@ -1,8 +1,8 @@
 // scenario_node_retries.c - retries and manual runs on some nodes, and the jobs on every node that follow
 // them.
 #include "crdt/hlc_stamp.h"
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect_job.h"
 #include "tests/unit/support/support_trust.h"
 
 #include <stdlib.h>
@@ -71,13 +71,12 @@ static int by_id(const void *a, const void *b)
 // Runs `dump` on a set of nodes, as a retry of the run due at `root_ms` unless that is 0.
 static void request_dump(struct sim *sim, unsigned nodes, int64_t root_ms)
 {
-    const struct job *job = jobs_find(&sim->nodes[0]->core->jobs, "main/dump");
     const int64_t wall_ms = sim_wall_ms(sim);
     struct node_id targets[NODE_COUNT] = {0};
     struct run_request request = {.action = RUN_REQUEST_RUN,
                                   .namespace_name = "main",
                                   .name = "dump",
-                                  .incarnation = job->incarnation,
+                                  .incarnation = sim_inspect_records(sim->nodes[0], "main/dump").incarnation,
                                   .targets = targets,
                                   .not_before_ms = wall_ms,
                                   .not_after_ms = wall_ms + (int64_t)MINUTES(5),
@@ -369,7 +368,7 @@ static void find_task(const struct control_reply *reply, void *context)
 {
     struct task_search *search = context;
     if (reply->kind == CONTROL_REPLY_RUN && !ledger_root_is_calendar(&reply->is.run.root) &&
-        node_id_equal(&reply->is.run.target, &search->node->core->self.id))
+        node_id_equal(&reply->is.run.target, &search->node->identity->id))
         search->status = reply->is.run.status;
 }
 

@@ -1,6 +1,8 @@
 // scenario_node_runs.c - runs of a job on every node: their outcome, their downstream jobs, and later labels.
-#include "node/core/core_state.h"
+#include "node/core/triggers/sources/pending_summaries.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
 
 #include <string.h>
 
@@ -54,7 +56,7 @@ static void assert_run(struct sim *sim, enum ledger_status status, const char *r
 {
     static const enum control_request_kind kinds[] = {CONTROL_RUNS, CONTROL_WHY};
     for (size_t i = 0; i < 2 * sim->node_count; i++) {
-        if (!sim->nodes[i / 2]->core)
+        if (!sim_inspect_has_process(sim->nodes[i / 2]))
             continue;
         const struct report report = ask(sim->nodes[i / 2], (struct control_request){.kind = kinds[i % 2]});
         assert_string_equal(report.reason.text, reason);
@@ -326,17 +328,17 @@ static void runs_without_room_in_memory_get_their_summary(void **state)
                           .work = {"for=10"}});
     sim_run(sim, MINUTES(1));
     sim_node_power_cut(sim->nodes[1]);
-    size_t *count = &sim->nodes[0]->core->self.inquiries.queues[INQUIRY_SUMMARY].count;
-    *count += SUMMARIES_COUNT_MAX;
+    sim_inject_awaited_summaries(sim->nodes[0], SUMMARIES_COUNT_MAX);
     for (size_t i = 0; i < 200; i++) {
         assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_emit(sim, "go", MINUTES(10))),
                          SIM_PUT_ADDED);
         sim_run(sim, SECONDS(1));
     }
-    assert_int_equal(*count, SUMMARIES_COUNT_MAX + SUMMARIES_JOB_COUNT);
+    assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_AWAITED_SUMMARIES),
+                     SUMMARIES_COUNT_MAX + SUMMARIES_JOB_COUNT);
     sim_run(sim, MINUTES(15));
     assert_int_equal(scenario_starts(sim, "merge"), 200);
-    assert_int_equal(*count, SUMMARIES_COUNT_MAX);
+    assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_AWAITED_SUMMARIES), SUMMARIES_COUNT_MAX);
     scenario_end(sim);
 }
 
@@ -478,7 +480,7 @@ static void assert_failing(struct sim *sim, uint32_t count)
 {
     for (size_t i = 0; i < sim->node_count; i++) {
         uint32_t failing_count = 0;
-        if (!sim->nodes[i]->core)
+        if (!sim_inspect_has_process(sim->nodes[i]))
             continue;
         assert_int_equal(is_in_status(sim->nodes[i], "main/dump"), count > 0);
         scenario_request(sim->nodes[i],

@@ -1,9 +1,11 @@
 // scenario_outliers.c - work leaves a node that keeps failing it, or that cannot be its user.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_report.h"
 
 #include <string.h>
 
-#include "node/core/core_state.h"
 #include "proto/record/transient_job.h"
 
 enum { NODE_COUNT = 3, CHUNK_TASK_COUNT = 15, TASK_COUNT = 2 * CHUNK_TASK_COUNT };
@@ -184,8 +186,10 @@ static void node_that_cannot_be_the_user_gets_nothing(void **state)
     for (size_t able = 0; able < 2; able++) { // at least one of them is not the owner
         struct sim *sim = begin();
         for (size_t i = 0; i < NODE_COUNT; i++) {
-            features_limit_user(&sim->nodes[i]->core->self.features, i == able ? "nobody" : "pi");
-            fleet_renew(&sim->nodes[i]->core->fleet);
+            struct features features = sim_inspect_node(sim->nodes[i]).features;
+            features_limit_user(&features, i == able ? "nobody" : "pi");
+            sim_inject_features(sim->nodes[i], features);
+            sim_inject_announce(sim->nodes[i]);
         }
         sim_run(sim, SECONDS(5));
         scenario_define(sim->nodes[0], &(struct sim_job){.name = "work", .at_ms = sim_wall_ms(sim) + 5000});
@@ -249,7 +253,8 @@ static void account_that_is_missing_everywhere_leaves_no_task_waiting(void **sta
     sim_run(sim, SECONDS(30));
     assert_int_equal(sim->check->start_count, TASK_COUNT);
     sim_run(sim, MINUTES(5));
-    assert_true(features_allow_user(&sim->nodes[0]->core->self.features, features_user_tag("nobody")));
+    const struct features features = sim_inspect_node(sim->nodes[0]).features;
+    assert_true(features_allow_user(&features, features_user_tag("nobody")));
     scenario_end(sim);
 }
 
@@ -258,7 +263,7 @@ static void sound_gpu_does_not_excuse_the_broken_one(void **state)
     (void)state;
     struct sim *sim = begin();
     const struct resources_item half = {"slots",
-                                        resources_capacity(&sim->nodes[0]->core->self.capacity, "slots") / 2};
+                                        sim_report_member(sim->nodes[0], sim->nodes[0]).slot_count / 2};
     submit(sim, (struct sim_job){.demand = {&half, 1}, .work = {"for=1000", "bad-gpu-node=2"}});
     sim_run(sim, SECONDS(20));
     assert_int_equal(sim->check->start_count, TASK_COUNT);

@@ -1,6 +1,6 @@
 // scenario_quarantine.c - what was due for a job during its quarantine runs afterwards, or gets a record.
-#include "node/core/core_state.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
 
 enum { CAUSE_COUNT = 90 }; // more than a restart reads back, over more time than it loads
 
@@ -12,14 +12,7 @@ static const struct definition_trigger AFTER_BOTH = {
 
 static void restart(struct sim_node *node, size_t crash_count)
 {
-    const struct quarantine_mark mark = {
-        .record = jobs_find(&node->core->jobs, "main/work")->spec.definition_id, .job = "main/work"};
-    sim_node_kill(node);
-    sim_node_start(node);
-    while (!node->core)
-        sim_run(node->sim, 1);
-    while (crash_count--)
-        quarantine_add_crash(&node->core->self.quarantine, &mark);
+    sim_inject_crashes(node, "main/work", crash_count);
     sim_run(node->sim, SECONDS(30));
 }
 

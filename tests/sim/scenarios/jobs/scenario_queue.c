@@ -1,9 +1,13 @@
 // scenario_queue.c - the run queue under overload: runs wait or are frozen, and faults occur in the meantime.
+#include "node/core/queue/discipline_setting.h"
+#include "node/core/run/local_runs.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_inspect_job.h"
+#include "tests/sim/world/sim_report.h"
 
-#include "node/core/core_state.h"
-#include "node/core/job/job_outcomes.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
@@ -101,7 +105,7 @@ static void run_that_waits_for_the_disk_says_so(void **state)
     define(sim, 5, (struct sim_job){.name = "second", .priority = 80, .work = {"for=100"}});
     define(sim, 5, (struct sim_job){.name = "report"});
     sim_run(sim, SECONDS(6));
-    node->core->self.store_space.size_max_bytes = RUNS_UNSAVED_SHARE_BYTES;
+    sim_inject_store_limit(node, RUNS_UNSAVED_SHARE_BYTES);
     node->disk.min_ms = node->disk.max_ms = 8000;
     sim_run(sim, SECONDS(4));
     node->disk.min_ms = node->disk.max_ms = 1;
@@ -147,10 +151,9 @@ static struct sim *begin_frozen(void)
 static void assert_ends(struct sim *sim, enum ledger_status status)
 {
     sim_run(sim, MINUTES(3));
-    const struct queue *queue = &sim->nodes[0]->core->jobs.queue;
     assert_int_equal(query(sim->nodes[0], CONTROL_RUNS, "main/long").run.status, status);
     assert_int_equal(sim_runner_live_count(&sim->nodes[0]->runner), 0);
-    assert_int_equal(queue->running_count + queue->frozen_count + queue->waiting_count, 0);
+    assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_QUEUE_ENTRIES), 0);
 }
 
 static void frozen_time_is_reported_and_is_not_run_time(void **state)
@@ -159,8 +162,7 @@ static void frozen_time_is_reported_and_is_not_run_time(void **state)
     struct sim *sim = begin_frozen();
     assert_ends(sim, LEDGER_OK);
     assert_string_equal(query(sim->nodes[0], CONTROL_RUNS, "main/long").text, "frozen for 25s");
-    assert_in_range(outcomes_of(jobs_find(&sim->nodes[0]->core->jobs, "main/long"))->estimate.mean_ms, 59990,
-                    60010);
+    assert_in_range(sim_inspect_job(sim->nodes[0], "main/long").mean_run_ms, 59990, 60010);
     scenario_end(sim);
 }
 
@@ -380,10 +382,8 @@ static void job_runs_where_demand_fits_or_reports_no_fit(void **state)
     sim_node_kill(sim->nodes[2]);
     sim_node_start(sim->nodes[2]);
     sim_run(sim, MINUTES(2));
-    assert_non_null(strstr(reason_text(jobs_diagnostic(&sim->nodes[0]->core->jobs,
-                                                       jobs_find(&sim->nodes[0]->core->jobs, "main/a")))
-                               .text,
-                           "n3 has less than gpu=1"));
+    const struct reason problem = sim_report_job(sim->nodes[0], "main/a").problem;
+    assert_non_null(strstr(reason_text(problem.packed).text, "n3 has less than gpu=1"));
     sim->nodes[0]->capacity.count = 2;
     sim_node_kill(sim->nodes[0]);
     sim_node_start(sim->nodes[0]);

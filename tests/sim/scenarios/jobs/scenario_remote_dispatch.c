@@ -1,7 +1,9 @@
 // scenario_remote_dispatch.c - remote dispatch, with a fault in the owner or the executor at every stage.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inject.h"
+#include "tests/sim/world/sim_inspect_job.h"
 
-#include "node/core/core_state.h"
+#include "node/core/scheduler/remote_dispatch.h"
 #include "proto/reason/reason.h"
 
 #include <stdio.h>
@@ -27,10 +29,7 @@ static void occupy(struct sim *sim, const struct sim_node *node)
 // Returns whether the node is a replica of the job, now or once the owner is gone.
 static bool is_replica(struct sim_node *owner, const struct sim_node *node)
 {
-    struct jobs *jobs = &owner->core->jobs;
-    struct owner_rank rank;
-    owner_rank(jobs, jobs_find(jobs, "main/work"), &owner->identity->id, 1, &rank);
-    return node == owner || node_id_is_among(&node->identity->id, rank.nodes, rank.count);
+    return node == owner || sim_inspect_rank_has(sim_inspect_successors(owner, "main/work"), node);
 }
 
 // Sets up nodes with one slot each. The only free slot is on a node that is not a replica, so a takeover
@@ -95,14 +94,12 @@ enum moment { OFFERED, CLAIMED, DISPATCHED, ACCEPTED, STARTED, ENDED, MOMENT_COU
 
 static bool has_reached(const struct world *world, enum moment moment)
 {
-    static const enum remote_dispatch_state states[] = {REMOTE_DISPATCH_OFFERED, REMOTE_DISPATCH_CLAIMED,
-                                                        REMOTE_DISPATCH_SENT};
-    const struct remote_dispatch *remote = &world->owner->core->schedule.remote;
+    static const enum sim_dispatch stages[] = {SIM_DISPATCH_OFFERED, SIM_DISPATCH_CLAIMED, SIM_DISPATCH_SENT};
     const struct sim_start *start = sim_check_last_start(world->sim, "work");
     if (moment <= DISPATCHED)
-        return remote->count && remote->items[remote->count - 1].state == states[moment];
+        return sim_inspect_dispatch(world->owner) == stages[moment];
     if (moment == ACCEPTED)
-        return jobs_find(&world->executor->core->jobs, "main/work")->ownership.is_executor;
+        return sim_inspect_job(world->executor, "main/work").is_executor;
     return start && (moment == STARTED || start->ended_ms);
 }
 
@@ -312,10 +309,10 @@ static void full_executor_declines_and_nothing_is_claimed(void **state)
     occupy(world.sim, world.executor);
     scenario_until(world.sim, "2026-09-22 10:01:00");
     for (int i = 0; i < 300; i++) {
-        gossip_set_peer_slots(world.owner->core->fleet.gossip, &world.executor->identity->id, 1);
+        sim_inject_belief(world.owner, world.executor, SIM_BELIEF_FREE_SLOT);
         sim_run(world.sim, 100);
     }
-    assert_int_equal(jobs_find(&world.owner->core->jobs, "main/work")->pending.queued_count, 1);
+    assert_int_equal(sim_inspect_job(world.owner, "main/work").queued_count, 1);
     sim_run(world.sim, MINUTES(11));
     assert_int_equal(scenario_starts(world.sim, "work"), 1);
     scenario_end(world.sim);

@@ -1,8 +1,8 @@
 // scenario_requests.c - an accepted run request or event runs or gets a record, whatever happens to the node
 // that took it, to its job, or to the node that is to run it.
-#include "node/core/core_state.h"
 #include "proto/reason/reason.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
 static const char TEN[] = "2026-09-22 10:00:20";
 static const struct definition_trigger ON_GO = {.kind = DEFINITION_EVENT, .name = "main/go"};
@@ -77,8 +77,8 @@ static void accepted_work_outlives_the_node_that_took_it(void **state)
         sim_node_switch_on(sim->nodes[1]);
         sim_node_switch_on(sim->nodes[2]);
         sim_run(sim, SECONDS(30));
-        const struct self *self = &sim->nodes[2]->core->self;
-        assert_int_equal(is_event ? self->events.count : self->table.requests.count, 1);
+        assert_int_equal(
+            sim_inspect_count(sim->nodes[2], is_event ? SIM_COUNT_EVENTS : SIM_COUNT_RUN_REQUESTS), 1);
         scenario_end(sim);
     }
 }
@@ -135,7 +135,7 @@ static void request_that_stays_offline_for_days_is_missed(void **state)
         sim_node_power_cut(holder);
         sim_node_switch_on(holder);
         sim_run(sim, SECONDS(1));
-        assert_int_equal(holder->core->self.table.requests.count > 0, i < 2);
+        assert_int_equal(sim_inspect_count(holder, SIM_COUNT_RUN_REQUESTS) > 0, i < 2);
         if (i == 1)
             sim_node_switch_on(other);
         sim_run(sim, MINUTES(3));

@@ -1,8 +1,8 @@
 // scenario_retired_schedules.c - retired schedules: jobs that are deleted or rescheduled while their owner is
 // dead.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
-#include "node/core/core_state.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
@@ -160,7 +160,7 @@ static void fleet_offline_after_delete_settles_it_later(void **state)
             sim_node_start(sim->nodes[i]);
     sim_run(sim, MINUTES(1));
     // After their restart they cannot know that the owner ran nothing, so they wait for it (rule 13)
-    assert_true(scenario_other(sim, owner)->core->ingest.retired.count > 0);
+    assert_true(sim_inspect_count(scenario_other(sim, owner), SIM_COUNT_RETIRED_SCHEDULES) > 0);
     sim_node_switch_on(owner);
     sim_run(sim, MINUTES(1));
     expect_outcomes(sim);
@@ -199,7 +199,7 @@ static void delete_with_live_owner_writes_no_extra_records(void **state)
     sim_run(sim, MINUTES(4));
     for (size_t i = 0; i < 3; i++) {
         scenario_all(sim->nodes[i], "tick", LEDGER_OK);
-        assert_int_equal(sim->nodes[i]->core->ingest.retired.count, 0);
+        assert_int_equal(sim_inspect_count(sim->nodes[i], SIM_COUNT_RETIRED_SCHEDULES), 0);
     }
     assert_int_equal(scenario_starts(sim, "tick"), starts);
     scenario_end(sim);

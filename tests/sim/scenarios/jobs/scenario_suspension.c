@@ -2,7 +2,6 @@
 // record.
 #include "tests/sim/world/scenario.h"
 
-#include "node/core/core_state.h"
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 #include "proto/record/definition.h"

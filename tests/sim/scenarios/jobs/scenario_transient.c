@@ -1,8 +1,8 @@
 // scenario_transient.c - transient jobs run once, also on a node that returns hours later, and leave nothing
 // behind when they expire. The simulator's run requests for them are valid for 130 minutes.
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
 
-#include "node/core/core_state.h"
 #include "node/io/store/database.h"
 #include "node/io/store/prune_storage.h"
 #include "node/io/store/schema.h"
@@ -158,10 +158,10 @@ static void nothing_remains_after_the_expiry(void **state)
     sim_node_switch_on(sim->nodes[4]);
     sim_run(sim, MINUTES(10));
     for (size_t i = 0; i < sim->node_count; i++) {
-        const struct core *core = sim->nodes[i]->core;
-        assert_int_equal(core->self.table.jobs.count + core->self.table.records.count + core->jobs.count, 0);
+        assert_int_equal(sim_inspect_count(sim->nodes[i], SIM_COUNT_TABLE_ENTRIES), 0);
+        assert_int_equal(sim_inspect_count(sim->nodes[i], SIM_COUNT_JOBS), 0);
         assert_int_equal(count(sim->nodes[i], ROWS), 0);
-        assert_int_equal(core->ledger.anti_entropy.settled.count, 0);
+        assert_int_equal(sim_inspect_count(sim->nodes[i], SIM_COUNT_SETTLED_HISTORIES), 0);
     }
     scenario_end(sim);
 }
@@ -208,7 +208,7 @@ static uint32_t status_after_outage(size_t node_count, enum spread_kind kind, en
         sim_node_switch_on(sim->nodes[i]);
         sim_run(sim, i > 1 ? 1 : SECONDS(90));
     }
-    assert_int_equal(sim->nodes[0]->core->jobs.count, 0);
+    assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_JOBS), 0);
     for (size_t i = 0; i < node_count; i++) { // the report outlasts a restart
         sim_node_kill(sim->nodes[i]);
         assert_int_equal(count(sim->nodes[i], "SELECT count(*) FROM meta WHERE key LIKE 'witness/%'"), 0);

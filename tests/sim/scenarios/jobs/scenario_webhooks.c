@@ -1,6 +1,8 @@
 // scenario_webhooks.c - deliveries through two gateways: copies, failover, expiry, edits and forgeries.
-#include "node/core/core_state.h"
+#include "crdt/hlc_stamp.h"
 #include "tests/sim/world/scenario.h"
+#include "tests/sim/world/sim_inspect.h"
+#include "tests/sim/world/sim_protocol.h"
 
 static const struct definition_trigger EVENT = {.kind = DEFINITION_EVENT, .name = "main/deploy"};
 static const struct sim_job DEPLOY = {
@@ -171,9 +173,8 @@ static void another_node_can_neither_forge_nor_suppress_a_delivery(void **state)
     struct sim *sim = begin(3, &DEPLOY);
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     const struct webhook_report report = {.job = "main/deploy", .id = {{1}}};
-    struct event_record event;
     assert_false(deliver(sim->nodes[2], 1));
-    assert_int_equal(webhooks_admit(&sim->nodes[0]->core->sources, &report, &event), WEBHOOK_ACCEPTED);
+    struct event_record event = sim_protocol_webhook_event(sim->nodes[0], &report);
     event.stamp = stamp_of_wall_ms(sim_wall_ms(sim));
     event_record_encode(&event, &body);
     envelope_sign(&sim->nodes[2]->identity->signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
@@ -183,7 +184,7 @@ static void another_node_can_neither_forge_nor_suppress_a_delivery(void **state)
     sim_node_step(sim->nodes[2], &(struct event){.kind = EVENT_CONTROL,
                                                  .is.control = {.client = UINT32_MAX, .request = put}});
     sim_run(sim, MINUTES(1));
-    assert_int_equal(sim->nodes[0]->core->self.events.count, 1);
+    assert_int_equal(sim_inspect_count(sim->nodes[0], SIM_COUNT_EVENTS), 1);
     assert_int_equal(count_runs(sim->nodes[0]), 0);
     assert_true(deliver(sim->nodes[0], 1));
     sim_run(sim, MINUTES(1));
