@@ -14,6 +14,7 @@
 #include "proto/reason/reason.h"
 #include "proto/record/ledger_records.h"
 #include "tests/sim/invariants/sim_group.h"
+#include "tests/sim/invariants/sim_loss.h"
 #include "tests/sim/invariants/sim_ownership.h"
 #include "tests/sim/invariants/sim_queue.h"
 #include "tests/sim/world/sim_clone.h"
@@ -37,6 +38,7 @@ void sim_check_deinit(struct sim_check *check)
 {
     free(check->starts);
     free(check->holds);
+    free(check->losses);
     free(check->dispatched.items);
     free(check->claimed.items);
     free(check->balloted.items);
@@ -140,6 +142,7 @@ void sim_check_stepped(struct sim *sim, struct sim_node *node)
     track_clones(sim, node);
     sim_queue_stepped(node);
     sim_group_stepped(node);
+    sim_loss_stepped(node);
     const struct effort *effort = &node->core->self.effort;
     sim->signature_count += effort->signatures;
     if (!sim_rule(sim, SIM_RULE_EFFORT,
@@ -357,7 +360,10 @@ static enum sim_exemption excuse_duplicate(const struct sim *sim, const struct s
         return EXEMPT_DUPLICATE_LOST_DATA;
     if (sim_check_was_disturbed(sim, earlier->started_ms))
         return EXEMPT_DUPLICATE_DISTURBED;
-    return sim_exempt_if(sim->net->loss, EXEMPT_DUPLICATE_PACKET_LOSS);
+    const uint64_t separated_ms = sim->net->loss ? sim_loss_separated_ms(sim, earlier->node) : 0;
+    const uint64_t aftermath_ms = DISTURBED_MS + sim_check_slowness_ms(sim);
+    return sim_exempt_if(separated_ms && separated_ms + aftermath_ms >= earlier->started_ms,
+                         EXEMPT_DUPLICATE_PACKET_LOSS);
 }
 
 static void check_duplicate(struct sim *sim, const struct sim_start *earlier, const struct sim_start *later)

@@ -23,6 +23,7 @@
 #include "tests/sim/invariants/sim_propagation.h"
 
 struct sim;
+struct sim_loss;
 struct sim_node;
 struct sim_run;
 
@@ -88,6 +89,7 @@ struct sim_check {
     uint64_t split_ms;      // last true time at which a fault made a running node seem dead (sim_group.h)
     struct sim_propagation propagation;   // uptime intervals of all nodes
     struct sim_connectivity connectivity; // empty unless sim_connectivity_start() was called
+    struct sim_loss *losses;              // owned; by pair of nodes, or NULL before the first drop
     struct sim_ownership *holds;          // owned; indexed by job, then node
     size_t hold_count;
     struct sim_run_ids dispatched; // runs that a node was seen to send to another

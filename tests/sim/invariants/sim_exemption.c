@@ -23,7 +23,7 @@ static const char *const TEXTS[EXEMPT_COUNT] = {
         "duplicate: a partition, stall or clock step since 60 s before the first run",
     [EXEMPT_DUPLICATE_CLONED] = "duplicate: two machines acted as one node",
     [EXEMPT_DUPLICATE_LOST_DATA] = "duplicate: the record of the first run was lost with a disk",
-    [EXEMPT_DUPLICATE_PACKET_LOSS] = "duplicate: the network loses datagrams",
+    [EXEMPT_DUPLICATE_PACKET_LOSS] = "duplicate: lost datagrams made a running node seem dead",
     [EXEMPT_OUTCOME_RUNNING] = "no outcome: the run, or one that it queues behind, is in progress",
     [EXEMPT_OUTCOME_GROUP_FULL] = "no outcome: its tasks wait for a concurrency group that is full",
     [EXEMPT_OUTCOME_LEFT_UNHEARD] = "no outcome: a node that may have run it left the fleet while cut off",

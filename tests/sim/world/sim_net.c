@@ -3,6 +3,7 @@
 #include "node/io/tcp.h"
 #include "proto/base/sorted_array.h"
 #include "tests/sim/invariants/sim_check.h"
+#include "tests/sim/invariants/sim_loss.h"
 #include "tests/sim/world/sim_node.h"
 
 #include <stdlib.h>
@@ -124,12 +125,20 @@ static struct sim_node *node_at(const struct sim *sim, const struct address *add
     return NULL;
 }
 
+static bool draw_loss(struct sim *sim, size_t from, size_t to)
+{
+    const bool is_lost = sim_chance(sim, sim->net->loss);
+    if (is_lost)
+        sim_loss_dropped(sim, from, to);
+    return is_lost;
+}
+
 static bool carries_datagram(struct sim_node *from, const struct sim_node *to, size_t size)
 {
     struct sim *sim = from->sim;
     return to->core && sim_net_reaches(sim, from->index, to->index) && size <= sim->net->datagram_max &&
            !sim->net->blocks[from->index * sim->net->node_count + to->index] &&
-           !sim_chance(sim, sim->net->loss);
+           !draw_loss(sim, from->index, to->index);
 }
 
 static void post_datagram(struct sim_node *to, const struct address *source, struct bytes data)
