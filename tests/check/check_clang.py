@@ -1,12 +1,10 @@
 # check_clang.py - clang, the second compiler, has no warnings for any of our C files.
 #
-#   check_clang.py BUILD_DIR [--recent | FILE...]
+#   check_clang.py BUILD_DIR
 #
 # Each file is only parsed, with the flags of the build. A full build with clang takes five times as long.
-# --recent chooses the 60 files that changed last, uncommitted ones first.
 import json
 import os
-import re
 import shlex
 import subprocess
 import sys
@@ -15,30 +13,28 @@ import tempfile
 import tree
 
 GCC_ONLY = ("-Wno-maybe-uninitialized", "--param=")
-PRECOMPILED = re.compile(r"-include \S*/cmake_pch\.h")  # left out, so that a missing #include shows
-RECENT_COUNT = 60
+PRECOMPILED = ("-Xclang", "-include", "-include-pch")
 BATCH_COUNT = 25  # files per process; starting clang takes as long as parsing a file
+
+
+def for_clang(words):
+    """Drops gcc's own flags, and the precompiled header, which would hide a missing #include."""
+    flags = []
+    for word in words:
+        if "cmake_pch" in word:
+            while flags[-1] in PRECOMPILED:
+                flags.pop()
+        elif not word.startswith(GCC_ONLY):
+            flags.append(word)
+    return flags
 
 
 def compile_flags(build):
     """Maps the absolute path of each of our C files to its first compiler flags. Generated code has no -Wall."""
     with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as file:
-        commands = {entry["file"]: shlex.split(PRECOMPILED.sub("", entry["command"])) for entry in reversed(json.load(file))}
-    return {path: [word for word in words[1:words.index("-o")] if not word.startswith(GCC_ONLY)]
+        commands = {entry["file"]: shlex.split(entry["command"]) for entry in reversed(json.load(file))}
+    return {path: for_clang(words[1:words.index("-o")])
             for path, words in commands.items() if "-Wall" in words and "cmake_pch" not in path}
-
-
-def choose(files, arguments):
-    """Returns the part of a result of compile_flags() that the command line asks for. A changed header counts as its C file."""
-    if list(arguments) != ["--recent"]:
-        return {path: files[path] for path in map(os.path.abspath, arguments or files)}
-    tree.need("git")
-    if not os.path.exists(f"{tree.ROOT}/.git"):
-        tree.skip("needs a git clone")
-    commands = ("ls-files --others --exclude-standard", "diff --name-only HEAD", "log --name-only --format= -n 500")
-    names = "".join(subprocess.check_output(["git", *command.split()], cwd=tree.ROOT, text=True) for command in commands)
-    paths = dict.fromkeys(f"{tree.ROOT}/{name}" for name in names.replace(".h\n", ".c\n").splitlines())
-    return dict([(path, files[path]) for path in paths if path in files][:RECENT_COUNT])
 
 
 def batches(files):
@@ -58,18 +54,19 @@ def warnings_of(paths, flags):
 
 
 def self_test(path, flags):
+    assert for_clang(["-include", "a.h", "-Xclang", "-include", "-Xclang", "a b/cmake_pch.h"]) == ["-include", "a.h"]
     with tempfile.NamedTemporaryFile("w", suffix=".c") as file:
         print("int planted(void) { int a; return a; }", file=file, flush=True)
         for paths in ([file.name, path], [path, file.name]):
             assert "uninitialized" in warnings_of(paths, flags)
 
 
-def main(build, *arguments):
+def main(build):
     tree.need("clang")
-    files = choose(compile_flags(build), arguments)
+    files = compile_flags(build)
     self_test(*min(files.items()))
     tree.end("clang", list(filter(None, (warnings_of(*batch) for batch in batches(files)))), len(files))
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main(sys.argv[1])

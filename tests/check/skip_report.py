@@ -15,6 +15,7 @@ import sys
 from xml.etree import ElementTree
 
 START = re.compile(rb" +Start +\d+: ")  # left out, so that each line of progress has a count
+SHARD = re.compile(r"_\d$")
 SUMMARY = re.compile(rb"\d+% tests passed")
 CMOCKA_SKIP = re.compile(r"^\[ RUN      \] (\S+)\n((?:(?!\[ RUN ).*\n)*?)\[  SKIPPED \] \1$", re.M)
 PYTHON_SKIP = re.compile(r"^skipped: (?:__main__\.)?(.*?): (.*)", re.M)
@@ -47,7 +48,8 @@ def print_skips(title, skips):
 def unlisted(skips, allowed):
     """Returns the skips, as (test, case, reason), that no row of the text `allowed` names."""
     rows = {row.strip() for row in allowed.splitlines()}
-    return [(test, case, reason) for test, case, reason in skips if not {test, f"{test} {case}"} & rows]
+    return [(test, case, reason) for test, case, reason in skips
+            if not any(SHARD.sub("", test) + end in rows for end in ("", f" {case}"))]
 
 
 def self_test():
@@ -56,7 +58,7 @@ def self_test():
     assert skips_in("ok\nskipped: __main__.A.test_b: no zsh: x\n", False) == [("A.test_b", "no zsh: x")]
     assert skips_in("checking\nneeds clang\n", True) == [("", "needs clang")]
     assert not skips_in("checking\n", False)
-    skips = [("unit.a", "x", ""), ("unit.b", "x", ""), ("unit.b", "y", ""), ("unit.b", "", ""), ("unit.c", "", "")]
+    skips = [("unit.a", "x", ""), ("unit.b_2", "x", ""), ("unit.b", "y", ""), ("unit.b", "", ""), ("unit.c", "", "")]
     assert unlisted(skips, "unit.a\n\nunit.b x\n# unit.c\n") == skips[2:]
 
 

@@ -18,7 +18,7 @@ set(options_chaos ALONE)
 set(options_release_upgrade ALONE)
 
 # The default part spreads the cases of these files over several tests, so that none takes much more than 40 s:
-# real.NAME, real.NAME_2 and so on.
+# real.NAME_1, real.NAME_2 and so on.
 set(shards at_most_once=2 attachments=2 audit_log=2 backup=2 batches=2 command_line=2 dependencies=2 doctor=2 exec=4 guides=2
            notify=2 one_node=2 partition=2 process_set=2 queue=2 revoked_runs=2 slow_links=2)
 
@@ -41,12 +41,12 @@ foreach(source ${cases})
             real_test(${name}_${part} "${path}" ${part} 1/1 ${options_${name}})
         endif()
     endforeach()
-    set(count 1)
     if(shards MATCHES "(^|;)${name}=([0-9]+)")
         set(count ${CMAKE_MATCH_2})
-        foreach(shard RANGE 2 ${count})
+        foreach(shard RANGE 1 ${count})
             real_test(${name}_${shard} "${path}" unmarked ${shard}/${count} ${options_${name}})
         endforeach()
+    else()
+        real_test(${name} "${path}" unmarked 1/1 ${options_${name}})
     endif()
-    real_test(${name} "${path}" unmarked 1/${count} ${options_${name}})
 endforeach()

@@ -54,8 +54,9 @@ if(mimalloc_library AND NOT KATYDID_SANITIZE)
     target_link_libraries(sim_fast_crypto PUBLIC ${mimalloc_library})
 endif()
 
-# Random scenarios. The seeds and their number are fixed, so that every run of the suite tests the same ones;
-# tools/sim tries new seeds.
+# Random scenarios. Only the nightly part and tools/sim try new seeds.
+# Add no test of a single seed (CONTRIBUTING.md). The four that remain go with run_summaries.c and missed_upstream.c,
+# which a stored run record is to replace.
 add_library(random_runs OBJECT random/random_runs.c)
 target_link_libraries(random_runs PUBLIC sim_fast_crypto)
 add_executable(sim_seeds random/seeds.c)

@@ -54,7 +54,7 @@ def fetch_package(registry, folder, path, entry):
         return
     url = f"{registry}/{name}/-/{name.rpartition('/')[2]}-{entry['version']}.tgz"
     try:
-        with urllib.request.urlopen(url, timeout=30) as response:
+        with urllib.request.urlopen(url, timeout=10) as response:
             data = response.read()
     except OSError as error:
         sys.exit(f"cannot download {url}: {getattr(error, 'reason', error)}")
