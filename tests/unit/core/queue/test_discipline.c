@@ -30,7 +30,7 @@ struct drive {
     struct queue queue;
     uint64_t now_ms;
     int come_count, done_count, freeze_count;
-    struct run {
+    struct model_run {
         uint64_t left_ms, end_ms, frozen_at_ms;
         uint64_t foreseen_start_ms, foreseen_end_ms;
     } runs[TEXTBOOK_JOB_COUNT_MAX];
@@ -59,8 +59,8 @@ static void add_arrival(struct drive *drive)
                                         .priority = (uint8_t)job->priority,
                                         .preemptible = PREEMPTIBLE[job->consent]};
     const struct resources demand = {items, job->memory ? 2 : job->extra_slots ? 1 : 0};
-    struct run *run = &drive->runs[drive->come_count++];
-    *run = (struct run){.left_ms = params.length_ms};
+    struct model_run *run = &drive->runs[drive->come_count++];
+    *run = (struct model_run){.left_ms = params.length_ms};
     queue_add(&drive->queue, &params, &demand, drive->now_ms)->owner = run;
 }
 
@@ -69,7 +69,7 @@ static void make_moves(struct drive *drive)
     struct textbook_outcome *outcome = drive->outcome;
     struct queue_entry *entry;
     for (enum queue_move move; (move = queue_next(&drive->queue, drive->now_ms, &entry));) {
-        struct run *run = entry->owner;
+        struct model_run *run = entry->owner;
         int job = (int)(run - drive->runs), now = ticks_in(drive->now_ms - BEGIN_MS);
         if (move == QUEUE_FREEZE) {
             run->left_ms = run->end_ms - drive->now_ms;
@@ -88,7 +88,7 @@ static void make_moves(struct drive *drive)
 
 static void end_run(struct drive *drive, struct queue_entry *entry)
 {
-    const struct run *run = entry->owner;
+    const struct model_run *run = entry->owner;
     struct textbook_times *times = &drive->outcome->of[run - drive->runs];
     times->waiting = ticks_in(queue_entry_spent_ms(entry, QUEUE_WAITING, drive->now_ms) +
                               queue_entry_spent_ms(entry, QUEUE_FROZEN, drive->now_ms));
@@ -108,11 +108,11 @@ static void pass_time(struct drive *drive)
     if (drive->come_count < drive->load->count)
         next_ms = MIN_OF(next_ms, ms_of(drive->load->jobs[drive->come_count].arrival));
     for (size_t i = 0; i < queue->running_count; i++)
-        next_ms = MIN_OF(next_ms, ((struct run *)queue->running[i]->owner)->end_ms);
+        next_ms = MIN_OF(next_ms, ((struct model_run *)queue->running[i]->owner)->end_ms);
     assert(next_ms > drive->now_ms && next_ms != UINT64_MAX);
     drive->now_ms = next_ms;
     for (size_t i = queue->running_count; i-- > 0;)
-        if (((struct run *)queue->running[i]->owner)->end_ms == next_ms)
+        if (((struct model_run *)queue->running[i]->owner)->end_ms == next_ms)
             end_run(drive, queue->running[i]);
 }
 
@@ -122,7 +122,7 @@ static void predict(struct drive *drive)
     forecast_init(&forecast, &drive->queue, drive->now_ms);
     assert_int_equal(forecast.count, drive->come_count - drive->done_count);
     for (const struct forecast_item *item = forecast.items; item < forecast.items + forecast.count; item++) {
-        struct run *run = item->entry->owner;
+        struct model_run *run = item->entry->owner;
         assert_true(item->end_ms && !item->is_guess);
         assert_int_equal(item->start_ms != 0, item->entry->state == QUEUE_WAITING);
         run->foreseen_start_ms = item->start_ms;
@@ -325,7 +325,7 @@ static void weighted_takes_the_least_demand_per_priority(void **state)
 
 static uint64_t random_state;
 
-static int random_below(int bound)
+static int draw_below(int bound)
 {
     random_state ^= random_state << 13;
     random_state ^= random_state >> 7;
@@ -335,20 +335,19 @@ static int random_below(int bound)
 
 static void make_workload(struct textbook_workload *load, bool preempts)
 {
-    bool is_large = random_below(32) == 0,
-         is_mixed = random_below(load->rule == TEXTBOOK_WEIGHTED ? 1 : 4) == 0;
-    bool are_consents_mixed = preempts && (load->rule == TEXTBOOK_PRIORITY || random_below(4) == 0);
-    int points = 1 + 24 * random_below(2), arrival = 0;
-    load->slots = 1 + random_below(random_below(4) ? 2 : 8);
-    load->count = load->slots + 2 + random_below(is_large ? 15 : 3);
+    bool is_large = draw_below(32) == 0, is_mixed = draw_below(load->rule == TEXTBOOK_WEIGHTED ? 1 : 4) == 0;
+    bool are_consents_mixed = preempts && (load->rule == TEXTBOOK_PRIORITY || draw_below(4) == 0);
+    int points = 1 + 24 * draw_below(2), arrival = 0;
+    load->slots = 1 + draw_below(draw_below(4) ? 2 : 8);
+    load->count = load->slots + 2 + draw_below(is_large ? 15 : 3);
     load->memory = 3 * load->count;
     for (struct textbook_job *job = load->jobs; job < load->jobs + load->count; job++) {
-        arrival += random_below(load->slots + 1) < 2 ? random_below(is_large ? 5 : 3) : 0;
-        *job = (struct textbook_job){.arrival = arrival, .burst = 1 + random_below(is_large ? 10 : 5)};
-        job->priority = points * random_below(5);
-        job->consent = are_consents_mixed ? (enum textbook_consent)random_below(3) : TEXTBOOK_DEFAULT;
-        job->memory = is_mixed ? random_below(4) : 0;
-        job->extra_slots = is_mixed && !preempts && random_below(2) ? random_below(load->slots) : 0;
+        arrival += draw_below(load->slots + 1) < 2 ? draw_below(is_large ? 5 : 3) : 0;
+        *job = (struct textbook_job){.arrival = arrival, .burst = 1 + draw_below(is_large ? 10 : 5)};
+        job->priority = points * draw_below(5);
+        job->consent = are_consents_mixed ? (enum textbook_consent)draw_below(3) : TEXTBOOK_DEFAULT;
+        job->memory = is_mixed ? draw_below(4) : 0;
+        job->extra_slots = is_mixed && !preempts && draw_below(2) ? draw_below(load->slots) : 0;
     }
 }
 
@@ -374,7 +373,7 @@ static void compare_many(enum textbook_rule rule, bool preempts)
     random_state = 88172645463325252u + rule;
     for (int i = 0; i < WORKLOAD_COUNT; i++) {
         load.rule = rule;
-        load.span = rule == TEXTBOOK_PRIORITY && random_below(2) ? NO_AGEING : 1 + random_below(4);
+        load.span = rule == TEXTBOOK_PRIORITY && draw_below(2) ? NO_AGEING : 1 + draw_below(4);
         if (rule == TEXTBOOK_SJF || rule == TEXTBOOK_SRTF) // the textbook has no ageing for these
             load.span = NO_AGEING;
         make_workload(&load, preempts);
