@@ -21,7 +21,7 @@ foreach(source ${unit_tests})
     katydid_test(unit.${name} PROGRAM ${command})
     set(command_${name} ${command})
 endforeach()
-katydid_test(unit.store_damage_slow PROGRAM ${command_store_damage}
+katydid_test(unit.store_damage_nightly PROGRAM ${command_store_damage}
              ENVIRONMENT KATYDID_SLOW_CASES=1)
 target_link_options(test_remote_dispatch PRIVATE LINKER:--wrap=links_find_working)
 target_link_options(test_run_chain PRIVATE LINKER:--wrap=graph_load,--wrap=client_send,--wrap=client_next)

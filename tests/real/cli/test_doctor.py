@@ -236,7 +236,7 @@ class Jobs(Case):
         self.assertIn("the causes for 3 jobs", self.doctor(one)["not_looked_at"])
         self.report(f"doctor with {count} jobs", time.monotonic() - begun, "s")
 
-    @suite.slow
+    @suite.nightly
     def test_downtime_and_jitter_are_explained(self):
         one = self.fleet.first_node()
         one.add("caught", "--at", "in 3s", "--expires", "1h", "--", "true")
@@ -250,7 +250,7 @@ class Jobs(Case):
                       r"^missed did not run .*: its owner or all eligible nodes were offline")
         self.wait_for(one, r"^shaky starts .* after its due time because of its jitter", job=["shaky"])
 
-    @suite.slow
+    @suite.nightly
     def test_policy_denials_and_limit_kills_are_explained(self):
         one, policy = self.fleet.node("one"), self.fleet.path("policy")
         with open(policy, "w", encoding="utf-8") as file:
@@ -362,7 +362,7 @@ class Machine(Case):
             file.write(bytes(shutil.disk_usage(file.name).free - 24 * 1024))
         self.wait_for(one, r"^the disk of this node has only 24")
 
-    @suite.slow
+    @suite.nightly
     @needs.mounts
     def test_log_evicted_for_disk_space(self):
         one = self.on_small_disk("32m")
@@ -401,7 +401,7 @@ class Machine(Case):
         for finding in self.wait_for(one, r"^one is missing time zone data", r"^tokyo will not run: .*Asia/Tokyo"):
             self.assertIn("tzdata", finding["command"])
 
-    @suite.slow
+    @suite.nightly
     def test_an_agent_that_hangs(self):
         one = self.fleet.first_node()
         # Use ptrace to simulate a hung disk: the process is unresponsive without being stopped by a signal.
@@ -411,7 +411,7 @@ class Machine(Case):
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)
 
-    @suite.slow
+    @suite.nightly
     @needs.mounts
     def test_versions_and_zone_data_that_differ(self):
         one = self.fleet.first_node()
@@ -433,7 +433,7 @@ class Machine(Case):
         self.assertIn("katydid restart", self.wait_for(two, r"^the agent is version 9")["command"])
 
 
-@suite.slow
+@suite.nightly
 class Nodes(Case):
     def test_a_failure_on_one_node_or_on_all(self):
         one, _ = self.two_nodes()
@@ -493,7 +493,7 @@ class Nodes(Case):
                       r"^nightly will not run: .*the clock on three is not trusted", seconds=90)
 
 
-@suite.slow
+@suite.nightly
 class Ports(Case):
     network_kind = network.Namespaces
 

@@ -29,7 +29,7 @@ static struct support_store fixture;
 static int directory;
 static struct buffer image[FILE_COUNT];
 
-// The step between the kill points, offsets or rounds that are tried. unit.store_damage_slow tries all.
+// The step between the kill points, offsets or rounds that are tried. The nightly part tries all.
 static size_t stride(size_t sampled)
 {
     return getenv("KATYDID_SLOW_CASES") ? 1 : sampled;
