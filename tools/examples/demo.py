@@ -294,8 +294,8 @@ def main():
     parser = argparse.ArgumentParser(prog="tools/demo", description=__doc__)
     parser.add_argument("--binary", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--once", action="store_true", help="stop after the last step; exit 0 only if all succeeded")
-    parser.add_argument("--speed", type=speed_of, default=20, metavar="N",
-                        help="make intervals and durations N times shorter (default 20), except cron schedules")
+    parser.add_argument("--speed", type=speed_of, default=30, metavar="N",
+                        help="make intervals and durations N times shorter (default 30), except cron schedules")
     parser.add_argument("--keep", action="store_true", help="keep the nodes' directories afterwards")
     demo = Demo(parser.parse_args())
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
