@@ -153,7 +153,7 @@ class Demo:
         self.step("The jobs run, and every result is recorded")
         for job in ("backup-etc", "disk-space"):  # their first due time may be half a minute away
             self.katydid("anna", "run", job)
-        self.wait_until(lambda: len(self.ended("anna", "task-1")) >= 2 and self.ended("anna", "backup-etc") and
+        self.wait_until(lambda: self.ended("anna", "task-1") and self.ended("anna", "backup-etc") and
                    len({row["node"] for row in self.ended("anna", "disk-space")}) == 3, 60,
                    "runs of task-1, backup-etc, and of disk-space on every node")
         self.print_indented(self.katydid("anna", "runs", "--limit", "8").stdout)
