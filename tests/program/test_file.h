@@ -14,8 +14,8 @@ __attribute__((unused)) static int test_file_main(void);
     test_file_main(void);                                                                                    \
     __attribute__((constructor)) static void test_file_register(void)                                        \
     {                                                                                                        \
-        static struct program_file file = {.path = __BASE_FILE__, .run = test_file_main};                    \
-        program_add(&file);                                                                                  \
+        static struct program_file test_file_entry = {.path = __BASE_FILE__, .run = test_file_main};         \
+        program_add(&test_file_entry);                                                                       \
     }                                                                                                        \
     static int test_file_main
 
