@@ -9,8 +9,10 @@
 static struct sim *begin(uint64_t seed, unsigned newer)
 {
     if (definition_find_unmet_need(
-            &(struct definition){.needs = (const char *[]){"test-feature"}, .need_count = 1}))
-        skip(); // a release build has no feature that a node could lack
+            &(struct definition){.needs = (const char *[]){"test-feature"}, .need_count = 1})) {
+        print_message("needs a build with KATYDID_TESTING\n"); // only it has a feature that a node could lack
+        skip();
+    }
     struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:00");
     for (size_t i = 0; i < sim->node_count; i++) {
         sim_inject_features(sim->nodes[i], newer >> i & 1 ? features_of_build() : (struct features){0});
