@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/root_keys.h"
 #include "proto/base/sorted_array.h"
 
 // --- sorted arrays -----------------------------------------------------------
@@ -39,7 +40,51 @@ bool authority_log_revocation_index(const struct authority_log *log, const struc
     return sorted_find(SORTED(log->revocations, log->revocation_count, sorted_by_node), id, ret_at);
 }
 
+static const struct public_key *find_other_key(const struct authority_log *log, const struct node_id *id)
+{
+    size_t at;
+    return sorted_find(SORTED(log->keys, log->key_count, sorted_by_node), id, &at) ? &log->keys[at].key
+                                                                                   : NULL;
+}
+
+// Finds an entry by record id alone, which avoids decoding an unverified entry to get its number.
+static const struct authority_log_entry *entry_find_id(const struct authority_log *log, const struct hash *id)
+{
+    for (size_t i = log->entry_count; i-- > 0;)
+        if (hash_equal(&log->entries[i]->id.hash, id))
+            return log->entries[i];
+    return NULL;
+}
+
 // --- derived state -----------------------------------------------------------
+
+static void key_add(struct authority_log *log, const struct public_key *key)
+{
+    const struct authority_log_key added = {node_id_of(key), *key};
+    size_t at;
+    if (!sorted_find(SORTED(log->keys, log->key_count, sorted_by_node), &added.id, &at))
+        *SORTED_INSERT(log->keys, log->key_count, log->key_capacity, at) = added;
+}
+
+static void revocations_clear(struct authority_log *log)
+{
+    for (size_t i = 0; i < log->revocation_count; i++)
+        free(log->revocations[i].kept.items);
+    log->revocation_count = 0;
+}
+
+// Applies what an entry says whether or not it is on the active chain.
+static void entry_index(struct authority_log *log, const struct authority_log_entry *entry)
+{
+    if (entry->entry.change == AUTHORITY_CHECKPOINT) {
+        key_add(log, &entry->entry.checkpoint.keys.root);
+        key_add(log, &entry->entry.checkpoint.keys.recovery);
+    } else if (entry->is_void && entry->entry.change == AUTHORITY_OPERATOR) {
+        key_add(log, &entry->entry.operator_.key); // so that the history can show what it has signed
+    } else if (!entry->is_void && authority_log_entry_revokes(entry)) {
+        authority_log_apply_revocation(log, entry);
+    }
+}
 
 static void operators_clear(struct authority_log *log)
 {
@@ -88,6 +133,9 @@ static void chain_add(struct authority_log *log, struct authority_log_entry *ent
     *APPEND(log->chain, log->chain_count, log->chain_capacity) = entry;
     if (entry->entry.change == AUTHORITY_OPERATOR)
         operator_apply(log, entry);
+    if (entry->entry.change == AUTHORITY_SETTING &&
+        strcmp(entry->entry.setting.key, AUTHORITY_MIN_VERSION) == 0)
+        log->min_version = entry->entry.setting.value;
 }
 
 // Recomputes the active chain from genesis, choosing the winning entry at each fork. Entries are sorted by
@@ -95,6 +143,7 @@ static void chain_add(struct authority_log *log, struct authority_log_entry *ent
 static void chain_rebuild(struct authority_log *log)
 {
     log->chain_count = 0;
+    log->min_version = NULL;
     operators_clear(log);
     const struct authority_log_entry *end = NULL;
     for (size_t i = 0; i < log->entry_count;) {
@@ -102,8 +151,7 @@ static void chain_rebuild(struct authority_log *log)
         struct authority_log_entry *best = NULL;
         for (; i < log->entry_count && log->entries[i]->number == number; i++) {
             struct authority_log_entry *entry = log->entries[i];
-            if (entry->previous == end && number == log->chain_count + 1 &&
-                (!best || entry_beats(entry, best)))
+            if (entry->previous == end && !entry->is_void && (!best || entry_beats(entry, best)))
                 best = entry;
         }
         if (best) {
@@ -115,56 +163,37 @@ static void chain_rebuild(struct authority_log *log)
 
 // --- adding ------------------------------------------------------------------
 
-static const struct public_key *root_find(const struct authority_log *log, const struct node_id *id)
+// Links a decoded entry to its parent. Returns 0 or an AUTHORITY_LOG_* error.
+static int entry_link(const struct authority_log *log, struct authority_log_entry *entry,
+                      uint64_t *ret_needed)
 {
-    for (size_t i = 0; i < log->genesis.root_key_count; i++) {
-        struct node_id root = node_id_of(&log->genesis.root_keys[i]);
-        if (node_id_equal(&root, id))
-            return &log->genesis.root_keys[i];
+    if (entry->number == 1)
+        return hash_equal(&entry->entry.previous, &log->fleet.hash) ? 0 : AUTHORITY_LOG_MALFORMED;
+    entry->previous = entry_find_id(log, &entry->entry.previous);
+    if (!entry->previous) {
+        *ret_needed = MIN_OF(authority_log_get_head(log).number + 1, entry->number - 1);
+        return AUTHORITY_LOG_GAP;
     }
-    return NULL;
+    const bool follows = entry->entry.change == AUTHORITY_CHECKPOINT
+                             ? entry->number > entry->previous->number
+                             : entry->number == entry->previous->number + 1;
+    return follows ? 0 : AUTHORITY_LOG_MALFORMED;
 }
 
-static bool branch_revokes(const struct authority_log_entry *end, const struct public_key *key)
-{
-    for (; end; end = end->previous)
-        if (authority_log_entry_revokes(end) && memcmp(&end->entry.revoke.key, key, sizeof *key) == 0)
-            return true;
-    return false;
-}
-
-// Finds the parent of a verified entry. Returns 0 and sets *ret_previous, or an AUTHORITY_LOG_* error.
-static int entry_place(const struct authority_log *log, const struct authority_entry *entry,
-                       const struct public_key *signer, const struct authority_log_entry **ret_previous,
-                       uint64_t *ret_needed)
-{
-    const struct authority_log_entry *previous = NULL;
-    if (entry->number == 0 || (entry->number == 1 && !hash_equal(&entry->previous, &log->fleet.hash)))
-        return AUTHORITY_LOG_MALFORMED;
-    if (entry->number > 1) {
-        size_t index;
-        if (!find_entry(log, entry->number - 1, &entry->previous, &index)) {
-            *ret_needed = MIN_OF(log->chain_count + 1, entry->number - 1);
-            return AUTHORITY_LOG_GAP;
-        }
-        previous = log->entries[index];
-    }
-    if (branch_revokes(previous, signer))
-        return AUTHORITY_LOG_NOT_ROOT;
-    *ret_previous = previous;
-    return 0;
-}
-
-// Decodes a verified entry and links it to its parent.
+// Decodes a verified entry, links it to its parent and checks its signer.
 static int entry_read(const struct authority_log *log, struct authority_log_entry *entry,
-                      const struct public_key *signer, uint64_t *ret_needed)
+                      uint64_t *ret_needed)
 {
     struct bytes body = {entry->envelope.data + ENVELOPE_HEADER_SIZE,
                          entry->envelope.size - ENVELOPE_HEADER_SIZE};
     if (authority_entry_decode(body, &entry->arena, &entry->entry) != 0)
         return AUTHORITY_LOG_MALFORMED;
     entry->number = entry->entry.number;
-    return entry_place(log, &entry->entry, signer, &entry->previous, ret_needed);
+    // Between unranked keys the first revocation stands, whatever parent the revoked key names afterwards.
+    if (!root_keys_in_force(log) && !root_keys_may_sign(log, &entry->signer))
+        return AUTHORITY_LOG_VOID;
+    const int outcome = entry_link(log, entry, ret_needed);
+    return outcome ? outcome : root_keys_admit(log, entry);
 }
 
 static bool has_sibling(const struct authority_log *log, const struct authority_log_entry *entry)
@@ -179,40 +208,41 @@ static bool has_sibling(const struct authority_log *log, const struct authority_
     return false;
 }
 
-static void entry_free(struct authority_log_entry *entry)
+void authority_log_entry_free(struct authority_log_entry *entry)
 {
     buffer_deinit(&entry->envelope);
     arena_deinit(&entry->arena);
     free(entry);
 }
 
+static void checkpoint_apply(struct authority_log *log, struct authority_log_entry *checkpoint)
+{
+    root_keys_apply(log, checkpoint);
+    revocations_clear(log);
+    for (size_t i = 0; i < log->entry_count; i++)
+        entry_index(log, log->entries[i]);
+    chain_rebuild(log);
+}
+
 // Updates the active chain, the operators and the revocations after an entry was added. The chain is rebuilt
 // only if the new entry does not directly follow its last entry.
 static int entry_apply(struct authority_log *log, struct authority_log_entry *entry)
 {
-    bool is_fork = has_sibling(log, entry);
-    bool is_next = !is_fork && entry->number == log->chain_count + 1 &&
-                   entry->previous == (log->chain_count ? log->chain[log->chain_count - 1] : NULL);
-    log->has_fork = log->has_fork || is_fork;
-    if (authority_log_entry_revokes(entry))
-        authority_log_apply_revocation(log, entry);
-    if (is_next)
+    log->generation++;
+    entry_index(log, entry);
+    if (entry->is_void)
+        return 0;
+    const bool is_fork = entry->checkpoint != entry && has_sibling(log, entry);
+    log->has_fork |= is_fork;
+    if (entry->checkpoint == entry)
+        checkpoint_apply(log, entry);
+    else if (entry->previous == (log->chain_count ? log->chain[log->chain_count - 1] : NULL))
         chain_add(log, entry);
     else
         chain_rebuild(log);
     for (size_t i = 0; i < log->operator_count; i++)
         log->operators[i].is_revoked = authority_log_find_revocation(log, &log->operators[i].id) != NULL;
     return is_fork ? AUTHORITY_LOG_FORK : 0;
-}
-
-// Finds an entry by record id alone, which avoids decoding an unverified entry to get its number.
-static const struct authority_log_entry *entry_find_id(const struct authority_log *log,
-                                                       const struct record_id *id)
-{
-    for (size_t i = log->entry_count; i-- > 0;)
-        if (hash_equal(&log->entries[i]->id.hash, &id->hash))
-            return log->entries[i];
-    return NULL;
 }
 
 int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *ret_needed)
@@ -222,34 +252,42 @@ int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *r
         return AUTHORITY_LOG_MALFORMED;
     if (envelope.body.size > LIMIT_AUTHORITY_SIZE_MAX)
         return AUTHORITY_LOG_MALFORMED;
-    const struct public_key *key = root_find(log, &envelope.signer);
+    const struct public_key *key = find_other_key(log, &envelope.signer);
     if (!key)
         return AUTHORITY_LOG_NOT_ROOT;
     struct record_id id = envelope_id(&envelope, &log->fleet, key);
-    const struct authority_log_entry *stored = entry_find_id(log, &id);
+    const struct authority_log_entry *stored = entry_find_id(log, &id.hash);
     if (stored && bytes_equal(buffer_view(&stored->envelope), input))
         return AUTHORITY_LOG_KNOWN;
     if (envelope_verify(&envelope, &log->fleet, key, &id) != 0)
         return AUTHORITY_LOG_FORGED;
     if (stored)
         return AUTHORITY_LOG_KNOWN;
-    if (log->entry_count >= LIMIT_AUTHORITY_REVOKE_COUNT_MAX)
-        return AUTHORITY_LOG_FULL;
 
     struct authority_log_entry *entry = base_alloc(1, sizeof *entry);
     entry->id = id;
+    entry->signer = *key;
     buffer_add(&entry->envelope, input.data, input.size);
-    int outcome = entry_read(log, entry, key, ret_needed);
-    if (log->entry_count >= LIMIT_AUTHORITY_COUNT_MAX && entry->entry.change != AUTHORITY_REVOKE)
-        outcome = AUTHORITY_LOG_FULL;
+    int outcome = entry_read(log, entry, ret_needed);
     if (outcome) {
-        entry_free(entry);
+        authority_log_entry_free(entry);
         return outcome;
     }
     size_t index;
     (void)find_entry(log, entry->number, &id.hash, &index);
     *SORTED_INSERT(log->entries, log->entry_count, log->entry_capacity, index) = entry;
     return entry_apply(log, entry);
+}
+
+int authority_log_replay(struct authority_log *log, struct bytes envelope)
+{
+    uint64_t needed;
+    const int outcome = authority_log_add(log, envelope, &needed);
+    // A gap or a full term can follow from a void entry that only one of the two logs has kept.
+    return outcome == AUTHORITY_LOG_FULL || outcome <= AUTHORITY_LOG_VOID ||
+                   (outcome == AUTHORITY_LOG_GAP && log->checkpoint)
+               ? 0
+               : outcome;
 }
 
 // --- init and deinit ---------------------------------------------------------
@@ -273,6 +311,10 @@ static int genesis_check(struct authority_log *log, const struct fleet_id *pinne
     if (!hash_equal(&id.hash, &pinned->hash))
         return AUTHORITY_LOG_WRONG_FLEET;
     log->fleet.hash = id.hash;
+    for (size_t i = 0; i < log->genesis.root_key_count; i++)
+        key_add(log, &log->genesis.root_keys[i]);
+    if (log->genesis.is_ranked)
+        log->founding_keys = (struct root_keys){log->genesis.root_keys[0], log->genesis.root_keys[1]};
     return 0;
 }
 
@@ -292,12 +334,12 @@ void authority_log_deinit(struct authority_log *log)
 {
     operators_clear(log);
     for (size_t i = 0; i < log->entry_count; i++)
-        entry_free(log->entries[i]);
+        authority_log_entry_free(log->entries[i]);
     free(log->entries);
     free(log->chain);
     free(log->operators);
-    for (size_t i = 0; i < log->revocation_count; i++)
-        free(log->revocations[i].kept.items);
+    free(log->keys);
+    revocations_clear(log);
     free(log->revocations);
     buffer_deinit(&log->genesis_envelope);
     arena_deinit(&log->arena);
@@ -322,7 +364,8 @@ struct hash authority_log_summary(const struct authority_log *log)
     struct hasher hasher;
     hasher_start(&hasher, "katydid-fork-1");
     for (size_t i = 0; i < log->entry_count; i++)
-        hasher_add(&hasher, log->entries[i]->id.hash.b, sizeof log->entries[i]->id.hash.b);
+        if (!log->entries[i]->is_void)
+            hasher_add(&hasher, log->entries[i]->id.hash.b, sizeof log->entries[i]->id.hash.b);
     return hasher_finish(&hasher);
 }
 
@@ -330,6 +373,13 @@ bool authority_log_has(const struct authority_log *log, uint64_t number, const s
 {
     size_t index;
     return number == 0 ? hash_equal(id, &log->fleet.hash) : find_entry(log, number, id, &index);
+}
+
+bool authority_log_is_active(const struct authority_log *log, const struct authority_log_entry *entry)
+{
+    const struct entry_place place = {entry->number, &entry->id.hash};
+    size_t index;
+    return sorted_find(SORTED(log->chain, log->chain_count, compare_entries), &place, &index);
 }
 
 size_t authority_log_index_of(const struct authority_log *log, uint64_t number)
@@ -358,9 +408,13 @@ const struct authority_log_grant *authority_log_find_grant(const struct authorit
 
 const struct public_key *authority_log_find_key(const struct authority_log *log, const struct node_id *id)
 {
-    const struct public_key *root = root_find(log, id);
-    const struct authority_log_operator *operator_ = root ? NULL : authority_log_find_operator(log, id);
-    return operator_ ? &operator_->key : root;
+    const struct authority_log_operator *operator_ = authority_log_find_operator(log, id);
+    return operator_ ? &operator_->key : find_other_key(log, id);
+}
+
+bool authority_log_has_voided(const struct authority_log *log, const struct node_id *id)
+{
+    return log->checkpoint && !node_id_is_zero(id) && !authority_log_find_operator(log, id);
 }
 
 const struct authority_log_revocation *authority_log_find_revocation(const struct authority_log *log,
@@ -377,10 +431,11 @@ const char *authority_log_outcome_text(int outcome)
         [AUTHORITY_LOG_KNOWN] = "already known",
         [AUTHORITY_LOG_FORK] =
             "added, but the log has forked: the root key signed two entries with the same parent",
+        [AUTHORITY_LOG_VOID] = "void: the root key that signed it was revoked or replaced",
         [AUTHORITY_LOG_GAP] = "earlier entries are missing",
         [AUTHORITY_LOG_NOT_ROOT] = "not signed by a valid root key",
         [AUTHORITY_LOG_FORGED] = "invalid signature",
-        [AUTHORITY_LOG_FULL] = "the authority log is full",
+        [AUTHORITY_LOG_FULL] = "the authority log is full; `katydid key rotate root` makes room",
         [AUTHORITY_LOG_WRONG_FLEET] = "belongs to another fleet",
     };
     return TEXT_AT(TEXTS, outcome, "not a well-formed authority entry");

@@ -259,8 +259,8 @@ void directory_node_update(struct directory_node *node, const struct authority_l
     apply_node_records(node);
     node->has_keys = node->keys != NULL;
     node->has_views = node->keys && node->keys->body.keys.serial >= NODE_KEYS_VIEWS_SERIAL;
-    node->is_attached =
-        node->is_worker && (node->has_views || (admission && admission->invite->body.invite.is_view_only));
+    node->is_attached = node->is_worker && (node->has_views || log->min_version ||
+                                            (admission && admission->invite->body.invite.is_view_only));
     if (node->keys) {
         node->datagram_key = node->keys->body.keys.datagram_key;
         node->version = node->keys->body.keys.version;

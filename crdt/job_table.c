@@ -558,7 +558,8 @@ static bool is_unaffected(const struct authority_log *log, const struct table_re
                           const struct node_id *signer)
 {
     const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
-    return record->permission == PERMISSION_GRANTED && !log->has_fork && operator_ &&
+    const bool only_grew = !log->has_fork && authority_log_get_head(log).number % LIMIT_AUTHORITY_TERM_SPAN;
+    return record->permission == PERMISSION_GRANTED && only_grew && operator_ &&
            operator_->grant_count == 1 && !operator_->is_revoked;
 }
 

@@ -2,6 +2,7 @@
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
 #include "proto/base/limits.h"
+#include "proto/base/version.h"
 
 static const struct command_option INIT[] = {
     {"name", "NAME", .help = "the name of this node", .default_text = "the host name"},
@@ -11,6 +12,9 @@ static const struct command_option INIT[] = {
     {"default-user", "NAME", .help = "the user of jobs and commands that name none",
      .default_text = "whoever adds them, but never root"},
     {"passphrase", NULL, .help = "encrypt your keys with a passphrase"},
+    {"min-version", "VERSION",
+     .help = "the oldest katydid that may join; `none` admits all, at the price of unranked root keys",
+     .default_text = VERSION_RANKED_ROOTS},
     {"from", "FILE",
      .help = "restore a fleet from this backup; this node replaces the one that made the backup, or the "
              "one given with --name"},
@@ -89,7 +93,7 @@ static const struct command_option INVITE[] = {
     {"label", "K=V", .help = "give the new node this label, like site=berlin", .is_repeatable = true},
     {"worker", NULL,
      .help = "make the new node a worker: it runs only jobs with --workers and has no say on others"},
-    {"view-only", NULL, .help = "like --worker, but exclude version 1.0, whose workers can read all jobs"},
+    {"view-only", NULL, .help = "obsolete: the same as --worker in a fleet with a minimum version"},
     {"uses", "N",
      .help = "how many nodes may join with the token; with more than 1, other peers accept it too",
      .default_text = "1"},
@@ -170,9 +174,14 @@ static const struct command_option DEFAULT_USER[] = {
     {"root", "FILE", .help = "the root key, for a change", .default_text = "root.key in your key directory"},
 };
 
+static const struct command_option MIN_VERSION[] = {
+    {"root", "FILE", .help = "the root key, for a change", .default_text = "root.key in your key directory"},
+};
+
 static const struct command_option KEY[] = {
-    {"out", "FILE", .help = "request: where to write the new key", .default_text = "your key directory"},
-    {"passphrase", NULL, .help = "request: encrypt the new key with a passphrase"},
+    {"out", "FILE", .help = "request, rotate: where to write the new key",
+     .default_text = "your key directory"},
+    {"passphrase", NULL, .help = "request, rotate: encrypt the new key with a passphrase"},
     {"namespace", "NAME", .help = "grant: allow only jobs in this namespace", .default_text = "all",
      .is_repeatable = true},
     {"action", "ACTION", .help = "grant: allow only this action: define, pause, trigger or invite",
@@ -186,7 +195,13 @@ static const struct command_option KEY[] = {
     {"max-priority", "N", .help = "grant: highest priority of the key's jobs", .default_text = "100"},
     {"expires", "TIME", .help = "grant: when the permission expires", .default_text = "never"},
     {"adopt", NULL, .help = "revoke: re-sign the operator's jobs with your key so that they keep running"},
-    {"root", "FILE", .help = "grant, revoke: the root key", .default_text = "root.key in your key directory"},
+    {"accept", "ENTRY",
+     .help = "rotate: the last entry of `key log` that is yours; later ones and other branches become void",
+     .default_text = "the last"},
+    {"keep", "ENTRY", .help = "rotate: sign this entry again, which --accept would void",
+     .is_repeatable = true},
+    {"root", "FILE", .help = "grant, revoke: the root key; rotate: the recovery key",
+     .default_text = "root.key or spare-root.key in your key directory"},
 };
 
 static const struct command_option SECRET[] = {
@@ -278,6 +293,9 @@ static const struct command COMMANDS[] = {
     COMMAND("default-user", commands_default_user, "[NAME]", 0, 1,
             "show or choose the user of jobs and commands that name none", .example = "default-user deploy",
             COMMAND_OPTIONS(DEFAULT_USER)),
+    COMMAND("min-version", commands_min_version, "[VERSION]", 0, 1,
+            "show or choose the oldest katydid that may be a node of the fleet",
+            .example = "min-version " VERSION_RANKED_ROOTS, COMMAND_OPTIONS(MIN_VERSION)),
     COMMAND("voters", commands_voters, "[set NODE...]", 0, SIZE_MAX,
             "show or choose the nodes that vote on at-most-once jobs", .example = "voters set nas pi1 pi2",
             COMMAND_OPTIONS(VOTERS),
@@ -286,14 +304,16 @@ static const struct command COMMANDS[] = {
                 "peers that are always on. A change needs the root key and a majority of the previous "
                 "voters; the command exits with 5 if they have not confirmed it within 20 seconds."),
     COMMAND(
-        "key", commands_key, "list|request NAME|grant FILE|revoke NAME", 1, 2,
-        "list, request, grant or revoke operator keys",
+        "key", commands_key, "list|request NAME|grant FILE|revoke NAME|log|rotate root|recovery", 1, 2,
+        "manage operator keys and root keys",
         .example = "key grant anna.request --namespace lab --action pause --action trigger",
         COMMAND_OPTIONS(KEY),
         .details =
             "A new operator runs `key request NAME`, which creates a key and a request. The holder of the "
             "root key approves the request with `key grant`, optionally with restricted permissions. A key "
-            "may act on every job in its namespaces, whoever signed it."),
+            "may act on every job in its namespaces, whoever signed it. `key log` lists what the root keys "
+            "have signed. `key rotate` replaces the root key or the recovery key, and needs the recovery "
+            "key."),
     COMMAND("secret", commands_secret, "set NAME|list|rm NAME|sync [NAME]", 1, SIZE_MAX,
             "store passwords and keys for jobs, encrypted for chosen nodes",
             .example = "secret set RESTIC_PASSWORD --node nas", COMMAND_OPTIONS(SECRET),

@@ -60,6 +60,7 @@ int commands_show(const struct command_line *line);
 int commands_status(const struct command_line *line);
 int commands_timeline(const struct command_line *line);
 int commands_top(const struct command_line *line);
+int commands_min_version(const struct command_line *line);
 int commands_default_user(const struct command_line *line);
 int commands_voters(const struct command_line *line);
 int commands_web(const struct command_line *line);

@@ -102,6 +102,11 @@ static inline bool hash_is_zero(const struct hash *hash)
     return hash_equal(hash, &(const struct hash){{0}});
 }
 
+static inline bool public_key_equal(const struct public_key *a, const struct public_key *b)
+{
+    return memcmp(a, b, sizeof *a) == 0;
+}
+
 static inline bool run_id_equal(const struct run_id *a, const struct run_id *b)
 {
     return memcmp(a, b, sizeof *a) == 0;

@@ -27,6 +27,9 @@ enum {
     LIMIT_AUTHORITY_COUNT_MAX = 4096,
     // A full authority log still accepts revocations, up to this many entries in all
     LIMIT_AUTHORITY_REVOKE_COUNT_MAX = 4 * LIMIT_AUTHORITY_COUNT_MAX,
+    LIMIT_AUTHORITY_TERM_SPAN = 100000,    // entry numbers from one checkpoint to the next
+    LIMIT_AUTHORITY_VOID_COUNT_MAX = 64,   // void entries of one term that are accepted as evidence
+    LIMIT_AUTHORITY_VOIDED_COUNT_MAX = 32, // void entries that one checkpoint can name
     LIMIT_KEEP_COUNT_MAX = 400, // maximum records of a revoked key that one revocation can keep valid
     // Largest record sent in gossip; larger ones are announced, then fetched over a stream
     LIMIT_RUMOR_RECORD_SIZE_MAX = 900,

@@ -279,7 +279,12 @@
         "again with `katydid voters set`") \
     ROW(FINDING_AUTHORITY_FORK, OTHER, \
         "the root key signed two different authority log entries with the same number; find out who has a " \
-        "copy of it") \
+        "copy of it|; see `katydid key log`") \
+    ROW(FINDING_AUTHORITY_VOID, OTHER, \
+        "a root key was used behind the back of its replacement; void entries of the authority log: " \
+        "{count:number}|; see `katydid key log`") \
+    ROW(FINDING_BELOW_MIN_VERSION, OTHER, \
+        "node {node} runs katydid {version}, but the fleet needs {minimum} or later|; upgrade it") \
     ROW(FINDING_JOB_OVERDUE, OTHER, "job {job:job}: {problem:reason}; see `katydid doctor {job}`") \
     ROW(FINDING_JOB_FAILED, OTHER, "job {job:job}: {outcome}; see `katydid why {job}`") \
     ROW(FINDING_CHANNEL_FAILED, OTHER, \

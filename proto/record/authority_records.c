@@ -16,7 +16,7 @@ _Static_assert((int)AUTHORITY_MALFORMED == (int)CODEC_MALFORMED, "error codes mu
 static void genesis_check(struct codec *codec, void *out)
 {
     const struct genesis *genesis = out;
-    codec_check(codec, genesis->root_key_count > 0);
+    codec_check(codec, genesis->is_ranked ? genesis->root_key_count == 2 : genesis->root_key_count > 0);
 }
 
 static const struct codec_field GENESIS_FIELDS[] = {
@@ -24,6 +24,7 @@ static const struct codec_field GENESIS_FIELDS[] = {
     CODEC_NUMBER(2, struct genesis, threshold, 1, 1),
     CODEC_ID(3, struct genesis, random),
     CODEC_NAME(4, struct genesis, name),
+    CODEC_ANY(5, struct genesis, is_ranked),
 };
 static const struct codec_record GENESIS = {AUTHORITY_RECORD(GENESIS_FIELDS, struct genesis, genesis),
                                             .read = genesis_check};
@@ -77,31 +78,40 @@ static const struct codec_field SETTING_FIELDS[] = {
     CODEC_NAME(1, struct authority_entry, setting.key),
     CODEC_TEXT(2, struct authority_entry, setting.value, LIMIT_TEXT_SIZE_MAX),
 };
+static const struct codec_field CHECKPOINT_FIELDS[] = {
+    CODEC_ID(1, struct authority_entry, checkpoint.keys.root),
+    CODEC_ID(2, struct authority_entry, checkpoint.keys.recovery),
+    CODEC_NUMBER(3, struct authority_entry, checkpoint.at_ms, 0, LIMIT_WALL_MS_MAX),
+    CODEC_IDS(4, struct authority_entry, checkpoint.voided, checkpoint.voided_count,
+              LIMIT_AUTHORITY_VOIDED_COUNT_MAX),
+};
 static const struct codec_record CHANGES[] = {
     [AUTHORITY_OPERATOR] = {AUTHORITY_RECORD(OPERATOR_FIELDS, struct authority_entry, operator)},
     [AUTHORITY_REVOKE] = {AUTHORITY_RECORD(REVOKE_FIELDS, struct authority_entry, revoke)},
     [AUTHORITY_VOTERS] = {AUTHORITY_RECORD(VOTERS_FIELDS, struct authority_entry, voters)},
     [AUTHORITY_SETTING] = {AUTHORITY_RECORD(SETTING_FIELDS, struct authority_entry, setting)},
+    [AUTHORITY_CHECKPOINT] = {AUTHORITY_RECORD(CHECKPOINT_FIELDS, struct authority_entry, checkpoint)},
 };
 
 static void entry_read(struct codec *codec, void *out)
 {
     const Katydid__Authority__Entry *in = codec->message;
     const void *const parts[] = {
-        [AUTHORITY_OPERATOR] = in->operator_,
-        [AUTHORITY_REVOKE] = in->revoke,
-        [AUTHORITY_VOTERS] = in->voters,
-        [AUTHORITY_SETTING] = in->setting,
+        [AUTHORITY_OPERATOR] = in->operator_,    [AUTHORITY_REVOKE] = in->revoke,
+        [AUTHORITY_VOTERS] = in->voters,         [AUTHORITY_SETTING] = in->setting,
+        [AUTHORITY_CHECKPOINT] = in->checkpoint,
     };
     struct authority_entry *entry = out;
-    codec_check(codec, !!in->operator_ + !!in->revoke + !!in->voters + !!in->setting == 1);
-    for (unsigned change = AUTHORITY_OPERATOR; change <= AUTHORITY_SETTING; change++) {
+    codec_check(codec, !!in->operator_ + !!in->revoke + !!in->voters + !!in->setting + !!in->checkpoint == 1);
+    for (unsigned change = AUTHORITY_OPERATOR; change <= AUTHORITY_CHECKPOINT; change++) {
         if (!parts[change])
             continue;
         entry->change = (enum authority_change)change;
         codec_read(codec, &CHANGES[change], parts[change], entry);
     }
-    codec_check(codec, entry->change == AUTHORITY_REVOKE || entry->number <= LIMIT_AUTHORITY_COUNT_MAX);
+    const uint64_t place = entry->number % LIMIT_AUTHORITY_TERM_SPAN;
+    codec_check(codec, (entry->change == AUTHORITY_CHECKPOINT) == (place == 0));
+    codec_check(codec, place <= (in->revoke ? LIMIT_AUTHORITY_REVOKE_COUNT_MAX : LIMIT_AUTHORITY_COUNT_MAX));
     codec_check(codec, entry->change != AUTHORITY_VOTERS ||
                            (entry->voters.node_count >= 3 && entry->voters.node_count % 2));
 }
@@ -116,10 +126,11 @@ static void entry_write(const void *in, struct arena *scratch, void *message)
     out->revoke = entry->change == AUTHORITY_REVOKE ? part : NULL;
     out->voters = entry->change == AUTHORITY_VOTERS ? part : NULL;
     out->setting = entry->change == AUTHORITY_SETTING ? part : NULL;
+    out->checkpoint = entry->change == AUTHORITY_CHECKPOINT ? part : NULL;
 }
 
 static const struct codec_field ENTRY_FIELDS[] = {
-    CODEC_NUMBER(1, struct authority_entry, number, 1, LIMIT_AUTHORITY_REVOKE_COUNT_MAX),
+    CODEC_NUMBER(1, struct authority_entry, number, 1, INT32_MAX),
     CODEC_ID(2, struct authority_entry, previous),
 };
 static const struct codec_record ENTRY = {AUTHORITY_RECORD(ENTRY_FIELDS, struct authority_entry, entry),

@@ -33,6 +33,11 @@ struct genesis { // envelope kind 0x01, signed by root_keys[0]
     uint32_t threshold;    // always 1
     uint8_t random[16];
     char name[NAME_SIZE];
+    bool is_ranked; // since 1.1.1: `root_keys` holds the root key and then the recovery key
+};
+
+struct root_keys { // see crdt/root_keys.h
+    struct public_key root, recovery;
 };
 
 // An operator's permissions. "*" in a list means all, and an empty list means none; empty `labels` match any
@@ -54,10 +59,13 @@ enum authority_change {
     AUTHORITY_REVOKE,
     AUTHORITY_VOTERS,
     AUTHORITY_SETTING,
+    AUTHORITY_CHECKPOINT, // since 1.1.1
 };
 
+#define AUTHORITY_MIN_VERSION "min-version" // key of the setting that names the oldest version that may join
+
 struct authority_entry {  // envelope kind 0x02, signed by a root key
-    uint64_t number;      // 1, 2, ... LIMIT_AUTHORITY_COUNT_MAX
+    uint64_t number;      // 1 more than the previous entry; a checkpoint skips to the start of a term
     struct hash previous; // record id of the previous entry, or of genesis for entry 1
     enum authority_change change;
     struct { // AUTHORITY_OPERATOR
@@ -88,6 +96,14 @@ struct authority_entry {  // envelope kind 0x02, signed by a root key
         char key[NAME_SIZE];
         const char *value;
     } setting;
+    struct { // AUTHORITY_CHECKPOINT
+        struct root_keys keys;
+        int64_t at_ms; // signer's wall time, for display only
+        // The void entries that the signer knew of, which `status` need not report. A full list stands for
+        // all.
+        const struct record_prefix *voided;
+        size_t voided_count; // <= LIMIT_AUTHORITY_VOIDED_COUNT_MAX
+    } checkpoint;
 };
 
 struct invite { // envelope kind 0x10, signed by an operator
@@ -103,7 +119,7 @@ struct invite { // envelope kind 0x10, signed by an operator
     uint64_t authority_number;
     struct bytes expels; // a signed node record that expels another node when this invite is used, or empty
     bool is_worker;      // the invited nodes are workers, not peers
-    bool is_view_only;   // as workers they are attached, whatever their keys say. 1.0 rejects such an invite
+    bool is_view_only;   // only from 1.1.0: as workers they are attached, whatever their keys say
     // Only with 0 uses, and from a key without restrictions: every admission for this token is void unless
     // `kept` lists the first AUTHORITY_KEPT_SIZE bytes of its id
     bool is_final;

@@ -191,3 +191,9 @@ static const struct codec_record SUSPICION = {CODEC_ROWS(SUSPICION_FIELDS, struc
                                               .descriptor = &katydid__member__suspicion__descriptor};
 
 CODEC_FUNCTIONS(member_suspicion, struct member_suspicion, SUSPICION);
+
+static const struct codec_field JOIN_HELLO_FIELDS[] = {CODEC_NAME(1, struct join_hello, version)};
+static const struct codec_record JOIN_HELLO = {CODEC_ROWS(JOIN_HELLO_FIELDS, struct join_hello),
+                                               .descriptor = &katydid__member__join_hello__descriptor};
+
+CODEC_FUNCTIONS(join_hello, struct join_hello, JOIN_HELLO);

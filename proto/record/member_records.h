@@ -140,4 +140,11 @@ void member_leave_encode(const struct member_leave *leave, struct buffer *out);
 int member_suspicion_decode(struct bytes body, struct arena *arena, struct member_suspicion *ret) WARN_UNUSED;
 void member_suspicion_encode(const struct member_suspicion *suspicion, struct buffer *out);
 
+struct join_hello { // what a joining machine says about itself in the handshake; not signed
+    char version[NAME_SIZE];
+};
+
+int join_hello_decode(struct bytes body, struct arena *arena, struct join_hello *ret) WARN_UNUSED;
+void join_hello_encode(const struct join_hello *hello, struct buffer *out);
+
 #endif

@@ -43,7 +43,6 @@ int trust_load_pin(const char *directory, struct pin *ret_pin)
 static int add_record(struct trust *trust, const struct pin *pin, struct bytes record)
 {
     struct envelope envelope;
-    uint64_t needed;
     int outcome = envelope_parse(record, &envelope);
     if (outcome)
         return print_failure("the agent sent a record that cannot be read: %s",
@@ -55,8 +54,8 @@ static int add_record(struct trust *trust, const struct pin *pin, struct bytes r
                                  "with --url, in the key file (%s); do not trust it",
                                  authority_log_outcome_text(outcome));
     } else if (envelope.kind == ENVELOPE_AUTHORITY && trust->log.genesis_envelope.size) {
-        outcome = authority_log_add(&trust->log, record, &needed);
-        if (outcome && outcome != AUTHORITY_LOG_KNOWN && outcome != AUTHORITY_LOG_FORK)
+        outcome = authority_log_replay(&trust->log, record);
+        if (outcome)
             return print_failure(
                 "the agent sent an authority log that the root key did not sign (%s); do not trust it",
                 authority_log_outcome_text(outcome));
@@ -79,6 +78,13 @@ static int fetch_log(struct client *client, const struct pin *pin, struct trust 
     return status != COMMAND_DONE ? status : end;
 }
 
+int trust_remember_head(const struct trust *trust)
+{
+    const struct authority_log_head head = authority_log_get_head(&trust->log);
+    const struct keystore_seen seen = {.fleet = trust->log.fleet, .number = head.number, .id = head.id.hash};
+    return keystore_exists(trust->keys) ? keystore_save_seen(trust->keys, &seen) : COMMAND_DONE;
+}
+
 // Checks that the authority log contains the newest entry that this user has seen before, so that an agent
 // cannot roll it back. Then saves the log's last entry for the next check.
 static int compare_seen(const struct trust *trust)
@@ -95,11 +101,8 @@ static int compare_seen(const struct trust *trust)
         return print_failure("the agent's authority log lacks entry %llu, which was seen before; do not "
                              "trust it, or remove %s/seen",
                              (unsigned long long)seen.number, trust->keys);
-    struct authority_log_head head = authority_log_get_head(&trust->log);
-    if (!is_new && head.number <= seen.number)
-        return COMMAND_DONE;
-    seen = (struct keystore_seen){.fleet = trust->log.fleet, .number = head.number, .id = head.id.hash};
-    return keystore_save_seen(trust->keys, &seen);
+    return is_new || authority_log_get_head(&trust->log).number > seen.number ? trust_remember_head(trust)
+                                                                              : COMMAND_DONE;
 }
 
 int trust_open(const struct command_line *line, struct client *client, struct trust *ret_trust)
@@ -116,7 +119,7 @@ int trust_open(const struct command_line *line, struct client *client, struct tr
     RETURN_IF_ERROR(fetch_log(client, &pin, ret_trust));
     if (ret_trust->log.has_fork)
         print_notice("the root key signed two different authority log entries with the same number; the key "
-                     "may be compromised");
+                     "may be compromised; see `katydid key log`");
     return compare_seen(ret_trust);
 }
 

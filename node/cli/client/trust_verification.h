@@ -25,6 +25,8 @@ struct trust {
 // Fetches the agent's authority log and verifies it. Returns a command_status and prints errors to stderr.
 int trust_open(const struct command_line *line, struct client *client, struct trust *ret_trust) WARN_UNUSED;
 void trust_close(struct trust *trust); // safe on a zeroed struct
+// Saves the log's last entry as one that every agent must have from now on. Returns a command_status.
+int trust_remember_head(const struct trust *trust) WARN_UNUSED;
 
 #define TRUST_DEFAULT_USER "default-user" // key of a setting in the authority log
 // Returns the fleet's default user, borrowed from `trust`, or NULL if it has none.

@@ -6,6 +6,7 @@
 #include "node/cli/client/queues.h"
 #include "node/cli/client/run_counts.h"
 #include "node/cli/doctor/fail_check.h"
+#include "node/cli/doctor/key_check.h"
 #include "node/cli/doctor/late_check.h"
 #include "node/cli/doctor/log_check.h"
 #include "node/cli/doctor/not_run_check.h"
@@ -389,6 +390,7 @@ static int examine_all(struct survey *survey)
     if (survey->count)
         examine_fleet(survey);
     check_outlines(survey);
+    key_check_all(survey->doctor, &survey->trust);
     examine_streams(survey);
     return COMMAND_DONE;
 }

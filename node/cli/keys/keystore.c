@@ -251,6 +251,14 @@ int keystore_load(const char *path, struct keystore_key *ret_key)
     return status;
 }
 
+int keystore_read_public(const char *path, struct keystore_key *ret_key)
+{
+    struct keystore_text file;
+    const int status = keystore_read(path, &file, ret_key);
+    sodium_memzero(&file, sizeof file);
+    return status;
+}
+
 // ---- the `seen` file ----
 
 int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen)

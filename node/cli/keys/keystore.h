@@ -2,7 +2,7 @@
 //
 // `init` or `key request` creates the directory (0700) and its files (0600). The agent never opens it.
 //   root.key        signs the authority log; should be kept on a separate machine or USB stick
-//   spare-root.key  has the same rights and can revoke root.key; should be kept in a third place
+//   spare-root.key  the recovery key, which can replace root.key and itself; should be kept in a third place
 //   operator.key    signs jobs
 //   seen            the newest authority log entry that this user's commands have verified, so that
 //                   an agent cannot later present an older or a different log
@@ -78,6 +78,8 @@ int keystore_read(const char *path, struct keystore_text *ret_file, struct keyst
 int keystore_open(const char *name, const struct keystore_text *file,
                   struct keystore_key *ret_key) WARN_UNUSED;
 int keystore_write(const char *path, const struct keystore_text *file) WARN_UNUSED;
+// Reads only the public fields of a key file.
+int keystore_read_public(const char *path, struct keystore_key *ret_key) WARN_UNUSED;
 // Returns the path of `file` in the key directory. The caller frees it.
 char *keystore_path(const char *directory, const char *file);
 

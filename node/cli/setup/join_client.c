@@ -6,6 +6,7 @@
 
 #include "proto/peer/message.h"
 #include "proto/record/admission_proof.h"
+#include "proto/record/member_records.h"
 #include "proto/record/record_batch_framing.h"
 
 enum { REQUEST_COUNT_MAX = 1024 };
@@ -76,7 +77,9 @@ static int handle_answer(struct join_client *client, const struct public_key *re
     const bool asks_mandate = client->options.asks_mandate;
     if (!asks_mandate && memcmp(remote, &client->options.token->inviter_key, sizeof *remote) != 0)
         return JOIN_CLIENT_IMPOSTOR;
-    client->stream_outcome = stream_confirm(&client->stream, (struct bytes){0});
+    CLEANUP(buffer_deinit) struct buffer hello = {0};
+    join_hello_encode(&(struct join_hello){KATYDID_VERSION}, &hello);
+    client->stream_outcome = stream_confirm(&client->stream, buffer_view(&hello));
     if (client->stream_outcome)
         return JOIN_CLIENT_BROKEN;
     if (asks_mandate)

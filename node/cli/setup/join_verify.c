@@ -31,17 +31,14 @@ static int count_all(struct bytes records, size_t *count)
 static int load_log(struct join_verify *verify, const struct join_verify_claim *claim)
 {
     struct bytes record;
-    uint64_t needed;
     struct reader reader = reader_of(claim->records);
     if (!next_record(&reader, ENVELOPE_GENESIS, &record) ||
         authority_log_init(&verify->log, record, &claim->token->fleet))
         return JOIN_VERIFY_OTHER_FLEET;
     reader = reader_of(claim->records);
-    while (next_record(&reader, ENVELOPE_AUTHORITY, &record)) {
-        int outcome = authority_log_add(&verify->log, record, &needed);
-        if (outcome && outcome != AUTHORITY_LOG_KNOWN && outcome != AUTHORITY_LOG_FORK)
+    while (next_record(&reader, ENVELOPE_AUTHORITY, &record))
+        if (authority_log_replay(&verify->log, record))
             return JOIN_VERIFY_BAD_LOG;
-    }
     bool has_entry =
         authority_log_has(&verify->log, claim->token->authority_number, &claim->token->authority_head);
     return has_entry ? 0 : JOIN_VERIFY_OLD_LOG;

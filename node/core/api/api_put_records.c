@@ -52,7 +52,8 @@ static struct intent read_intent(const struct envelope *envelope)
     return intent;
 }
 
-// Returns true if the record revokes a key or expels a node. The effect of neither depends on its date.
+// Returns true if the record revokes or replaces a key, or expels a node. The effect of neither depends on
+// its date.
 static bool is_revocation(struct bytes record)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -64,7 +65,7 @@ static bool is_revocation(struct bytes record)
     if (envelope.kind == ENVELOPE_NODE)
         return !node_record_decode(envelope.body, &arena, &node) && node.is_expelled;
     return envelope.kind == ENVELOPE_AUTHORITY && !authority_entry_decode(envelope.body, &arena, &entry) &&
-           entry.change == AUTHORITY_REVOKE;
+           (entry.change == AUTHORITY_REVOKE || entry.change == AUTHORITY_CHECKPOINT);
 }
 
 // Judges the request as a whole, because a new grant or the replacement of a node also contains a revocation.
@@ -85,6 +86,9 @@ static bool needs_whole_table(const struct api *api, struct bytes record)
     struct table_record_fields fields;
     if (envelope_parse(record, &envelope) || envelope.kind == ENVELOPE_EVENT)
         return false;
+    struct authority_entry entry; // a stolen root key can have made every node a worker
+    if (envelope.kind == ENVELOPE_AUTHORITY && !authority_entry_decode(envelope.body, &arena, &entry))
+        return entry.change != AUTHORITY_CHECKPOINT;
     if (table_record_read(&envelope, &arena, &fields) || fields.is_secret)
         return true;
     const struct table_job *row = table_find_job(&api->self->table, fields.namespace_name, fields.name);

@@ -4,6 +4,7 @@
 #include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
 #include "crdt/permission_check.h"
+#include "crdt/root_keys.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/api/api.h"
@@ -28,6 +29,7 @@
 #include "proto/base/address.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
+#include "proto/base/version.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/member_records.h"
@@ -398,8 +400,10 @@ static void find_refused_workers(const struct api *api, struct problem_list *fou
 static void report_key(const struct api *api, const struct share_table *table, const struct node_id *key,
                        struct problem_list *found)
 {
-    const char *name = authority_log_find_operator(&api->self->authority, key)->name;
-    problem_add(found, problem_about(CONTROL_OF_OPERATOR, name), share_explain(table, "key", name));
+    const struct authority_log_operator *holder = authority_log_find_operator(&api->self->authority, key);
+    if (holder)
+        problem_add(found, problem_about(CONTROL_OF_OPERATOR, holder->name),
+                    share_explain(table, "key", holder->name));
 }
 
 static void find_full_inboxes(const struct deliveries *deliveries, struct problem_list *found)
@@ -590,6 +594,28 @@ static void check_voters(const struct api *api, struct problem_list *found)
                         reason_make(REASON_FINDING_VOTER_REMOVED, view.items[i].name));
 }
 
+static void find_authority_problems(const struct api *api, struct problem_list *found)
+{
+    const struct authority_log *log = &api->self->authority;
+    const struct members *members = gossip_members(api->fleet->gossip);
+    uint64_t void_count = 0;
+    for (size_t i = 0; i < log->entry_count; i++)
+        void_count += root_keys_is_unreviewed(log, log->entries[i]);
+    if (log->has_fork)
+        problem_add(found, problem_about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
+    if (void_count)
+        problem_add(found, problem_about(CONTROL_OF_FLEET, ""),
+                    reason_make(REASON_FINDING_AUTHORITY_VOID, void_count));
+    for (size_t i = 0; i < members->all_count; i++) {
+        const struct members_node *node = members->all[i];
+        if (members_is_live(node) && node->version[0] &&
+            version_rank(node->version) < version_rank(log->min_version))
+            problem_add(found, problem_about_node(api, &node->id),
+                        reason_make(REASON_FINDING_BELOW_MIN_VERSION, fleet_node_name(api->fleet, &node->id),
+                                    node->version, log->min_version));
+    }
+}
+
 void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, struct problems *ret)
 {
     struct problem_list found = {.problems = ret};
@@ -619,8 +645,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     check_admissions(api, &found);
     check_tokens(api, &found);
     find_clones(api, &found);
-    if (api->self->authority.has_fork)
-        problem_add(&found, problem_about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
+    find_authority_problems(api, &found);
     // Job problems come last, because there may be thousands and they would crowd out the others.
     job_problems_find(api, query, &found);
     problem_list_finish(&found);

@@ -39,7 +39,8 @@ static struct buffer build_proof(const struct core *core, const struct directory
         if (record->is_expelling)
             add_record(&proof, directory_record_bytes(record));
     for (size_t i = core->self.authority.entry_count; i-- > 0;)
-        add_record(&proof, buffer_view(&core->self.authority.entries[i]->envelope));
+        if (!core->self.authority.entries[i]->is_void)
+            add_record(&proof, buffer_view(&core->self.authority.entries[i]->envelope));
     message_list_encode(proof.items + MESSAGE_LIST_MAX - proof.count, proof.count, &body);
     return body;
 }
@@ -51,6 +52,7 @@ void expulsion_notify(struct core *core, struct link *link, const struct node_id
     link->is_closing = true;
 }
 
+// The node's stored address stays, because a checkpoint can make the expulsion void.
 static void expel_peer(struct core *core, const struct directory_node *node)
 {
     if (links_is_open(&core->net, &node->id)) {
@@ -59,7 +61,6 @@ static void expel_peer(struct core *core, const struct directory_node *node)
     }
     event_log_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
     gossip_expel(core->fleet.gossip, &node->id);
-    fleet_write_member(&core->fleet, &node->id, EFFECT_WRITE_MUST, (struct bytes){0});
     sync_forget(&core->net, &node->id);
 }
 

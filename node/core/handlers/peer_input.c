@@ -353,25 +353,42 @@ static void finish_open(struct core *core, struct link *link, const struct node_
         replication_connected(&core->ledger, &link->node);
 }
 
+enum { HELLO_RECORD_COUNT_MAX = 64 };
+
+struct hello_records { // filled backwards, from the end of `items`
+    struct bytes items[HELLO_RECORD_COUNT_MAX];
+    size_t count, size;
+};
+
+// Returns false if the record does not fit.
+static bool hello_prepend(struct hello_records *list, struct bytes record)
+{
+    if (list->count == HELLO_RECORD_COUNT_MAX || list->size + 4 + record.size > STREAM_CONFIRM_PAYLOAD_MAX)
+        return false;
+    list->size += 4 + record.size;
+    list->items[HELLO_RECORD_COUNT_MAX - ++list->count] = record;
+    return true;
+}
+
 // Builds the payload of the third handshake message: this node's id and the chain of records that proves its
 // membership (who invited whom), oldest first. If the chain is too long, its oldest records are left out, as
-// every node has them.
+// every node has them. The recovery key's latest entries come before it, for a node that a stolen root key
+// has cut off from the fleet.
 static struct buffer build_hello(struct core *core, const struct link *link)
 {
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
-    struct bytes items[64];
+    struct hello_records list = {.size = LINK_HELLO_HEAD_SIZE + 4};
     struct buffer records = {0}, payload = {0};
-    size_t first = COUNT_OF(items), size = LINK_HELLO_HEAD_SIZE + 4;
     directory_prove(&core->self.directory, &core->self.id, &proof);
-    for (size_t i = proof.count; i-- > 0 && first > 0;) {
-        struct bytes record =
-            directory_record_bytes(directory_find_record(&core->self.directory, &proof.ids[i]));
-        if (size + 4 + record.size > STREAM_CONFIRM_PAYLOAD_MAX)
+    for (size_t i = proof.count; i-- > 0;)
+        if (!hello_prepend(
+                &list, directory_record_bytes(directory_find_record(&core->self.directory, &proof.ids[i]))))
             break;
-        size += 4 + record.size;
-        items[--first] = record;
-    }
-    message_list_encode(items + first, COUNT_OF(items) - first, &records);
+    const struct authority_log_entry *checkpoint = core->self.authority.checkpoint, *entry = checkpoint;
+    while (entry && public_key_equal(&entry->signer, &checkpoint->signer) &&
+           hello_prepend(&list, buffer_view(&entry->envelope)))
+        entry = entry->previous;
+    message_list_encode(list.items + HELLO_RECORD_COUNT_MAX - list.count, list.count, &records);
     struct link_hello caller = {.id = core->self.id, .records = buffer_view(&records)};
     link_hello_sign(&caller, stream_hash(&link->stream), &core->self.signer.secret);
     link_hello_encode(&caller, &payload);
@@ -418,7 +435,7 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
         (links_is_relayed(link) && !node_id_equal(&caller.id, &link->far)))
         return false;
     const struct directory_node *node = find_with_key(core, &caller.id, &event->remote);
-    if (!node) {
+    if (!node || node->is_revoked || core->self.is_expelled) {
         ingest_peer_introduction(&core->ingest, caller.records);
         node = find_with_key(core, &caller.id, &event->remote);
     }
@@ -485,6 +502,7 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
             return confirm_incoming(core, link, event);
         links_set_open(&core->net, link, &link->node);
         links_enforce_budget(&core->net, link);
+        join_server_on_hello(&core->ingest, link, event->payload);
         return true;
     case STREAM_EVENT_FRAME:
         links_touch(&core->net, link);

@@ -16,6 +16,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
+#include "node/core/run/ledger_flush.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/runner_feed.h"
 #include "node/core/state/self.h"
@@ -111,9 +112,24 @@ static struct record_id ingest_id(const struct ingest *ingest, const struct enve
     return envelope_id(envelope, &ingest->self->fleet, key);
 }
 
+enum { RELOAD_DELAY_MS = 3000 }; // leaves time to answer the operator and to pass the checkpoint on
+
+// Restarts the process after a checkpoint has taken entries back. Every module treats revocations and
+// expulsions as final, and the records that they had barred are only on disk.
+static void reload(void *context, struct timeout *timer)
+{
+    struct ingest *ingest = context;
+    (void)timer;
+    outbox_notice(&ingest->self->outbox, EFFECT_WARNING,
+                  "the recovery key has made entries of the authority log void; reloading all records");
+    ledger_flush(ingest->runs);
+    outbox_restart(&ingest->self->outbox);
+}
+
 static int add_authority(struct ingest *ingest, const struct envelope *envelope, struct ingest_result *result)
 {
     uint64_t needed;
+    const uint64_t rewind_count = ingest->self->authority.rewind_count;
     int outcome = authority_log_add(&ingest->self->authority, envelope->raw, &needed);
     if (outcome == AUTHORITY_LOG_KNOWN)
         return INGEST_KNOWN;
@@ -121,7 +137,10 @@ static int add_authority(struct ingest *ingest, const struct envelope *envelope,
         return INGEST_SIGNER_UNKNOWN;
     if (outcome && outcome != AUTHORITY_LOG_FORK)
         return refuse(result, authority_log_outcome_text(outcome));
-    if (outcome == AUTHORITY_LOG_FORK)
+    if (ingest->self->is_loaded && rewind_count != ingest->self->authority.rewind_count)
+        timer_start(&ingest->net->timers, &ingest->reload_timer, ingest->self->now_ms + RELOAD_DELAY_MS,
+                    reload, ingest);
+    if (ingest->self->is_loaded && outcome == AUTHORITY_LOG_FORK)
         outbox_notice(&ingest->self->outbox, EFFECT_ERROR,
                       "the authority log has forked: the root key signed two entries with the same number");
     result->id = ingest_id(ingest, envelope);

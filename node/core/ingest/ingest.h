@@ -26,7 +26,8 @@ struct ingest {
     struct takeovers *takeovers;
     struct retired_schedules retired;
     struct held_records held;
-    struct timeout sweep_timer; // of ingest/withdrawals.c
+    struct timeout sweep_timer;  // of ingest/withdrawals.c
+    struct timeout reload_timer; // after a checkpoint has made authority entries void
 
     struct node_metrics report;
     struct peer_query_incoming *queries; // owned

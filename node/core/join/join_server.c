@@ -17,6 +17,7 @@
 #include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
+#include "proto/base/version.h"
 #include "proto/peer/invite_token.h"
 #include "proto/peer/join_messages.h"
 #include "proto/peer/message.h"
@@ -65,6 +66,14 @@ bool join_server_accept(struct ingest *ingest, struct link *link, const uint8_t 
     }
     link->is_joining = true;
     return stream_accept(&link->stream) == 0;
+}
+
+void join_server_on_hello(const struct ingest *ingest, struct link *link, struct bytes payload)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct join_hello hello;
+    const uint64_t rank = join_hello_decode(payload, &arena, &hello) ? 0 : version_rank(hello.version);
+    link->is_outdated = rank < version_rank(ingest->self->authority.min_version);
 }
 
 PRINTF_LIKE(3, 4)
@@ -185,6 +194,10 @@ static bool is_token_refused(struct ingest *ingest, struct link *link, const str
     const struct invite *invite = &record->body.invite;
     if (join_sessions_find_revocation(ingest->net, record))
         (void)refuse(ingest, link, "this token was revoked; get a new one with `katydid invite`");
+    else if (link->is_outdated)
+        (void)refuse(ingest, link,
+                     "this fleet needs katydid %s or later; upgrade this machine, and use the token again",
+                     ingest->self->authority.min_version);
     else if (uses->is_spent)
         (void)refuse_used(ingest, link, uses);
     else if (fleet_is_worker(ingest->fleet, &ingest->self->id))

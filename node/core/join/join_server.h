@@ -19,6 +19,8 @@ struct link;
 // join_server_frame() handles each later frame. Both return false if the link must be closed.
 bool join_server_accept(struct ingest *ingest, struct link *link, const uint8_t tag[STREAM_TAG_SIZE]);
 bool join_server_frame(struct ingest *ingest, struct link *link, uint8_t type, struct bytes body);
+// Handles the last message of the handshake, in which the machine names its version.
+void join_server_on_hello(const struct ingest *ingest, struct link *link, struct bytes payload);
 // Replies to the joining nodes whose admission record is now safely on disk
 void join_server_settled(struct ingest *ingest);
 

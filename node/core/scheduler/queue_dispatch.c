@@ -51,9 +51,9 @@ static void apply_setting(struct schedule *schedule)
 static void apply_authority(struct schedule *schedule)
 {
     const struct authority_log *log = &schedule->self->authority;
-    if (schedule->dispatch.entry_count == log->entry_count)
+    if (schedule->dispatch.generation == log->generation)
         return;
-    schedule->dispatch.entry_count = log->entry_count;
+    schedule->dispatch.generation = log->generation;
     for (size_t i = 0; i < log->operator_count; i++) {
         const struct node_id *signer = &log->operators[i].id;
         queue_set_quota(&schedule->jobs->queue, signer, permission_find_scope(log, signer)->slots);

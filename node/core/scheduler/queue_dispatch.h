@@ -19,9 +19,9 @@ enum {
 
 struct dispatch {
     bool has_own_discipline;
-    bool needs_forecast; // some waiting entries have no predicted start yet
-    uint64_t held_ms;    // monotonic time since which runs_await_disk() has held back the next starts, or 0
-    size_t entry_count; // length of the authority log when the fleet's queue discipline was last read from it
+    bool needs_forecast;  // some waiting entries have no predicted start yet
+    uint64_t held_ms;     // monotonic time since which runs_await_disk() has held back the next starts, or 0
+    uint64_t generation;  // of the authority log when the fleet's queue discipline was last read from it
     uint64_t forecast_ms; // earliest monotonic time at which start times are predicted again
 };
 

@@ -48,7 +48,8 @@ void runner_feed_node(struct self *self, const struct node_id *id)
 void runner_feed_all(struct self *self)
 {
     for (size_t i = 0; i < self->authority.entry_count; i++)
-        runner_feed_bytes(self, buffer_view(&self->authority.entries[i]->envelope));
+        if (!self->authority.entries[i]->is_void)
+            runner_feed_bytes(self, buffer_view(&self->authority.entries[i]->envelope));
     runner_feed_node(self, &self->id);
     runner_feed_stops(self);
 }

@@ -41,12 +41,13 @@ struct link {
     bool is_connected;     // the underlying transport is connected
     bool is_open;          // the handshake has completed
     bool is_inbound;
-    bool is_joining; // the peer is joining with an invite token (join/join_server.h)
-    bool is_closing; // close once all output is written
-    bool is_reading; // input is being handled; no more may be fed into the stream now
-    bool is_stalled; // a ping is overdue (link_monitor.h)
-    bool is_kept;    // the link is needed while it is idle, and gets keepalives
-    bool is_shared;  // the link has carried something else than queries of this node and their replies
+    bool is_joining;  // the peer is joining with an invite token (join/join_server.h)
+    bool is_outdated; // the joining peer's version is below the fleet's minimum
+    bool is_closing;  // close once all output is written
+    bool is_reading;  // input is being handled; no more may be fed into the stream now
+    bool is_stalled;  // a ping is overdue (link_monitor.h)
+    bool is_kept;     // the link is needed while it is idle, and gets keepalives
+    bool is_shared;   // the link has carried something else than queries of this node and their replies
     bool is_test, has_passed; // the link only tests whether the node can be dialled (reachability.h)
     uint64_t opened_ms, used_ms;
     uint64_t received_ms;    // time of the last received data, or 0 if none

@@ -436,12 +436,14 @@ bool sync_on_authority(struct net *net, const struct node_id *from, struct bytes
     struct authority_log_head head = {.number = reader_u64(&reader)};
     reader_copy(&reader, &head.id, sizeof head.id);
     // After a fork, both nodes may lack entries with any number.
-    const bool is_on_other_branch = !reader.failed && head.number <= log->chain_count &&
+    const bool is_on_other_branch = !reader.failed && head.number <= authority_log_get_head(log).number &&
                                     !authority_log_has(log, head.number, &head.id.hash);
+    const bool has_branches = log->entry_count > log->chain_count;
     struct batch batch = {.net = net, .to = from};
-    for (size_t i = is_on_other_branch || log->has_fork ? 0 : authority_log_index_of(log, number);
+    for (size_t i = is_on_other_branch || has_branches ? 0 : authority_log_index_of(log, number);
          i < log->entry_count; i++)
-        batch_add(&batch, buffer_view(&log->entries[i]->envelope));
+        if (!log->entries[i]->is_void)
+            batch_add(&batch, buffer_view(&log->entries[i]->envelope));
     batch_flush(&batch);
     static const uint8_t FROM_FIRST[8] = {1}; // names no last entry, so it causes no request in return
     if (is_on_other_branch)

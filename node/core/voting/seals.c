@@ -15,7 +15,7 @@ struct hash seals_digest(const struct authority_log *log)
     hasher_start(&hasher, "katydid-voter-lists-1");
     hasher_add(&hasher, &current.id, sizeof current.id);
     for (size_t i = 0; i < log->entry_count; i++)
-        if (log->entries[i]->entry.change == AUTHORITY_VOTERS)
+        if (log->entries[i]->entry.change == AUTHORITY_VOTERS && !log->entries[i]->is_void)
             hasher_add(&hasher, &log->entries[i]->id, sizeof log->entries[i]->id);
     return hasher_finish(&hasher);
 }
@@ -72,10 +72,10 @@ static bool are_forks_sealed(struct seals *seals, const struct authority_log *lo
     for (size_t i = log->entry_count; i-- > 0;) {
         const struct authority_log_entry *entry = log->entries[i];
         const struct voter_list list = voter_list_of(entry);
-        const bool is_active = entry->number <= log->chain_count && log->chain[entry->number - 1] == entry;
+        const bool is_active = authority_log_is_active(log, entry);
         if (is_active && list.forced_ms)
             break;
-        if (!is_active && list.count)
+        if (!is_active && !entry->is_void && list.count)
             are_sealed &= is_sealed(seals, &list, floor_ms);
     }
     return are_sealed;

@@ -94,9 +94,9 @@ static void refresh(struct voter *voter)
     const struct authority_log *log = &voter->self->authority;
     if (trusts_clock(voter->self))
         vote_recovery_note_clock(&voter->recovery);
-    if (voter->entry_count == log->entry_count)
+    if (voter->log_generation == log->generation)
         return;
-    voter->entry_count = log->entry_count;
+    voter->log_generation = log->generation;
     const struct hash lists = seals_digest(log);
     if (hash_equal(&lists, &voter->lists))
         return;

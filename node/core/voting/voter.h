@@ -29,7 +29,7 @@ struct voter {
     struct fleet *fleet;
     struct net *net;
     struct jobs *jobs;
-    size_t entry_count; // size of the authority log when the next two fields were computed
+    uint64_t log_generation; // of the authority log when the next two fields were computed
     struct voter_list list;
     struct hash lists;       // seals_digest()
     struct vote_floor floor; // applies if its digest equals `lists`

@@ -46,9 +46,9 @@ static char *list_namespaces(const struct scope *scope)
 
 void operator_keys_update(struct operator_keys *keys, const struct authority_log *log)
 {
-    if (keys->entry_count == log->entry_count)
+    if (keys->generation == log->generation)
         return;
-    keys->entry_count = log->entry_count;
+    keys->generation = log->generation;
     pthread_mutex_lock(&keys->mutex);
     operator_keys_clear(keys);
     keys->fleet = log->fleet;

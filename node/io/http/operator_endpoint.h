@@ -24,7 +24,7 @@ struct operator_keys { // the keys that are not revoked; shared between the main
     struct fleet_id fleet;
     struct operator_key *items; // owned
     size_t count;
-    size_t entry_count; // of the authority log that was copied; main thread only
+    uint64_t generation; // of the authority log that was copied; main thread only
 };
 
 void operator_keys_clear(struct operator_keys *keys); // frees the items, without locking

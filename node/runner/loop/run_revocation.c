@@ -13,12 +13,18 @@
 enum { ADOPTION_WAIT_MS = 5000 };
 enum { GRACE_MS_MAX = 8000 };
 
-// Returns true, with the reason, if the operator's key is revoked or has expired.
+// Returns true, with the reason, if the operator's key is revoked, void or has expired.
 static bool is_invalid(const struct check_context *context, const struct node_id *signer,
                        struct reason *ret_reason)
 {
     const struct authority_log *log = &context->verified->authority;
     const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
+    if (authority_log_has_voided(log, signer)) {
+        char id[2 * NODE_ID_SIZE + 1];
+        hex_encode(signer->b, 4, id);
+        *ret_reason = reason_make(REASON_STOPPED_KEY_REVOKED, id);
+        return true;
+    }
     if (!operator_ || (!operator_->is_revoked && !permission_has_expired(log, signer, context->wall_ms)))
         return false;
     *ret_reason = reason_make(operator_->is_revoked ? REASON_STOPPED_KEY_REVOKED : REASON_STOPPED_KEY_EXPIRED,

@@ -6,6 +6,7 @@
 #include "crdt/hlc_stamp.h"
 #include "crdt/job_table.h"
 #include "crdt/permission_check.h"
+#include "crdt/scope_match.h"
 #include "proto/record/transient_job.h"
 
 enum {
@@ -198,14 +199,25 @@ bool rollback_is_paused(const struct rollback_entry *entry, int64_t wall_ms)
 struct invalidation {
     const struct authority_log *log;
     const struct authority_log_operator *narrowed; // the operator whose scope has just changed, or NULL
+    bool is_rewind;
 };
+
+static bool has_limits(const struct authority_log_operator *operator_)
+{
+    const struct authority_log_grant *grant = &operator_->grants[operator_->grant_count - 1];
+    return grant->not_after_ms || !scope_is_unrestricted(&grant->scope);
+}
 
 static bool is_void(const struct invalidation *change, const struct rollback_signed *by)
 {
     const struct authority_log_operator *narrowed = change->narrowed;
     if (narrowed && node_id_equal(&narrowed->id, &by->signer))
         return !authority_log_keeps(&narrowed->grants[narrowed->grant_count - 1].kept, &by->id);
-    return permission_is_void(change->log, &by->signer, &by->id);
+    const struct authority_log_operator *signer = authority_log_find_operator(change->log, &by->signer);
+    if (change->is_rewind && signer && has_limits(signer))
+        return true;
+    return authority_log_has_voided(change->log, &by->signer) ||
+           permission_is_void(change->log, &by->signer, &by->id);
 }
 
 struct drop_filter { // Selects the pauses and resumes to remove. A field that is zero selects nothing.
@@ -610,6 +622,11 @@ int rollback_recheck(struct rollback_guard *guard, const struct authority_log *l
     return recheck_all(guard, &(struct invalidation){.log = log});
 }
 
+int rollback_rewind(struct rollback_guard *guard, const struct authority_log *log)
+{
+    return recheck_all(guard, &(struct invalidation){.log = log, .is_rewind = true});
+}
+
 int rollback_narrow(struct rollback_guard *guard, const struct authority_log *log)
 {
     const struct authority_entry *head = &log->chain[log->chain_count - 1]->entry;
@@ -619,5 +636,5 @@ int rollback_narrow(struct rollback_guard *guard, const struct authority_log *lo
     const struct authority_log_operator *operator_ = authority_log_find_operator(log, &id);
     if (!operator_->grants[operator_->grant_count - 1].has_kept)
         return 0;
-    return recheck_all(guard, &(struct invalidation){log, operator_});
+    return recheck_all(guard, &(struct invalidation){.log = log, .narrowed = operator_});
 }

@@ -128,6 +128,9 @@ int rollback_recheck(struct rollback_guard *guard, const struct authority_log *l
 // Call once when the log has a new head. If that entry changes an operator's scope, forgets the operator's
 // records that it does not list, because the job table may have dropped them. Returns 0 or -errno.
 int rollback_narrow(struct rollback_guard *guard, const struct authority_log *log) WARN_UNUSED;
+// Call once when a checkpoint has taken entries back. Forgets the records of all operators with limits, which
+// a void entry may have lifted. Returns 0 or -errno.
+int rollback_rewind(struct rollback_guard *guard, const struct authority_log *log) WARN_UNUSED;
 // Forgets the transient jobs that have expired. Their names alone keep them from starting.
 void rollback_expire(struct rollback_guard *guard, int64_t wall_ms);
 // Syncs changes to disk, and compacts the file when it has grown too large. Returns 0 or -errno.

@@ -43,6 +43,7 @@ static int feed_authority(struct input *input)
     struct verified_records *verified = input->verified;
     uint64_t needed;
     const size_t length = verified->authority.chain_count;
+    const uint64_t rewind_count = verified->authority.rewind_count;
     int outcome = authority_log_add(&verified->authority, input->envelope.raw, &needed);
     if (outcome == AUTHORITY_LOG_KNOWN)
         return 0;
@@ -51,6 +52,8 @@ static int feed_authority(struct input *input)
     int r = append_log_append(&verified->authority_file, input->envelope.raw);
     directory_recheck(&verified->directory, &verified->authority);
     directory_recheck(&verified->others, &verified->authority);
+    if (r == 0 && verified->authority.rewind_count != rewind_count)
+        r = rollback_rewind(&verified->rollback, &verified->authority);
     if (r == 0 && verified->authority.chain_count > length)
         r = rollback_narrow(&verified->rollback, &verified->authority);
     return r ? r : rollback_recheck(&verified->rollback, &verified->authority);

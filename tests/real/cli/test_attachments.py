@@ -152,6 +152,7 @@ class Attachments(fleet_case.FleetCase):
         self.assertIn("is a worker", self.sh("katydid cp $U src/data w:$PWD/to", 1, worker))
 
     @suite.nightly
+    @released.may_join
     def test_old_node_is_named(self):
         self.join("old", binary=released.binary("1.0.0"))
         self.assertIn("--not-node: old", self.sh("katydid cp $U src :$PWD/to", 1))

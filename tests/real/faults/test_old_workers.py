@@ -21,6 +21,7 @@ class OldWorkers(fleet_case.FleetCase):
         fleet.wait_until(lambda: (node.name, state) in ((row["name"], row["state"]) for row in observer.ask("members")["items"]),
                          60, f"{observer} sees {node} as {state}")
 
+    @released.may_join
     def test_suspicion_is_refuted_without_a_direct_route(self):
         old, first = released.binary("1.0.0"), self.fleet.first_node()
         for name in ("two", "three"):

@@ -232,6 +232,7 @@ class Upgrade(fleet_case.FleetCase):
         self.assertIn("SHA256SUMS", one.run("upgrade", folder, status=FAILED).stderr)
 
     @suite.nightly
+    @released.may_join
     def test_a_node_of_1_0_is_left_alone(self):
         one = self.fleet.first_node()
         self.fleet.join("elder", one, binary=released.binary("1.0.0"))

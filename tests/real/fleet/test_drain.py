@@ -63,6 +63,7 @@ class Drain(fleet_case.FleetCase):
         fleet.wait_until(lambda: sorted(marks.read_text().split()) == ["device", "nas", "nas"], 60, "the event has run on device")
 
     @suite.nightly
+    @released.may_join
     def test_a_peer_of_1_0_accepts_the_record(self):
         nas = self.fleet.first_node("nas")
         old = self.fleet.join("old", nas, binary=released.binary("1.0.0"))

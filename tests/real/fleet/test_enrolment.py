@@ -95,6 +95,7 @@ class Tokens(Peers):
         self.assertIn("revoked", self.join("w4", unused, "--at", self.b.address, status=fleet.FAILED))
 
     @suite.nightly
+    @released.may_join
     def test_version_1_0_uses_the_token_and_accepts_its_nodes_but_admits_none(self):
         binary = released.binary("1.0.0")
         old = self.fleet.join("old", self.a, binary=binary)

@@ -69,6 +69,7 @@ class Ensure(fleet_case.FleetCase):
         self.expect("second-value")
 
     @suite.nightly
+    @released.may_join
     def test_an_old_node_is_named(self):
         self.add("ran")
         self.fleet.join("antique", self.nas, "--label", "role=device", binary=released.binary("1.0.0"))

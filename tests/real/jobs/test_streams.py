@@ -215,6 +215,7 @@ class Streams(fleet_case.FleetCase):
         self.node.run("apply", "-", "--dry-run", "--exit-code", stdin=self.node.run("export").stdout)
 
     @suite.nightly
+    @released.may_join
     def test_version_1_0_does_not_run_a_debounced_stream(self):
         old = self.fleet.join("old", self.node, binary=released.binary("1.0.0"))
         self.node.add("job", "--node", "old", "--stream", "seq 3; sleep 999", "--quiet-for", "1s", "--shell", self.record)

@@ -80,6 +80,7 @@ class Chaos:
         """Creates the fleet and its standing jobs."""
         for name, profile in self.profiles.items():
             self.fleet.node(name).agent_options = ["--profile", profile]
+        self.fleet.init_options = released.ANY_VERSION if self.old_binary else ()
         first = self.fleet.first_node("n1")
         for number in range(2, self.node_count + 1):
             role = ["--worker", "--label", "site=field"] if number > self.peer_count else []

@@ -135,7 +135,7 @@ class Node:
                 for call in re.finditer(r'^rename.*?"(.*?)".*"(.*?)".* = 0$', trace, re.M)}
 
     def init(self, *options):
-        return self.run("init", "--name", self.name, *options)
+        return self.run("init", "--name", self.name, *self.fleet.init_options, *options)
 
     def add(self, name, *options):
         """Runs `katydid add` for a job that runs as the current user."""
@@ -287,6 +287,7 @@ class Node:
 
 class Fleet:
     def __init__(self, name, network_kind=network.Loopback):
+        self.init_options = ()
         processes.become_reaper()
         remove_stale_folders()
         self.name = name

@@ -24,6 +24,7 @@ class FleetCase(unittest.TestCase):
             return super().run(result)
         before = len(result.failures) + len(result.errors)
         self.fleet = fleet.Fleet(self.id(), self.network_kind)
+        self.fleet.init_options = getattr(getattr(self, self._testMethodName), "init_options", ())
         try:
             super().run(result)
         finally:

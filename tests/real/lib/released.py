@@ -17,6 +17,7 @@ import needs
 
 COMMITS = {"1.0.0": "e9a30d85f3213251f64c916f01075b9ea3bbfcdc", "1.1.0": "31e8e3a812f1e9d5afe0cdbd7897f409dfd5bc3b"}
 PREVIOUS = "1.1.0"
+ANY_VERSION = ("--min-version", "none")  # options of `init`
 FOLDER = pathlib.Path(fleet.ROOT, "build", "released")
 QUICK_OPTIONS = ("-GNinja", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_FLAGS_DEBUG=-O0 -w -pipe", "-DKATYDID_TESTING=ON",
                  "-DKATYDID_TESTS=OFF", "-DKATYDID_PAGE=OFF", f"-DCMAKE_PROJECT_INCLUDE={fleet.ROOT}/tests/real/lib/released.cmake")
@@ -57,6 +58,12 @@ def binary(version, is_optimized=False):
         if not program.exists():
             _build(commit, program, ("--preset", "release") if is_optimized else QUICK_OPTIONS)
     return str(program)
+
+
+def may_join(case):
+    """Decorates a test whose fleet is founded by this version, and must admit older ones."""
+    case.init_options = ANY_VERSION
+    return case
 
 
 def version_of(program):

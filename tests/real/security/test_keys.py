@@ -1,48 +1,17 @@
 # test_keys.py - runs the recovery procedures of docs/guides/security.md verbatim: lost or stolen keys, tokens and nodes.
 import os
 import re
-import stat
-import subprocess
 
 import fleet
 import fleet_case
 import three_nodes
-from security_guide import procedures
+from security_guide import Desk, procedures
 
 HELLO = ["--every", "1s", *fleet.USER, "--", "true"]
 
 
-class Procedures(fleet_case.FleetCase):
+class Procedures(Desk):
     """Two nodes. All operators run their commands on the first node, each with their own keys."""
-
-    def setUp(self):
-        self.one = self.fleet.first_node("one")
-        self.folder = self.fleet.path("desk")
-        os.mkdir(self.folder)
-        self.bin = self.fleet.path("bin")
-        os.mkdir(self.bin)
-        path = os.path.join(self.bin, "katydid")
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(f'#!/bin/sh\nexec "{fleet.BINARY}" --dir "{self.one.directory}" "$@"\n')
-        os.chmod(path, stat.S_IRWXU)
-
-    def run_procedure(self, title, keys=None):
-        """Runs the commands of the section `title` in one directory and returns the output of each."""
-        commands = procedures()[title]
-        self.assertTrue(0 < len(commands) <= 4, commands)
-        return [self.type(command, keys) for command in commands]
-
-    def type(self, command, keys=None):
-        environment = {**self.fleet.environment, "PATH": f"{self.bin}:{os.environ['PATH']}"}
-        if keys:
-            environment["KATYDID_KEYS"] = keys
-        answer = subprocess.run(["sh", "-c", command], cwd=self.folder, env=environment, capture_output=True, text=True,
-                                timeout=120 * fleet.PATIENCE, check=False)
-        self.assertEqual(answer.returncode, 0, f"{command}\n{answer.stdout}{answer.stderr}")
-        return answer.stdout + answer.stderr
-
-    def states(self):
-        return {row["name"]: row["state"] for row in self.one.ask("key", "list")}
 
     def wait_outcome(self, job, outcome):
         fleet.wait_until(lambda: self.one.runs(job) and self.one.runs(job)[0]["outcome"] == outcome, 30,
@@ -114,14 +83,6 @@ class Procedures(fleet_case.FleetCase):
         self.assertEqual(members["gw-1"], ("alive", {"site": "berlin"}))
         old.start()  # start the replaced node from its old disk
         fleet.wait_until(lambda: "was expelled" in " ".join(old.status()["problems"]), 30, "the node is expelled")
-
-    def test_spare_key_replaces_lost_root_key(self):
-        os.rename(os.path.join(self.fleet.keys, "spare-root.key"), os.path.join(self.folder, "spare-root.key"))
-        os.rename(os.path.join(self.fleet.keys, "root.key"), self.fleet.path("lost"))
-        self.run_procedure("The root key is lost")
-        request = self.one.run("key", "request", "anna", "--out", self.fleet.path("anna.key")).stdout
-        self.one.run("key", "grant", "-", "--root", self.fleet.path("lost"), stdin=request, status=fleet.FAILED)
-        self.one.run("key", "grant", "-", "--root", os.path.join(self.folder, "spare-root.key"), stdin=request)
 
     def test_lost_operator_key_is_replaced(self):
         self.one.add("report", "--every", "1s", "--", "true")

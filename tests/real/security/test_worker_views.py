@@ -95,7 +95,7 @@ class WorkerViews(fleet_case.FleetCase):
         other = self.fleet.join("hidden-node-x", peer, "--worker", "--label", "site=other", "--label", "hidden-label-x=1")
         self.await_members(peer)
         self.plant_before_join(peer)
-        spy = self.fleet.join("spy", peer, "--view-only", start=False)
+        spy = self.fleet.join("spy", peer, "--worker", start=False)
         self.assertEqual(markers_in(leak_search.files_below(spy.directory)), set())
         spy.start()
         self.await_members(peer)
@@ -169,6 +169,7 @@ class WorkerViews(fleet_case.FleetCase):
         fleet.wait_until(lambda: not peer.status()["problems"], 60, "the status is clean")
 
     @suite.nightly
+    @released.may_join
     def test_old_worker_works_and_sheds_other_jobs_when_upgraded(self):
         peer = self.fleet.first_node("peer")
         old = self.fleet.join("old", peer, "--worker", binary=released.binary("1.0.0"))
@@ -211,10 +212,12 @@ class WorkerViews(fleet_case.FleetCase):
         self.fleet.join("late", peer, binary=released.binary("1.0.0"))
         fleet.wait_until(lambda: "finding_old_peer" in str(peer.status()), 60, "the old peer is reported")
 
+    @released.may_join
     def test_service_has_one_copy_when_old_or_new_worker_returns(self):
         self.check_one_copy(released.binary(released.PREVIOUS), newest_wins=False)
 
     @suite.nightly
+    @released.may_join
     def test_service_has_one_copy_when_a_worker_of_1_0_returns(self):
         self.check_one_copy(released.binary("1.0.0"), newest_wins=True)
 

@@ -98,6 +98,7 @@ class Webhooks(fleet_case.FleetCase):
         self.expect_runs("new", "fail", "new", "fail")
 
     @suite.nightly
+    @released.may_join
     def test_status_names_an_owner_that_cannot_run_the_waiting_requests(self):
         [url] = self.hook("add")
         self.node.run("pause", "deploy")

@@ -173,6 +173,21 @@ static void view_only_worker_cannot_pose_as_an_old_version(void **state)
     assert_true(node(SECOND)->is_attached);
 }
 
+static void minimum_version_attaches_a_worker_whatever_it_claims(void **state)
+{
+    (void)state;
+    const struct admission admission = invited(&alice, an_invite(FIRST, lab, true), SECOND);
+    const struct record_id id = add(support_sign_admission(&first, &admission));
+    (void)add(support_sign_keys(&second, &id, 1));
+    assert_false(node(SECOND)->is_attached);
+    support_trust_entry(
+        &trust,
+        (struct authority_entry){.change = AUTHORITY_SETTING, .setting = {AUTHORITY_MIN_VERSION, "1.1.1"}},
+        NULL);
+    directory_recheck(&directory, &trust.log);
+    assert_true(node(SECOND)->is_attached);
+}
+
 static void inviter_that_becomes_a_worker_unseats_nobody(void **state)
 {
     (void)state;
@@ -251,6 +266,7 @@ int main(void)
         TEST(second_runner_key_is_not_used),
         TEST(node_cannot_choose_a_restricted_keys_labels),
         TEST(worker_stays_a_worker_and_admits_nobody),
+        TEST(minimum_version_attaches_a_worker_whatever_it_claims),
         TEST(view_only_worker_cannot_pose_as_an_old_version),
         TEST(inviter_that_becomes_a_worker_unseats_nobody),
         TEST(restricted_key_gives_only_its_own_labels),

@@ -275,7 +275,8 @@ static void a_revoked_root_signs_nothing_further(void **state)
     support_trust_entry(&trust, support_revoke(SUPPORT_ROOT, 1), NULL);
     struct authority_log_head head = authority_log_get_head(&trust.log);
     support_sign_entry(&trust.root, 2, &head.id.hash, setting("red"), &envelope);
-    assert_int_equal(add(&trust.log, &envelope), AUTHORITY_LOG_NOT_ROOT);
+    assert_int_equal(add(&trust.log, &envelope), AUTHORITY_LOG_VOID);
+    assert_int_equal(trust.log.entry_count, 1);
     buffer_deinit(&envelope);
     support_trust_deinit(&trust);
 }

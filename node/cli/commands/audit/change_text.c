@@ -314,6 +314,15 @@ void change_text_of_authority(struct session *session, const struct authority_en
         out->action = "voters";
         say_nodes(out, session, entry->voters.nodes, entry->voters.node_count);
         break;
+    case AUTHORITY_CHECKPOINT: {
+        const struct node_id root = node_id_of(&entry->checkpoint.keys.root),
+                             recovery = node_id_of(&entry->checkpoint.keys.recovery);
+        out->action = "key rotate";
+        snprintf(out->subject, sizeof out->subject, "root keys");
+        SAY(out, "revokes all but root %s and recovery %s", print_hex(&root, 4).text,
+            print_hex(&recovery, 4).text);
+        break;
+    }
     case AUTHORITY_SETTING:
         out->action = "setting";
         snprintf(out->subject, sizeof out->subject, "%s", entry->setting.key);

@@ -7,6 +7,7 @@
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/trust_verification.h"
 #include "node/cli/commands.h"
+#include "node/cli/commands/fleet/min_version.h"
 #include "node/cli/commands/fleet/restore.h"
 #include "node/cli/commands/fleet/service.h"
 #include "node/cli/keys/keystore.h"
@@ -17,11 +18,15 @@
 #include "node/cli/output/wrap.h"
 #include "node/cli/setup/node_setup.h"
 #include "node/os/clock.h"
+#include "proto/base/version.h"
+
+enum { ENTRY_COUNT_MAX = 3 };
 
 struct setup {
     char node_name[NAME_SIZE];
     char fleet_name[NAME_SIZE];
     const char *default_user; // or NULL
+    const char *min_version;  // NULL if older versions may join, which cannot read ranked root keys
     struct labels labels;
     struct arena arena; // holds the memory of `labels`
     char *passphrase;   // NULL if the keys are stored unencrypted
@@ -29,7 +34,8 @@ struct setup {
     struct agent_keys node;
     struct dh_secret runner_key;
     struct fleet_id fleet;
-    struct buffer genesis, authority, setting, node_record, node_keys; // signed envelopes
+    struct buffer genesis, authority[ENTRY_COUNT_MAX], node_record, node_keys; // signed envelopes
+    struct authority_log_head head;
     struct node_setup_records records; // all signed records, for the network process
     char *keys;                        // path of the user's key directory
 };
@@ -44,8 +50,8 @@ static void setup_deinit(struct setup *setup)
     sodium_memzero(&setup->runner_key, sizeof setup->runner_key);
     arena_deinit(&setup->arena);
     buffer_deinit(&setup->genesis);
-    buffer_deinit(&setup->authority);
-    buffer_deinit(&setup->setting);
+    for (size_t i = 0; i < ENTRY_COUNT_MAX; i++)
+        buffer_deinit(&setup->authority[i]);
     buffer_deinit(&setup->node_record);
     buffer_deinit(&setup->node_keys);
     node_setup_records_deinit(&setup->records);
@@ -59,6 +65,10 @@ static int read_options(const struct command_line *line, struct setup *setup)
     setup->default_user = command_line_find(line, "default-user");
     if (setup->default_user && !name_is_user(bytes_of_text(setup->default_user)))
         return print_usage("--default-user `%.80s` is not a valid user name", setup->default_user);
+    const char *version = command_line_find(line, "min-version");
+    setup->min_version = !version ? VERSION_RANKED_ROOTS : strcmp(version, "none") ? version : NULL;
+    if (setup->min_version)
+        RETURN_IF_ERROR(min_version_check_value(setup->min_version));
     option_host_name(setup->node_name);
     RETURN_IF_ERROR(option_name(line, "name", setup->node_name));
     memcpy(setup->fleet_name, setup->node_name, NAME_SIZE);
@@ -85,7 +95,10 @@ static struct record_id sign(struct setup *setup, const struct keystore_key *key
 static void make_genesis(struct setup *setup)
 {
     const struct public_key roots[] = {setup->root.public_key, setup->spare.public_key};
-    struct genesis genesis = {.root_keys = roots, .root_key_count = COUNT_OF(roots), .threshold = 1};
+    struct genesis genesis = {.root_keys = roots,
+                              .root_key_count = COUNT_OF(roots),
+                              .threshold = 1,
+                              .is_ranked = setup->min_version != NULL};
     struct buffer body = {0};
     clock_entropy(genesis.random, sizeof genesis.random);
     memcpy(genesis.name, setup->fleet_name, NAME_SIZE);
@@ -94,14 +107,21 @@ static void make_genesis(struct setup *setup)
     setup->root.fleet = setup->spare.fleet = setup->operator_.fleet = setup->node.fleet = setup->fleet;
 }
 
-// Signs entry 1 of the authority log, which grants the first operator all permissions, and the default user
-// as entry 2.
+static void add_entry(struct setup *setup, struct authority_entry entry)
+{
+    struct buffer body = {0};
+    entry.previous = setup->head.number ? setup->head.id.hash : setup->fleet.hash;
+    entry.number = ++setup->head.number;
+    authority_entry_encode(&entry, &body);
+    setup->head.id =
+        sign(setup, &setup->root, ENVELOPE_AUTHORITY, &body, &setup->authority[entry.number - 1]);
+}
+
+// Signs entry 1 of the authority log, which grants the first operator all permissions, and then the settings.
 static void make_authority(struct setup *setup)
 {
     static const char *const ALL[] = {"*"};
     struct authority_entry entry = {
-        .number = 1,
-        .previous = setup->fleet.hash,
         .change = AUTHORITY_OPERATOR,
         .operator_ = {.key = setup->operator_.public_key,
                       .granted_ms = clock_wall_ms(),
@@ -112,18 +132,14 @@ static void make_authority(struct setup *setup)
                                 .users = ALL,
                                 .user_count = 1}},
     };
-    struct buffer body = {0};
     memcpy(entry.operator_.name, setup->operator_.name, NAME_SIZE);
-    authority_entry_encode(&entry, &body);
-    const struct record_id first = sign(setup, &setup->root, ENVELOPE_AUTHORITY, &body, &setup->authority);
-    if (!setup->default_user)
-        return;
-    entry = (struct authority_entry){.number = 2,
-                                     .previous = first.hash,
-                                     .change = AUTHORITY_SETTING,
-                                     .setting = {TRUST_DEFAULT_USER, setup->default_user}};
-    authority_entry_encode(&entry, &body);
-    sign(setup, &setup->root, ENVELOPE_AUTHORITY, &body, &setup->setting);
+    add_entry(setup, entry);
+    if (setup->min_version)
+        add_entry(setup, (struct authority_entry){.change = AUTHORITY_SETTING,
+                                                  .setting = {AUTHORITY_MIN_VERSION, setup->min_version}});
+    if (setup->default_user)
+        add_entry(setup, (struct authority_entry){.change = AUTHORITY_SETTING,
+                                                  .setting = {TRUST_DEFAULT_USER, setup->default_user}});
 }
 
 static struct record_id make_node_record(struct setup *setup)
@@ -174,15 +190,16 @@ static int save_user_keys(const struct setup *setup)
 
 static int save_node(const struct agent_dir *dir, struct setup *setup)
 {
-    struct bytes authority[] = {buffer_view(&setup->authority), buffer_view(&setup->setting)},
-                 node = buffer_view(&setup->node_record);
+    struct bytes authority[ENTRY_COUNT_MAX], node = buffer_view(&setup->node_record);
+    for (size_t i = 0; i < ENTRY_COUNT_MAX; i++)
+        authority[i] = buffer_view(&setup->authority[i]);
     struct node_setup node_setup = {
         .keys = &setup->node,
         .records = &setup->records,
         .runner = {.pin = {.fleet = setup->fleet, .node_key = agent_keys_node_key(&setup->node)},
                    .genesis = buffer_view(&setup->genesis),
                    .authority = authority,
-                   .authority_count = setup->default_user ? 2 : 1,
+                   .authority_count = (size_t)setup->head.number,
                    .node = &node,
                    .node_count = 1},
     };
@@ -208,8 +225,9 @@ static void print_created(const struct command_line *line, const struct setup *s
                print_hex(&setup->fleet, HASH_SIZE).text, setup->node_name);
     print_line("your keys  %s/%s, %s and %s", setup->keys, KEYSTORE_OPERATOR_FILE, KEYSTORE_ROOT_FILE,
                KEYSTORE_SPARE_FILE);
-    wrap_field("           ", "move the two root keys off this machine, to two safe places: they control who "
-                              "may sign jobs, and they cannot be recreated");
+    wrap_field("           ", "move " KEYSTORE_SPARE_FILE
+                              " off this machine, to two safe places: it is the recovery key, which replaces "
+                              "a lost or stolen root key, and it cannot be recreated");
     AUTO_FREE char *advice = service_advice(line, directory);
     if (advice)
         print_line("next       %s", advice);
@@ -248,6 +266,9 @@ int commands_init(const struct command_line *line)
     if (restores && command_line_has(line, "default-user"))
         return print_usage(
             "a backup has its own default user; change it afterwards with `katydid default-user`");
+    if (restores && command_line_has(line, "min-version"))
+        return print_usage(
+            "a backup has its own minimum version; change it afterwards with `katydid min-version`");
     RETURN_IF_ERROR(restores ? restore_fleet(line) : make_fleet(line));
     RETURN_IF_ERROR(service_finish(line));
     if (!restores)

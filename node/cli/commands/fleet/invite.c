@@ -55,8 +55,7 @@ static int read_options(const struct command_line *line, struct inviting *inviti
         (struct invite){.name_pattern = "*",
                         .made_ms = clock_wall_ms(),
                         .uses = 1,
-                        .is_worker = command_line_has(line, "worker") || command_line_has(line, "view-only"),
-                        .is_view_only = command_line_has(line, "view-only")};
+                        .is_worker = command_line_has(line, "worker") || command_line_has(line, "view-only")};
     RETURN_IF_ERROR(option_labels(line, &inviting->arena, &invite->labels));
     if (uses && !command_line_parse_count(uses, LIMIT_MEMBER_COUNT_MAX, &invite->uses))
         return print_usage("--uses %s: expected a number from 1 to %d", uses, LIMIT_MEMBER_COUNT_MAX);
@@ -200,26 +199,6 @@ static int check_reachable(struct client *client)
     return client_end(client);
 }
 
-// A node of 1.0 would reject a view-only invite, and so never know the nodes that use it.
-static int check_upgraded(struct inviting *inviting)
-{
-    struct client *client = &inviting->session.client;
-    struct control_reply reply;
-    int status = COMMAND_DONE;
-    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
-    while (client_next(client, CONTROL_REPLY_MEMBER, &reply)) {
-        const struct directory_node *node =
-            directory_find(&inviting->session.directory, &reply.is.member.node);
-        if (node && node->has_keys && !node->has_views && reply.is.member.state != CONTROL_LEFT &&
-            status == COMMAND_DONE)
-            status = print_failure("--view-only needs all nodes upgraded, and %s still works like version "
-                                   "1.0; see `katydid doctor`",
-                                   node->name);
-    }
-    RETURN_IF_ERROR(client_end(client));
-    return status;
-}
-
 // ---- the token ----
 
 static struct record_id sign_invite(struct session *session, struct invite *invite)
@@ -273,8 +252,9 @@ static int invite(const struct command_line *line, struct inviting *inviting)
     inviting->token.authority_head = head.id.hash;
     inviting->invite.inviter = inviting->session.trust.node;
     RETURN_IF_ERROR(load_key(inviting));
-    if (inviting->invite.is_view_only)
-        RETURN_IF_ERROR(check_upgraded(inviting));
+    if (command_line_has(line, "view-only") && !inviting->session.trust.log.min_version)
+        return print_failure(
+            "--view-only was replaced by a minimum version for the whole fleet; see `katydid min-version`");
     RETURN_IF_ERROR(plan_replacement(line, inviting));
     if (!inviting->invite.labels.count) // a restricted key gives its nodes its own labels
         inviting->invite.labels =

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "crdt/permission_check.h"
+#include "crdt/root_keys.h"
 #include "crdt/scope_match.h"
 #include "node/cli/client/session.h"
 #include "node/cli/commands.h"
@@ -171,13 +172,13 @@ const struct authority_log_operator *key_find_operator(const struct trust *trust
 
 static int check_root(const struct trust *trust, const char *path, const struct keystore_key *key)
 {
-    const struct node_id id = node_id_of(&key->public_key);
     if (key->role != KEYSTORE_ROOT)
         return print_failure("%s is an operator key; this command needs a root key", path);
     if (!hash_equal(&key->fleet.hash, &trust->log.fleet.hash))
         return print_failure("%s belongs to a different fleet than this agent", path);
-    if (authority_log_find_revocation(&trust->log, &id))
-        return print_failure("the root key %s was revoked; use the other one with --root FILE", path);
+    if (!root_keys_may_sign(&trust->log, &key->public_key))
+        return print_failure("the root key %s was revoked or replaced; pass the current one with --root FILE",
+                             path);
     return COMMAND_DONE;
 }
 
@@ -185,12 +186,17 @@ int key_root_open(const struct command_line *line, const struct trust *trust, st
 {
     const char *chosen = command_line_find(line, "root");
     AUTO_FREE char *path = chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_ROOT_FILE);
-    struct authority_log_head head = authority_log_get_head(&trust->log);
-    *ret_root = (struct key_root){.number = head.number, .previous = head.id.hash};
     if (!chosen && access(path, F_OK))
         return print_failure(
             "no root key in %s: run this command on the machine that has the key, or pass --root FILE",
             trust->keys);
+    return key_root_load(path, trust, ret_root);
+}
+
+int key_root_load(const char *path, const struct trust *trust, struct key_root *ret_root)
+{
+    const struct authority_log_head head = authority_log_get_head(&trust->log);
+    *ret_root = (struct key_root){.number = head.number, .previous = head.id.hash};
     int status = keystore_load(path, &ret_root->key);
     if (status == COMMAND_DONE)
         status = check_root(trust, path, &ret_root->key);
@@ -232,13 +238,14 @@ int commands_key(const struct command_line *line)
     static const struct {
         const char *name;
         int (*run)(const struct command_line *line);
-    } KINDS[] = {{"list", list}, {"request", key_request}, {"grant", key_grant}, {"revoke", key_revoke}};
+    } KINDS[] = {{"list", list},           {"log", key_log},     {"rotate", key_rotate},
+                 {"request", key_request}, {"grant", key_grant}, {"revoke", key_revoke}};
     const char *what = command_line_argument(line, 0);
     bool has_argument = command_line_argument(line, 1) != NULL;
     for (size_t i = 0; i < COUNT_OF(KINDS); i++) {
         if (strcmp(what, KINDS[i].name) != 0)
             continue;
-        if (has_argument != (i > 0))
+        if (has_argument != (i > 1))
             return print_usage(
                 i ? "missing argument; usage: katydid key request NAME, key grant FILE|NAME, key revoke NAME"
                   : "too many arguments; usage: katydid key list");

@@ -15,6 +15,12 @@
 int key_request(const struct command_line *line);
 int key_grant(const struct command_line *line);
 int key_revoke(const struct command_line *line);
+int key_rotate(const struct command_line *line);
+int key_log(const struct command_line *line);
+// Replaces the root key or the recovery key, with the options of `key rotate`. Returns a command_status.
+int key_replace(const struct command_line *line, bool is_recovery);
+
+#define KEY_ROOT_NAME "root-key" // stands for the root key where an operator's name is expected
 
 // Finds an operator by name or id prefix, preferring one that is not revoked. Returns NULL if there is no
 // match.
@@ -31,6 +37,8 @@ struct key_root {
 // stderr and returns a command_status.
 int key_root_open(const struct command_line *line, const struct trust *trust,
                   struct key_root *ret_root) WARN_UNUSED;
+// The same for the root key or recovery key in the file `path`.
+int key_root_load(const char *path, const struct trust *trust, struct key_root *ret_root) WARN_UNUSED;
 void key_root_close(struct key_root *root); // wipes the key; safe on a zeroed struct
 
 // Links `entry` to the previous entry of the authority log, signs it with the root key and appends the signed

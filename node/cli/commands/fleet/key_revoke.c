@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "crdt/permission_check.h"
+#include "crdt/root_keys.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
 #include "node/cli/client/verified_secrets.h"
@@ -130,9 +131,7 @@ struct revoking {
     size_t put_count; // adoptions that the agent has accepted or refused
 };
 
-#define ROOT_NAME "root-key"
-
-// Selects which root key to revoke: the one that is not being used to sign the revocation.
+// Selects which of two unranked root keys to revoke: the one that does not sign the revocation.
 static int select_root(struct revoking *revoking)
 {
     const struct genesis *genesis = &revoking->session.trust.log.genesis;
@@ -145,7 +144,7 @@ static int select_root(struct revoking *revoking)
         revoking->is_root = true;
         revoking->is_revoked =
             authority_log_find_revocation(&revoking->session.trust.log, &revoking->id) != NULL;
-        strcpy(revoking->name, ROOT_NAME);
+        strcpy(revoking->name, KEY_ROOT_NAME);
         return COMMAND_DONE;
     }
     return print_failure("this fleet has only one root key, and it cannot revoke itself");
@@ -164,7 +163,7 @@ static int select_key(const struct command_line *line, struct revoking *revoking
 {
     const char *name = command_line_argument(line, 1);
     const struct authority_log_operator *operator_ = key_find_operator(&revoking->session.trust, name);
-    if (!operator_ && strcmp(name, ROOT_NAME) == 0) {
+    if (strcmp(name, KEY_ROOT_NAME) == 0) {
         RETURN_IF_ERROR(key_root_open(line, &revoking->session.trust, &revoking->root));
         return select_root(revoking);
     }
@@ -450,7 +449,10 @@ static void print_revoked(const struct revoking *revoking)
     print_names("skipped", revoking->not_adopted,
                 ": already stopped by the key's reduced permissions, or for the reason above; `katydid "
                 "edit JOB` signs one again");
-    if (!revoking->is_root)
+    if (revoking->is_root)
+        print_line("next      only upgraded nodes enforce this; once all are, make it final with `katydid "
+                   "key rotate root`");
+    else
         print_line(
             "running   commands that this key defined or requested%s are terminated within 15 s of their "
             "node receiving the revocation; background processes and changed files remain",
@@ -470,6 +472,8 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
 {
     struct session *session = &revoking->session;
     RETURN_IF_ERROR(session_open(line, session));
+    if (root_keys_in_force(&session->trust.log) && strcmp(command_line_argument(line, 1), KEY_ROOT_NAME) == 0)
+        return key_replace(line, false);
     RETURN_IF_ERROR(select_key(line, revoking));
     if (revoking->is_revoked && !revoking->adopts)
         return print_failure("the key of %s is already revoked", revoking->name);

@@ -84,16 +84,13 @@ static bool load_log(struct restoring *restoring)
 {
     struct authority_log *log = &restoring->session.trust.log;
     struct bytes record;
-    uint64_t needed;
     size_t at = 0;
     if (!next_record(&restoring->archive, ENVELOPE_GENESIS, ENVELOPE_GENESIS, &at, &record) ||
         authority_log_init(log, record, &restoring->fleet) != 0)
         return false;
-    while (next_record(&restoring->archive, ENVELOPE_AUTHORITY, ENVELOPE_AUTHORITY, &at, &record)) {
-        int outcome = authority_log_add(log, record, &needed);
-        if (outcome && outcome != AUTHORITY_LOG_FORK)
+    while (next_record(&restoring->archive, ENVELOPE_AUTHORITY, ENVELOPE_AUTHORITY, &at, &record))
+        if (authority_log_replay(log, record))
             return false;
-    }
     return true;
 }
 

@@ -230,7 +230,7 @@ bool webhooks_find_missing_gateway(const struct trigger_sources *sources, const 
 
 static uint64_t secret_generation(const struct self *self)
 {
-    return self->table.secret_generation + self->authority.entry_count;
+    return self->table.secret_generation + self->authority.generation;
 }
 
 // Asks the runner for the webhook's secret, unless the value is known and cannot have changed. Returns true

@@ -1,0 +1,175 @@
+#include "crdt/root_keys.h"
+
+#include <string.h>
+
+// Returns the keys that a checkpoint names or, for NULL, those of a ranked genesis record.
+static const struct root_keys *keys_of(const struct authority_log *log,
+                                       const struct authority_log_entry *checkpoint)
+{
+    if (checkpoint)
+        return &checkpoint->entry.checkpoint.keys;
+    return log->genesis.is_ranked ? &log->founding_keys : NULL;
+}
+
+const struct root_keys *root_keys_in_force(const struct authority_log *log)
+{
+    return keys_of(log, log->checkpoint);
+}
+
+static bool is_among(const struct authority_log *log, const struct root_keys *keys,
+                     const struct public_key *key)
+{
+    if (keys)
+        return public_key_equal(key, &keys->root) || public_key_equal(key, &keys->recovery);
+    for (size_t i = 0; i < log->genesis.root_key_count; i++)
+        if (public_key_equal(key, &log->genesis.root_keys[i]))
+            return true;
+    return false;
+}
+
+bool root_keys_may_sign(const struct authority_log *log, const struct public_key *key)
+{
+    const struct root_keys *keys = root_keys_in_force(log);
+    const struct node_id id = node_id_of(key);
+    return is_among(log, keys, key) && (keys || !authority_log_find_revocation(log, &id));
+}
+
+static uint64_t term_of(uint64_t number)
+{
+    return number - number % LIMIT_AUTHORITY_TERM_SPAN;
+}
+
+uint64_t root_keys_next_term(const struct authority_log *log)
+{
+    return term_of(authority_log_get_head(log).number) + LIMIT_AUTHORITY_TERM_SPAN;
+}
+
+// --- admitting an entry ---
+
+static bool is_by_recovery_key(const struct authority_log *log, const struct authority_log_entry *entry)
+{
+    const struct root_keys *keys = root_keys_in_force(log);
+    return keys && public_key_equal(&entry->signer, &keys->recovery);
+}
+
+// `before` holds the keys as of the checkpoint's parent, or is NULL.
+static int admit_checkpoint(const struct authority_log *log, const struct root_keys *before,
+                            struct authority_log_entry *entry)
+{
+    const struct authority_log_entry *rival = log->checkpoint;
+    if (before && !public_key_equal(&entry->signer, &before->recovery))
+        return AUTHORITY_LOG_NOT_ROOT;
+    if (root_keys_in_force(log) && !is_by_recovery_key(log, entry))
+        return AUTHORITY_LOG_VOID;
+    entry->checkpoint = entry;
+    entry->is_void = rival && (entry->number == rival->number ? memcmp(&entry->id, &rival->id, HASH_SIZE) < 0
+                                                              : entry->number < rival->number);
+    // The log is replayed in ascending order, in which a loser that replaces its signer would bar the winner.
+    return entry->is_void && !public_key_equal(&entry->signer, &entry->entry.checkpoint.keys.recovery)
+               ? AUTHORITY_LOG_VOID
+               : 0;
+}
+
+enum term_share { SHARE_OF_VOID, SHARE_OF_REVOCATIONS, SHARE_OF_OTHERS };
+
+static enum term_share share_of(const struct authority_log_entry *entry)
+{
+    if (entry->is_void)
+        return SHARE_OF_VOID;
+    return entry->entry.change == AUTHORITY_REVOKE ? SHARE_OF_REVOCATIONS : SHARE_OF_OTHERS;
+}
+
+// Counts the entries with the same term and share. The shares are separate, so that a log fits in any order.
+static size_t count_alike(const struct authority_log *log, const struct authority_log_entry *entry)
+{
+    const size_t end = authority_log_index_of(log, term_of(entry->number) + LIMIT_AUTHORITY_TERM_SPAN);
+    size_t count = 0;
+    for (size_t i = authority_log_index_of(log, term_of(entry->number)); i < end; i++)
+        count += share_of(log->entries[i]) == share_of(entry);
+    return count;
+}
+
+int root_keys_admit(const struct authority_log *log, struct authority_log_entry *entry)
+{
+    entry->checkpoint = entry->previous ? entry->previous->checkpoint : NULL;
+    entry->is_void = entry->checkpoint != log->checkpoint;
+    const struct root_keys *before = keys_of(log, entry->checkpoint);
+    if (!is_among(log, before, &entry->signer))
+        return AUTHORITY_LOG_NOT_ROOT;
+    if (entry->entry.change == AUTHORITY_CHECKPOINT)
+        return admit_checkpoint(log, before, entry);
+    if (is_by_recovery_key(log, entry))
+        return 0;
+    const size_t count = count_alike(log, entry);
+    // In a replay, an entry from before the ranking could revoke the key that has ranked.
+    if (entry->is_void)
+        return before && count < LIMIT_AUTHORITY_VOID_COUNT_MAX ? 0 : AUTHORITY_LOG_VOID;
+    const bool revokes = entry->entry.change == AUTHORITY_REVOKE;
+    return count < (revokes ? LIMIT_AUTHORITY_REVOKE_COUNT_MAX : LIMIT_AUTHORITY_COUNT_MAX)
+               ? 0
+               : AUTHORITY_LOG_FULL;
+}
+
+// --- applying a checkpoint ---
+
+// More than are admitted, so that late entries cannot displace a branch that a later checkpoint accepts again
+enum { VOID_KEPT_COUNT = 4 * LIMIT_AUTHORITY_VOID_COUNT_MAX };
+
+// Frees the void entries beyond the first VOID_KEPT_COUNT of each term, with their descendants.
+static void drop_surplus(struct authority_log *log)
+{
+    size_t void_count = 0, kept_count = 0;
+    for (size_t i = 0; i < log->entry_count; i++) {
+        struct authority_log_entry *entry = log->entries[i];
+        if (i && term_of(entry->number) != term_of(log->entries[i - 1]->number))
+            void_count = 0;
+        entry->is_surplus = (entry->previous && entry->previous->is_surplus) ||
+                            (entry->is_void && ++void_count > VOID_KEPT_COUNT);
+    }
+    for (size_t i = 0; i < log->entry_count; i++) {
+        if (log->entries[i]->is_surplus)
+            authority_log_entry_free(log->entries[i]);
+        else
+            log->entries[kept_count++] = log->entries[i];
+    }
+    log->entry_count = kept_count;
+}
+
+void root_keys_apply(struct authority_log *log, struct authority_log_entry *checkpoint)
+{
+    const struct authority_log_entry *ancestor = checkpoint;
+    bool has_changed = false;
+    for (size_t i = log->entry_count; i-- > 0;) {
+        struct authority_log_entry *entry = log->entries[i];
+        has_changed |= entry->is_void != (entry != ancestor);
+        entry->is_void = entry != ancestor;
+        if (!entry->is_void)
+            ancestor = entry->previous;
+    }
+    assert(!ancestor);
+    log->checkpoint = checkpoint;
+    log->has_fork = false;
+    log->rewind_count += has_changed;
+    drop_surplus(log);
+}
+
+// --- void entries that nobody has reviewed ---
+
+static bool is_listed(const struct authority_log *log, const struct authority_log_entry *entry)
+{
+    for (const struct authority_log_entry *at = log->checkpoint; at;
+         at = at->previous ? at->previous->checkpoint : NULL) {
+        const size_t count = at->entry.checkpoint.voided_count;
+        if (count == LIMIT_AUTHORITY_VOIDED_COUNT_MAX && entry->number < at->number)
+            return true;
+        for (size_t i = 0; i < count; i++)
+            if (memcmp(&at->entry.checkpoint.voided[i], &entry->id, sizeof(struct record_prefix)) == 0)
+                return true;
+    }
+    return false;
+}
+
+bool root_keys_is_unreviewed(const struct authority_log *log, const struct authority_log_entry *entry)
+{
+    return entry->is_void && !is_listed(log, entry);
+}

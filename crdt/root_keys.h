@@ -1,0 +1,38 @@
+// root_keys.h - ranks the root keys, and decides which entries of the authority log are void.
+//
+// The root key signs the daily entries. The recovery key may sign those too, and it alone signs checkpoints.
+// A checkpoint names both keys anew, and its parent is the last entry that it accepts. Every entry that is
+// neither an ancestor nor a descendant of the highest checkpoint is void, whenever it arrives.
+//
+// Each checkpoint opens a term: its number is a multiple of LIMIT_AUTHORITY_TERM_SPAN. So the head's number
+// grows even when a longer branch becomes void, and a thief who fills one term does not fill the next.
+//
+// A fleet that was founded before 1.1.1 has two equal root keys, until one of them signs a checkpoint.
+//
+// The order of arrival matters only between keys of equal rank, which no rule can tell apart: a node that has
+// seen a recovery key replaced, or an unranked key revoked, accepts no further checkpoint from that key.
+// Sources: the ranked rotation keys of did:plc; Ongaro, "Consensus: Bridging Theory and Practice"
+// (2014), 3.3.
+#ifndef CRDT_ROOT_KEYS_H
+#define CRDT_ROOT_KEYS_H
+
+#include "crdt/authority_log.h"
+
+// Returns the keys that are in force, or NULL if the root keys are not ranked.
+const struct root_keys *root_keys_in_force(const struct authority_log *log);
+// Returns true if `key` may extend the active chain.
+bool root_keys_may_sign(const struct authority_log *log, const struct public_key *key);
+// Returns the number of the next checkpoint.
+uint64_t root_keys_next_term(const struct authority_log *log);
+// Returns true if the entry is void, and no checkpoint of the active chain says that its signer knew of it.
+bool root_keys_is_unreviewed(const struct authority_log *log, const struct authority_log_entry *entry);
+
+// --- for authority_log.c ---
+
+// Judges a new entry that is linked to its parent, and sets its `checkpoint` and `is_void`. Returns 0 if the
+// log is to store it, or AUTHORITY_LOG_NOT_ROOT, _VOID or _FULL.
+int root_keys_admit(const struct authority_log *log, struct authority_log_entry *entry) WARN_UNUSED;
+// Makes a stored checkpoint the one in force: marks the void entries, and frees those beyond the limit.
+void root_keys_apply(struct authority_log *log, struct authority_log_entry *checkpoint);
+
+#endif

@@ -1,0 +1,340 @@
+// key_rotate.c - `key rotate` replaces a root key by signing a checkpoint (crdt/root_keys.h), and `key log`
+// shows the entries that the checkpoint will accept or void.
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "crdt/root_keys.h"
+#include "node/cli/commands/audit/change_text.h"
+#include "node/cli/commands/fleet/key.h"
+#include "node/cli/commands/fleet/min_version.h"
+#include "node/cli/keys/passphrase.h"
+#include "node/cli/keys/sudo_caller.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/result.h"
+#include "node/cli/output/table_grid.h"
+#include "node/os/clock.h"
+#include "proto/base/text.h"
+#include "proto/base/version.h"
+
+enum { ENTRY_ID_SIZE = 8 }; // bytes that are shown; a thief must not be able to match them
+
+// ---- the log ----
+
+static const char *state_of(const struct authority_log *log, const struct authority_log_entry *entry)
+{
+    return entry->is_void ? "void" : authority_log_is_active(log, entry) ? "valid" : "forked";
+}
+
+static json_t *entry_document(struct session *session, const struct authority_log_entry *entry)
+{
+    CLEANUP(change_text_deinit) struct change_text text = {0};
+    const struct node_id signer = node_id_of(&entry->signer), key = node_id_of(&entry->entry.operator_.key);
+    change_text_of_authority(session, &entry->entry, &text);
+    return json_pack(
+        "{s:o, s:o, s:o, s:s, s:o, s:s, s:s, s:o, s:o}", "number", document_number(entry->number), "id",
+        document_hex(&entry->id, HASH_SIZE), "parent", document_hex(&entry->entry.previous, HASH_SIZE),
+        "state", state_of(&session->trust.log, entry), "signer", document_hex(&signer, sizeof signer),
+        "action", entry->entry.revoke.more ? "records of" : text.action, "subject", text.subject, "key",
+        entry->entry.change == AUTHORITY_OPERATOR ? document_hex(&key, sizeof key) : json_null(), "detail",
+        document_bytes(buffer_view(&text.detail)));
+}
+
+// Returns a new array of the entries from the one with `number` on.
+static json_t *list_entries(struct session *session, uint64_t number)
+{
+    const struct authority_log *log = &session->trust.log;
+    json_t *rows = json_array();
+    for (size_t i = authority_log_index_of(log, number); i < log->entry_count; i++)
+        json_array_append_new(rows, entry_document(session, log->entries[i]));
+    return rows;
+}
+
+static void print_entries(const json_t *rows)
+{
+    static const char *const HEADINGS[] = {"NUMBER", "ENTRY", "STATE", "CHANGE", "DETAIL"};
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        const char *key = json_string_value(json_object_get(row, "key"));
+        AUTO_FREE char *change = print_new("%s %s%s", result_text(row, "action"), result_text(row, "subject"),
+                                           key ? print_format(" (%.8s)", key).text : "");
+        grid_add(&grid,
+                 print_format("%lld", (long long)json_integer_value(json_object_get(row, "number"))).text);
+        grid_add(&grid, print_format("%.*s", 2 * ENTRY_ID_SIZE, result_text(row, "id")).text);
+        grid_add(&grid, result_text(row, "state"));
+        grid_add(&grid, change);
+        grid_add(&grid, result_text(row, "detail"));
+    }
+    grid_print(&grid, stdout);
+}
+
+int key_log(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(session_open(line, &session));
+    json_auto_t *rows = list_entries(&session, 0);
+    RESULT_SHOW(json_incref(rows), print_entries(rows));
+    for (size_t i = 0; i < session.trust.log.entry_count; i++) {
+        if (!root_keys_is_unreviewed(&session.trust.log, session.trust.log.entries[i]))
+            continue;
+        print_notice("void entries have no effect; repeat those that were yours, and then end the report in "
+                     "`status` with `katydid key rotate root` on this node");
+        break;
+    }
+    return COMMAND_DONE;
+}
+
+// Finds the one entry whose id starts with `text`, the value of `option`.
+static int find_entry(const struct authority_log *log, const char *option, const char *text,
+                      const struct authority_log_entry **ret)
+{
+    size_t count = 0;
+    for (size_t i = 0; strlen(text) >= ENTRY_ID_SIZE && i < log->entry_count; i++) {
+        if (!text_starts_with(print_hex(&log->entries[i]->id, HASH_SIZE).text, text))
+            continue;
+        *ret = log->entries[i];
+        count++;
+    }
+    return count == 1 ? COMMAND_DONE
+                      : print_status(COMMAND_NOT_FOUND,
+                                     "--%s %.70s: %s entry has this id; copy it from the column ENTRY of "
+                                     "`katydid key log`",
+                                     option, text, count ? "more than one" : "no");
+}
+
+// ---- the keys ----
+
+struct rotation {
+    struct session session;
+    bool is_recovery; // the recovery key is replaced, not the root key
+    struct key_root signer;
+    struct keystore_key successor;
+    char *signer_path, *path;
+    char *pending_path; // holds the successor until the fleet has accepted it
+    const struct authority_log_entry *accepted;
+    uint64_t review_number; // the first entry that no earlier checkpoint has accepted
+};
+
+static void rotation_deinit(struct rotation *rotation)
+{
+    session_close(&rotation->session);
+    key_root_close(&rotation->signer);
+    keystore_wipe(&rotation->successor);
+    free(rotation->signer_path);
+    free(rotation->path);
+    free(rotation->pending_path);
+}
+
+static int open_signer(const struct command_line *line, struct rotation *rotation)
+{
+    const struct trust *trust = &rotation->session.trust;
+    const struct root_keys *keys = root_keys_in_force(&trust->log);
+    const char *chosen = command_line_find(line, "root");
+    if (!keys && rotation->is_recovery)
+        return print_failure("this fleet has no recovery key yet; `katydid key rotate root` makes one of its "
+                             "two root keys the recovery key");
+    rotation->signer_path = chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_SPARE_FILE);
+    if (!chosen && access(rotation->signer_path, F_OK))
+        return print_failure("this needs the recovery key, which `init` wrote to " KEYSTORE_SPARE_FILE
+                             "; pass it with --root FILE");
+    RETURN_IF_ERROR(key_root_load(rotation->signer_path, trust, &rotation->signer));
+    if (keys && !public_key_equal(&keys->recovery, &rotation->signer.key.public_key))
+        return print_failure(
+            "%s is the root key, which can replace no key; pass the recovery key (" KEYSTORE_SPARE_FILE
+            ") with --root FILE",
+            rotation->signer_path);
+    return keys ? COMMAND_DONE : min_version_check_nodes(&rotation->session, VERSION_RANKED_ROOTS);
+}
+
+// Checks that the file at `path`, if any, holds a root key of this fleet that is of no use afterwards.
+static int check_replaceable(const struct rotation *rotation, const char *path)
+{
+    const struct authority_log *log = &rotation->session.trust.log;
+    const struct public_key *staying =
+        rotation->is_recovery ? &root_keys_in_force(log)->root : &rotation->signer.key.public_key;
+    struct keystore_key old;
+    if (access(path, F_OK))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(keystore_read_public(path, &old));
+    if (old.role != KEYSTORE_ROOT || !hash_equal(&old.fleet.hash, &log->fleet.hash) ||
+        public_key_equal(&old.public_key, staying))
+        return print_failure("%s holds a key that is still needed; choose another file with --out FILE",
+                             path);
+    return COMMAND_DONE;
+}
+
+// Writes the new key before anything is signed, so that the fleet never trusts a key that nobody has.
+static int save_successor(const struct command_line *line, struct rotation *rotation)
+{
+    const struct trust *trust = &rotation->session.trust;
+    const char *out = command_line_find(line, "out");
+    char *passphrase = NULL;
+    if (!out && !rotation->is_recovery)
+        RETURN_IF_ERROR(keystore_prepare(trust->keys));
+    rotation->path = out || rotation->is_recovery ? base_copy_text(out ? out : rotation->signer_path)
+                                                  : keystore_path(trust->keys, KEYSTORE_ROOT_FILE);
+    RETURN_IF_ERROR(check_replaceable(rotation, rotation->path));
+    if (command_line_has(line, "passphrase") || rotation->signer.key.is_sealed)
+        RETURN_IF_ERROR(passphrase_ask("the new key", true, &passphrase));
+    const struct node_id id = node_id_of(&rotation->successor.public_key);
+    rotation->pending_path = print_new("%s.%s", rotation->path, print_hex(&id, 4).text);
+    const int status = keystore_save(rotation->pending_path, &rotation->successor, passphrase);
+    passphrase_wipe(passphrase);
+    return status;
+}
+
+static int install_successor(const struct rotation *rotation)
+{
+    SUDO_ENTER_KEYS(rotation->path);
+    return rename(rotation->pending_path, rotation->path)
+               ? print_failure("the fleet has accepted the new key in %s, but it cannot be moved to %s: %s",
+                               rotation->pending_path, rotation->path, strerror(errno))
+               : COMMAND_DONE;
+}
+
+// ---- the checkpoint ----
+
+static int select_accepted(const struct command_line *line, struct rotation *rotation)
+{
+    const struct authority_log *log = &rotation->session.trust.log;
+    const char *text = command_line_find(line, "accept");
+    if (text)
+        RETURN_IF_ERROR(find_entry(log, "accept", text, &rotation->accepted));
+    else if (log->has_fork || !log->chain_count)
+        return print_failure(
+            "the authority log has no single last entry; find the last of yours with `katydid "
+            "key log`, and name it with --accept ENTRY");
+    else
+        rotation->accepted = log->chain[log->chain_count - 1];
+    rotation->signer.number = rotation->accepted->number;
+    rotation->signer.previous = rotation->accepted->id.hash;
+    rotation->review_number = rotation->accepted->checkpoint ? rotation->accepted->checkpoint->number + 1 : 1;
+    return COMMAND_DONE;
+}
+
+// Signs a copy of the entry, and before it of the parts of its list of records.
+static void sign_again(struct rotation *rotation, const struct authority_log_entry *entry)
+{
+    AUTO_FREE struct authority_entry *copies = NULL;
+    size_t count = 0, capacity = 0;
+    do {
+        *APPEND(copies, count, capacity) = entry->entry;
+        entry = entry->previous;
+    } while (entry && entry != rotation->accepted && entry->entry.revoke.more);
+    while (count)
+        key_root_sign(&rotation->signer, &copies[--count], session_add(&rotation->session));
+}
+
+// The copies precede the checkpoint, so that a grant is not newer than the records signed under it.
+static int sign_kept(const struct command_line *line, struct rotation *rotation)
+{
+    const char *text;
+    for (size_t i = 0; (text = command_line_find_nth(line, "keep", i)); i++) {
+        const struct authority_log_entry *entry = rotation->accepted;
+        RETURN_IF_ERROR(find_entry(&rotation->session.trust.log, "keep", text, &entry));
+        if (entry->entry.change == AUTHORITY_CHECKPOINT || entry->entry.revoke.more)
+            return print_usage("--keep %s: only a grant, a revocation, voters or a setting can be kept",
+                               text);
+        sign_again(rotation, entry);
+    }
+    return COMMAND_DONE;
+}
+
+static void sign_checkpoint(struct rotation *rotation)
+{
+    const struct authority_log *log = &rotation->session.trust.log;
+    const struct public_key *fresh = &rotation->successor.public_key;
+    struct record_prefix voided[LIMIT_AUTHORITY_VOIDED_COUNT_MAX];
+    struct authority_entry entry = {.change = AUTHORITY_CHECKPOINT,
+                                    .checkpoint = {.at_ms = clock_wall_ms(), .voided = voided}};
+    entry.checkpoint.keys = rotation->is_recovery
+                                ? (struct root_keys){root_keys_in_force(log)->root, *fresh}
+                                : (struct root_keys){*fresh, rotation->signer.key.public_key};
+    const struct authority_log_entry *ancestor = rotation->accepted;
+    for (size_t i = log->entry_count; i-- > 0;) {
+        if (log->entries[i] == ancestor)
+            ancestor = ancestor->previous;
+        else if (entry.checkpoint.voided_count < COUNT_OF(voided))
+            memcpy(&voided[entry.checkpoint.voided_count++], &log->entries[i]->id, sizeof *voided);
+    }
+    rotation->signer.number = root_keys_next_term(log) - 1;
+    key_root_sign(&rotation->signer, &entry, session_add(&rotation->session));
+}
+
+// Adds the session's entries to its own copy of the log, which shows whether the nodes will accept them.
+static int try_entries(struct session *session)
+{
+    for (size_t i = 0; i < session->record_count; i++) {
+        uint64_t needed;
+        if (authority_log_add(&session->trust.log, buffer_view(&session->records[i]), &needed) >
+            AUTHORITY_LOG_FORK)
+            return print_failure("a recovery key cannot void the entries from before it was made; --accept a "
+                                 "later entry, and undo the others with `katydid key revoke`");
+    }
+    return COMMAND_DONE;
+}
+
+// ---- the command ----
+
+static void print_rotated(const struct rotation *rotation, const json_t *rows, bool has_voided)
+{
+    const char *what = rotation->is_recovery ? "recovery" : "root";
+    print_entries(rows);
+    print_line("\nthe old %s key is revoked; the new one is in %s", what, rotation->path);
+    print_line("keep two copies of the recovery key %s, away from the nodes and from the root key",
+               rotation->is_recovery ? rotation->path : rotation->signer_path);
+    if (has_voided)
+        print_line(
+            "the void entries are undone, even revocations; `katydid history` shows what the keys that "
+            "they granted have done");
+    else if (!rotation->is_recovery)
+        print_line("if a valid entry is not yours, repeat this with --accept and the last entry before it");
+}
+
+int key_replace(const struct command_line *line, bool is_recovery)
+{
+    CLEANUP(rotation_deinit) struct rotation rotation = {.is_recovery = is_recovery};
+    struct session *session = &rotation.session;
+    const struct authority_log *log = &session->trust.log;
+    RETURN_IF_ERROR(session_open(line, session));
+    const uint64_t rewind_count = log->rewind_count;
+    RETURN_IF_ERROR(open_signer(line, &rotation));
+    RETURN_IF_ERROR(select_accepted(line, &rotation));
+    keystore_generate(KEYSTORE_ROOT, is_recovery ? "spare-root" : "root", &rotation.successor);
+    rotation.successor.fleet = log->fleet;
+    RETURN_IF_ERROR(sign_kept(line, &rotation));
+    sign_checkpoint(&rotation);
+    RETURN_IF_ERROR(try_entries(session));
+    RETURN_IF_ERROR(save_successor(line, &rotation));
+    if (!log->min_version) { // older versions cannot read a checkpoint
+        rotation.signer.key = rotation.successor;
+        key_root_sign(&rotation.signer,
+                      &(struct authority_entry){.change = AUTHORITY_SETTING,
+                                                .setting = {AUTHORITY_MIN_VERSION, VERSION_RANKED_ROOTS}},
+                      session_add(session));
+    }
+    const int status = session_put(session);
+    if (status != COMMAND_DONE) {
+        print_notice("the new key is in %s; keep it until `katydid key log` shows whether it is in force",
+                     rotation.pending_path);
+        return status;
+    }
+    RETURN_IF_ERROR(install_successor(&rotation));
+    json_auto_t *rows = list_entries(session, rotation.review_number);
+    RESULT_SHOW(json_pack("{s:s, s:o, s:O}", "name", is_recovery ? "recovery-key" : KEY_ROOT_NAME, "file",
+                          document_text(rotation.path), "entries", rows),
+                print_rotated(&rotation, rows, log->rewind_count != rewind_count));
+    return trust_remember_head(&session->trust);
+}
+
+int key_rotate(const struct command_line *line)
+{
+    const char *which = command_line_argument(line, 1);
+    if (strcmp(which, "root") != 0 && strcmp(which, "recovery") != 0)
+        return print_usage("expected `key rotate root` or `key rotate recovery`; an operator gets a new key "
+                           "with `key request` and `key grant`");
+    return key_replace(line, strcmp(which, "recovery") == 0);
+}

@@ -1,0 +1,173 @@
+# test_root_keys.py - runs the procedures of docs/guides/root-keys.md against a thief with a copy of the key.
+import os
+import pathlib
+import shutil
+
+import fleet
+import fleet_case
+import released
+import suite
+from security_guide import Desk
+
+
+class RootKeys(Desk):
+    guide = "root-keys.md"
+
+    def setUp(self):
+        super().setUp()
+        self.stolen = shutil.copytree(self.fleet.keys, self.fleet.path("stolen"))
+        self.recovery = shutil.move(os.path.join(self.fleet.keys, "spare-root.key"), self.folder)
+
+    def as_thief(self, node, *words, **options):
+        return node.run("--keys", self.stolen, *words, **options)
+
+    def grant_thief(self, node, *options, name="thief", status=fleet.DONE):
+        key = self.fleet.path(f"{name}.key")
+        request = self.as_thief(node, "key", "request", name, "--out", key).stdout
+        self.as_thief(node, "key", "grant", "-", *options, stdin=request, status=status)
+        return "--operator", key
+
+    def head(self):
+        return self.one.ask("key", "log")[-1]["id"][:16]
+
+    def key_findings(self):
+        return [row["command"] for row in self.one.ask("doctor", status=None)["findings"] if row["kind"] == "key"]
+
+    def await_status(self, node, code, is_wanted=True):
+        def holds():
+            answer = node.run("--json", "status", status=None).stdout
+            return '"problems"' in answer and (code in answer) == is_wanted
+        fleet.wait_until(holds, 60, f"{node} reports {code}: {is_wanted}")
+
+    def add_beat(self):
+        self.one.add("beat", "--every", "1s", "--spread", "all", "--shell", f"touch {self.folder}/beat.$KATYDID_NODE")
+
+    def await_recovery(self, *nodes):
+        for node in nodes:
+            fleet.wait_until(lambda: "reloading all records" in node.log_text(), 60, f"{node} has the checkpoint")
+        for node in nodes:
+            mark = pathlib.Path(self.folder, f"beat.{node}")
+            mark.unlink(missing_ok=True)
+            fleet.wait_until(mark.exists, 60, f"the owner's job runs on {node}")
+
+    def test_lost_root_key(self):
+        os.remove(os.path.join(self.fleet.keys, "root.key"))
+        self.as_thief(self.one, "key", "rotate", "root", "--root", f"{self.stolen}/root.key", status=fleet.FAILED)
+        self.one.run("key", "rotate", "root", "--root", self.recovery, "--out", self.recovery, status=fleet.FAILED)
+        self.run_procedure("The root key is lost")
+        self.grant_thief(self.one, status=fleet.FAILED)
+        key = self.one.operator("anna")
+        self.fleet.join("two", self.one).run("--operator", key, "exec", *fleet.USER, "--node", "two", "--", "true")
+        self.assertEqual(self.key_findings(), [])
+        shutil.copy(self.recovery, self.fleet.keys)
+        self.assertIn("spare-root.key", "".join(self.key_findings()))
+
+    def test_stolen_root_key_is_undone_with_all_that_followed(self):
+        two = self.fleet.join("two", self.one)
+        self.add_beat()
+        entry, thief, pid = self.head(), self.grant_thief(self.one), pathlib.Path(self.folder, "pid")
+        self.as_thief(self.one, *thief, "set", "beat", "--shell", "true")
+        self.as_thief(self.one, *thief, "add", "miner", *fleet.USER, "--node", "two", "--shell", f"echo $$ >{pid}; exec sleep 999")
+        self.as_thief(self.one, *thief, "run", "miner")
+        process = fleet.wait_until(lambda: pid.exists() and pid.read_text().strip(), 60, "the thief's command runs")
+        self.as_thief(self.one, *thief, "expel", "two")
+        self.await_status(two, "finding_expelled")
+        history = self.run_procedure("The root key was stolen", ENTRY=entry)[-1]
+        self.assertIn("miner", history)
+        self.await_recovery(self.one, two)
+        fleet.wait_until(lambda: not os.path.exists(f"/proc/{process}"), 60, "the thief's command is terminated")
+        self.as_thief(two, *thief, "run", "beat", status=fleet.FAILED)
+        two.run("show", "miner", status=fleet.NOT_FOUND)
+        self.await_status(two, "finding_authority", False)
+
+    def test_owner_who_was_locked_out_by_a_fork_returns(self):
+        two = self.fleet.join("two", self.one)
+        owner = self.one.ask("key", "list")[0]["name"]
+        two.stop()
+        self.add_beat()
+        self.one.operator("anna")
+        entry = self.head()
+        self.one.stop()
+        two.start()
+        self.as_thief(two, "key", "revoke", owner)
+        self.one.start()
+        self.await_status(self.one, "finding_authority_fork")
+        self.one.stop()
+        self.one.start()
+        self.one.run("show", "beat", status=fleet.NOT_FOUND)
+        self.assertIn("--accept", self.one.run("key", "rotate", "root", "--root", self.recovery, status=fleet.FAILED).stderr)
+        self.run_procedure("The root key was stolen", ENTRY=entry)
+        self.await_recovery(self.one, two)
+        self.assertEqual(self.states(), {owner: "valid", "anna": "valid"})
+        self.await_status(two, "finding_authority", False)
+
+    def test_use_behind_the_owners_back_is_void_and_reported(self):
+        two = self.fleet.join("two", self.one, start=False)
+        self.add_beat()
+        self.one.run("key", "revoke", "root-key", "--root", self.recovery)
+        self.one.stop()
+        two.start()
+        thief = self.grant_thief(two)
+        self.one.start()
+        self.await_recovery(two)
+        self.await_status(two, "finding_authority_void")
+        self.as_thief(two, *thief, "run", "beat", status=fleet.FAILED)
+        two.run("key", "rotate", "root", "--root", self.recovery)
+        self.await_status(two, "finding_authority_void", False)
+
+    def test_own_later_entries_are_kept_and_a_widened_key_is_narrow_again(self):
+        carl = self.one.operator("carl", "--namespace", "lab")
+        self.one.operator("bob")
+        self.add_beat()
+        options = ["--accept", self.head()]
+        self.as_thief(self.one, "key", "grant", "carl", "--namespace", "main")
+        self.one.run("--operator", carl, "set", "beat", "--shell", "true")
+        self.one.run("key", "revoke", "bob")
+        options += ["--keep", self.head()]
+        self.one.run("--operator", self.one.operator("anna"), "add", "report", *fleet.USER, "--", "true")
+        self.one.run("key", "rotate", "root", "--root", self.recovery, *options, "--keep", self.head())
+        self.await_recovery(self.one)
+        self.assertEqual(self.states()["bob"], "revoked")
+        self.one.run("run", "report", "--wait")
+
+    def test_stolen_recovery_key(self):
+        self.run_procedure("The recovery key was stolen")
+        self.as_thief(self.one, "key", "rotate", "recovery", status=fleet.FAILED)
+        self.grant_thief(self.one, "--root", f"{self.stolen}/spare-root.key", status=fleet.FAILED)
+        self.one.operator("anna")
+
+    def test_lost_recovery_key(self):
+        self.one.add("report", "--", "true")
+        self.run_procedure("The recovery key is lost")
+        shutil.rmtree(self.fleet.keys)
+        new = self.fleet.first_node("new")
+        self.one.stop()
+        self.one.run("join", "-", "--name", "one", "--new-identity", stdin=new.run("invite").stdout)
+        self.one.start()
+        self.one.run("apply", os.path.join(self.folder, "jobs.yaml"))
+        self.one.run("run", "report", "--wait")
+
+    @suite.slow
+    @released.may_join
+    def test_old_fleet_is_ranked_once_all_nodes_are_upgraded(self):
+        old = self.fleet.join("elder", self.one, binary=released.binary("1.1.0"))
+        token = self.one.run("invite", "--worker").stdout
+        self.assertIn("key rotate root --root spare-root.key", "".join(self.key_findings()))
+        for command in ("key", "rotate", "root", "--root", self.recovery), ("min-version", "1.1.1"):
+            self.assertIn("elder", self.one.run(*command, status=fleet.FAILED).stderr)
+        self.one.run("key", "revoke", "root-key", "--root", self.recovery)
+        self.as_thief(self.one, "key", "rotate", "root", "--root", f"{self.stolen}/root.key", status=fleet.FAILED)
+        late = self.fleet.node("late")
+        late.binary, old.binary = old.binary, None
+        old.run("restart")
+        fleet.wait_until(lambda: all(row["version"] not in ("", "1.1.0") for row in self.one.ask("members")["items"]), 60, "the upgrade")
+        self.run_procedure("The fleet was founded before 1.1.1")
+        self.assertEqual((self.key_findings(), self.one.ask("min-version")), ([], {"version": "1.1.1"}))
+        self.one.run("--operator", self.one.operator("anna"), "exec", *fleet.USER, "--node", "elder", "--", "true")
+        self.assertIn("1.1.1 or later", late.run("join", "-", "--name", "late", stdin=token, status=fleet.FAILED).stderr)
+        late.binary = None
+        late.run("join", "-", "--name", "late", stdin=token)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
