@@ -11,6 +11,8 @@ static const struct command_option INIT[] = {
     {"default-user", "NAME", .help = "the user of jobs and commands that name none",
      .default_text = "whoever adds them, but never root"},
     {"passphrase", NULL, .help = "encrypt your keys with a passphrase"},
+    {"ssh-key", "FILE",
+     .help = "use an Ed25519 key in ssh-agent as your operator key; FILE is its .pub file"},
     {"from", "FILE",
      .help = "restore a fleet from this backup; this node replaces the one that made the backup, or the "
              "one given with --name"},
@@ -173,6 +175,7 @@ static const struct command_option DEFAULT_USER[] = {
 static const struct command_option KEY[] = {
     {"out", "FILE", .help = "request: where to write the new key", .default_text = "your key directory"},
     {"passphrase", NULL, .help = "request: encrypt the new key with a passphrase"},
+    {"ssh-key", "FILE", .help = "request: use an Ed25519 key in ssh-agent; FILE is its .pub file"},
     {"namespace", "NAME", .help = "grant: allow only jobs in this namespace", .default_text = "all",
      .is_repeatable = true},
     {"action", "ACTION", .help = "grant: allow only this action: define, pause, trigger or invite",

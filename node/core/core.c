@@ -64,7 +64,8 @@ static void boot(struct core *core, const struct event_boot *boot)
 {
     struct self *self = &core->self;
     self->id = node_id_of(&boot->node_key);
-    self->signer = (struct envelope_signer){boot->fleet, boot->node_key, boot->node_secret};
+    self->signer =
+        (struct envelope_signer){.fleet = boot->fleet, .key = boot->node_key, .secret = boot->node_secret};
     memcpy(self->datagram_secret, boot->datagram_secret, sizeof self->datagram_secret);
     verified_records_init(&self->verified, bytes_of(self->datagram_secret, sizeof self->datagram_secret));
     memcpy(self->instance, boot->instance, sizeof self->instance);

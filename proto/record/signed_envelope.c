@@ -135,6 +135,10 @@ struct record_id envelope_id(const struct envelope *envelope, const struct fleet
 
 void envelope_sign_bytes(const struct envelope_signer *signer, struct bytes message, struct signature *ret)
 {
+    if (signer->sign) {
+        signer->sign(&signer->key, message, ret);
+        return;
+    }
     int failed = crypto_sign_detached(ret->b, NULL, message.data, message.size, signer->secret.b);
     assert(failed == 0);
 }

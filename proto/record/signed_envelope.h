@@ -101,6 +101,9 @@ struct envelope_signer {
     struct fleet_id fleet; // zero for genesis
     struct public_key key;
     struct secret_key secret;
+    // If set, signs in place of `secret`, for a key that is held elsewhere. Returns only with a valid
+    // signature.
+    void (*sign)(const struct public_key *key, struct bytes message, struct signature *ret);
 };
 
 // Signs `body` and appends the envelope to `out`. Returns the record id.

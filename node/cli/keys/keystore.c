@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "node/cli/keys/passphrase.h"
+#include "node/cli/keys/ssh_agent.h"
 #include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/print.h"
 #include "node/os/atomic_file_update.h"
@@ -32,6 +33,15 @@ void keystore_generate(enum keystore_role role, const char *name, struct keystor
     sodium_memzero(&secret, sizeof secret);
 }
 
+int keystore_use_agent(struct keystore_key *key, const char *path)
+{
+    if (!path)
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(ssh_agent_read_key(path, &key->public_key));
+    key->is_in_agent = true;
+    return ssh_agent_check(&key->public_key);
+}
+
 void keystore_wipe(struct keystore_key *key)
 {
     sodium_memzero(key, sizeof *key);
@@ -41,7 +51,25 @@ struct envelope_signer keystore_signer(const struct keystore_key *key)
 {
     struct envelope_signer signer = {.fleet = key->fleet};
     envelope_keypair(key->seed, &signer.key, &signer.secret);
+    if (key->is_in_agent) {
+        signer.key = key->public_key;
+        signer.sign = ssh_agent_sign;
+    }
     return signer;
+}
+
+struct dh_secret keystore_decryption_key(const struct envelope_signer *signer)
+{
+    struct dh_secret key;
+    crypto_sign_ed25519_sk_to_curve25519(key.b, signer->secret.b);
+    if (!signer->sign)
+        return key;
+    const struct hash message = hash_tagged("katydid-decryption-1", bytes_of(key.b, sizeof key.b));
+    struct signature signature;
+    envelope_sign_bytes(signer, bytes_of(message.b, sizeof message.b), &signature);
+    crypto_generichash(key.b, sizeof key.b, signature.b, sizeof signature.b, NULL, 0);
+    sodium_memzero(&signature, sizeof signature);
+    return key;
 }
 
 char *keystore_path(const char *directory, const char *file)
@@ -168,6 +196,9 @@ int keystore_save(const char *path, const struct keystore_key *key, const char *
 {
     char secret[2 * PASSPHRASE_SEALED_SIZE + 1];
     uint8_t sealed[PASSPHRASE_SEALED_SIZE];
+    const char *plain_word = key->is_in_agent ? "ssh-agent" : "seed";
+    if (key->is_in_agent)
+        passphrase = NULL;
     if (passphrase && passphrase_seal(passphrase, key->seed, sealed) != COMMAND_DONE)
         return COMMAND_FAILED;
     if (passphrase)
@@ -178,7 +209,7 @@ int keystore_save(const char *path, const struct keystore_key *key, const char *
     snprintf(file.text, sizeof file.text, "katydid-key %d\nrole %s\nfleet %s\nname %s\npublic %s\n%s %s\n",
              KEY_FILE_VERSION, key->role == KEYSTORE_ROOT ? "root" : "operator",
              print_hex(&key->fleet, HASH_SIZE).text, key->name,
-             print_hex(&key->public_key, PUBLIC_KEY_SIZE).text, passphrase ? "sealed" : "seed", secret);
+             print_hex(&key->public_key, PUBLIC_KEY_SIZE).text, passphrase ? "sealed" : plain_word, secret);
     int status = keystore_write(path, &file);
     sodium_memzero(secret, sizeof secret);
     sodium_memzero(&file, sizeof file);
@@ -189,6 +220,8 @@ static int open_seed(const char *path, const char *text, struct keystore_key *ke
 {
     uint8_t sealed[PASSPHRASE_SEALED_SIZE];
     char *passphrase = NULL;
+    if (key->is_in_agent && find_hex(text, "ssh-agent", key->seed, sizeof key->seed))
+        return ssh_agent_check(&key->public_key);
     if (find_hex(text, "seed", key->seed, sizeof key->seed))
         return COMMAND_DONE;
     if (!find_hex(text, "sealed", sealed, sizeof sealed))
@@ -209,6 +242,7 @@ static bool parse_key(const char *text, struct keystore_key *key)
         !find_value(text, "name", key->name, sizeof key->name) || !name_is_valid(bytes_of_text(key->name)))
         return false;
     key->is_sealed = strstr(text, "\nsealed ") != NULL;
+    key->is_in_agent = strstr(text, "\nssh-agent ") != NULL;
     key->role = strcmp(role, "root") == 0 ? KEYSTORE_ROOT : KEYSTORE_OPERATOR;
     return key->role == KEYSTORE_ROOT || strcmp(role, "operator") == 0;
 }

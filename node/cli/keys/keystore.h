@@ -13,6 +13,9 @@
 // or from $KATYDID_PASSPHRASE. A file that other users can read is rejected, and the error shows the chmod
 // command that fixes it.
 //
+// An operator key may be in ssh-agent. Its file then has the public key, and a seed that signs nothing and
+// serves only keystore_decryption_key().
+//
 // Functions that return int return a command_status and print errors to stderr.
 #ifndef NODE_CLI_KEYS_KEYSTORE_H
 #define NODE_CLI_KEYS_KEYSTORE_H
@@ -20,6 +23,7 @@
 #include "node/cli/command.h"
 #include "proto/base/name_validation.h"
 #include "proto/record/signed_envelope.h"
+#include "proto/transport/diffie_hellman.h"
 
 enum keystore_role {
     KEYSTORE_ROOT,
@@ -31,7 +35,8 @@ struct keystore_key {
     struct fleet_id fleet;
     char name[NAME_SIZE];
     uint8_t seed[32];
-    struct public_key public_key; // derived from `seed`
+    struct public_key public_key; // derived from `seed`, unless `is_in_agent`
+    bool is_in_agent;             // ssh-agent holds the private key
     bool is_sealed;               // true if the key file is encrypted with a passphrase
 };
 
@@ -53,9 +58,17 @@ struct keystore_seen {
 
 // Generates a new random key.
 void keystore_generate(enum keystore_role role, const char *name, struct keystore_key *ret_key);
+// Makes a newly generated operator key stand for the key in ssh-agent whose public key is in the file `path`.
+// Does nothing if `path` is NULL.
+int keystore_use_agent(struct keystore_key *key, const char *path) WARN_UNUSED;
 void keystore_wipe(struct keystore_key *key);
 // Returns a signer that uses `key`. The caller wipes it with sodium_memzero() after use.
 struct envelope_signer keystore_signer(const struct keystore_key *key);
+// Returns the X25519 key that decrypts what is sealed to the operator of a keystore_signer(). The caller
+// wipes it. ssh-agent cannot decrypt, so for its keys this is the hash of a signature over a value from the
+// key file: neither the file nor the agent is enough alone. Ed25519 is deterministic (RFC 8032,
+// section 5.1.6).
+struct dh_secret keystore_decryption_key(const struct envelope_signer *signer);
 
 // Creates the key directory and its parents if needed. Fails if other users can access the directory.
 int keystore_prepare(const char *directory) WARN_UNUSED;
@@ -68,7 +81,7 @@ bool keystore_exists(const char *directory);
 bool keystore_mark_noted(const char *directory);
 
 // Writes the key durably to a new file and never overwrites an existing one. If `passphrase` is NULL, the key
-// is stored unencrypted.
+// is stored unencrypted, as the file of a key in ssh-agent always is.
 int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase) WARN_UNUSED;
 int keystore_load(const char *path, struct keystore_key *ret_key) WARN_UNUSED;
 // These functions are the individual steps of loading and saving a key, for callers that copy a key file

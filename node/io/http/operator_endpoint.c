@@ -83,7 +83,7 @@ void operator_sign(const struct envelope_signer *signer, struct bytes body, stru
     char text[2 * sizeof credential + 1];
     bytes_store((uint64_t)clock_wall_ms(), credential.wall_ms, sizeof credential.wall_ms);
     const struct hash hash = hash_signed(&signer->fleet, &credential);
-    crypto_sign_detached(credential.signature.b, NULL, hash.b, sizeof hash.b, signer->secret.b);
+    envelope_sign_bytes(signer, bytes_of(hash.b, sizeof hash.b), &credential.signature);
     hex_encode(&credential, sizeof credential, text);
     buffer_add_format(out, SCHEME "%s", text);
 }

@@ -38,9 +38,10 @@ struct backup {
     struct table table;
     struct archive_writer writer;
     struct inventory inventory;
-    struct ids written;          // history records already written; several replicas send the same one
-    struct ids output_runs;      // ids of the runs that have output, for the job being saved
-    uint32_t segment_end;        // highest output segment index seen for the current run, plus 1
+    struct ids written;     // history records already written; several replicas send the same one
+    struct ids output_runs; // ids of the runs that have output, for the job being saved
+    uint32_t segment_end;   // highest output segment index seen for the current run, plus 1
+    bool is_key_in_agent;
     char key_name[NAME_SIZE];    // name of the included operator key, or "" if none
     char unreachable[NAME_SIZE]; // name of an unreachable node that may hold more history, or "" if none
 };
@@ -93,6 +94,7 @@ static int add_key(struct backup *backup)
         else
             archive_add(&backup->writer, ARCHIVE_KEY, bytes_of_text(file.text));
         memcpy(backup->key_name, key.name, sizeof backup->key_name);
+        backup->is_key_in_agent = key.is_in_agent;
     }
     sodium_memzero(&file, sizeof file);
     return status;
@@ -283,7 +285,11 @@ static int write_file(struct backup *backup, const char *path, const char *passp
 static void print_key_notes(const struct backup *backup)
 {
     AUTO_FREE char *root = keystore_path(backup->session.trust.keys, KEYSTORE_ROOT_FILE);
-    if (backup->key_name[0])
+    if (backup->is_key_in_agent)
+        print_notice("the backup does not include the ssh key of operator %s, and `init --from` needs it in "
+                     "ssh-agent: store it separately",
+                     backup->key_name);
+    else if (backup->key_name[0])
         print_notice(
             "the backup includes the key of operator %s: anyone with the file and passphrase can act as %s",
             backup->key_name, backup->key_name);

@@ -143,19 +143,21 @@ static struct record_id make_node_record(struct setup *setup)
     return sign(setup, &setup->operator_, ENVELOPE_NODE, &body, &setup->node_record);
 }
 
-static void make_all(struct setup *setup)
+static int make_all(const struct command_line *line, struct setup *setup)
 {
     const char *login = location_user() ? location_user() : location_login();
     keystore_generate(KEYSTORE_ROOT, "root", &setup->root);
     keystore_generate(KEYSTORE_ROOT, "spare-root", &setup->spare);
     keystore_generate(KEYSTORE_OPERATOR, name_is_valid(bytes_of_text(login)) ? login : "operator",
                       &setup->operator_);
+    RETURN_IF_ERROR(keystore_use_agent(&setup->operator_, command_line_find(line, "ssh-key")));
     agent_keys_generate(&setup->node);
     make_genesis(setup);
     make_authority(setup);
     struct record_id node_record = make_node_record(setup);
     struct record_id keys = node_setup_sign_keys(&setup->node, &node_record, true, &setup->node_keys);
     node_setup_add_record(&setup->records, &keys.hash, buffer_view(&setup->node_keys));
+    return COMMAND_DONE;
 }
 
 // ---- saving ----
@@ -217,7 +219,7 @@ static void print_created(const struct command_line *line, const struct setup *s
 
 static int make_and_save(const struct command_line *line, struct setup *setup, const struct agent_dir *dir)
 {
-    make_all(setup);
+    RETURN_IF_ERROR(make_all(line, setup));
     setup->keys = location_keys(line, &setup->fleet);
     RETURN_IF_ERROR(save_user_keys(setup));
     RETURN_IF_ERROR(node_setup_save_runner_key(dir, &setup->runner_key));
@@ -248,6 +250,9 @@ int commands_init(const struct command_line *line)
     if (restores && command_line_has(line, "default-user"))
         return print_usage(
             "a backup has its own default user; change it afterwards with `katydid default-user`");
+    if (restores && command_line_has(line, "ssh-key"))
+        return print_usage("a backup has its own operators; add one afterwards with `katydid key request "
+                           "NAME --ssh-key FILE`");
     RETURN_IF_ERROR(restores ? restore_fleet(line) : make_fleet(line));
     RETURN_IF_ERROR(service_finish(line));
     if (!restores)

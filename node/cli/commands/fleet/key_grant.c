@@ -111,7 +111,11 @@ int key_request(const struct command_line *line)
     AUTO_FREE char *path = NULL;
     if (!name_is_valid(bytes_of_text(name)))
         return print_usage("`%.80s` is not a valid operator name", name);
+    if (command_line_has(line, "ssh-key") && command_line_has(line, "passphrase"))
+        return print_usage(
+            "--passphrase cannot be combined with --ssh-key; protect that key with `ssh-keygen -p`");
     keystore_generate(KEYSTORE_OPERATOR, name, &key);
+    RETURN_IF_ERROR(keystore_use_agent(&key, command_line_find(line, "ssh-key")));
     AUTO_FREE char *directory = location_agent(line);
     if (!directory[0])
         return COMMAND_NO_AGENT;

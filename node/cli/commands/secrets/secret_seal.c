@@ -11,6 +11,7 @@
 #include "crdt/scope_match.h"
 #include "crdt/secret_reach.h"
 #include "node/cli/commands/secrets/secret.h"
+#include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
 
@@ -41,14 +42,6 @@ static void draft_init(struct draft *draft, const char *namespace_name, const ch
     draft->name = secrets_name(namespace_name, name);
 }
 
-// Derives the operator's X25519 key from the signing key.
-static struct dh_secret operator_key(const struct signer *signer)
-{
-    struct dh_secret key;
-    crypto_sign_ed25519_sk_to_curve25519(key.b, signer->key.secret.b);
-    return key;
-}
-
 static void wipe_key(struct dh_secret *key)
 {
     sodium_memzero(key, sizeof *key);
@@ -74,7 +67,7 @@ static int draft_sign(struct draft *draft, struct session *session)
 {
     const struct secret_nodes *nodes = &draft->nodes;
     const struct secret_node *next = nodes->items, *end = next + nodes->count;
-    CLEANUP(wipe_key) struct dh_secret own = operator_key(&session->signer);
+    CLEANUP(wipe_key) struct dh_secret own = keystore_decryption_key(&session->signer.key);
     struct secret_reader readers[SECRET_NODE_COUNT_MAX + 1] = {
         {session->signer.operator_->id, dh_public_of(&own)}};
     if (draft->secret.version > INT64_MAX || draft->secret.incarnation > INT64_MAX)
@@ -262,7 +255,7 @@ static int open_value(const struct session *session, const struct table_job *ent
                       const struct secret *present, struct draft *draft)
 {
     const struct signer *signer = &session->signer;
-    CLEANUP(wipe_key) struct dh_secret key = operator_key(signer);
+    CLEANUP(wipe_key) struct dh_secret key = keystore_decryption_key(&signer->key);
     const struct node_id author = table_record_signer(entry->active);
     if (table_job_is_runnable(entry) && node_id_equal(&author, &signer->operator_->id) &&
         secret_open(present, &session->trust.log.fleet, &signer->operator_->id, &key, &draft->value))
@@ -275,7 +268,7 @@ static int open_value(const struct session *session, const struct table_job *ent
             "enter the value again with `katydid secret set %s` and --node, --where or --all",
             draft->name.text, draft->name.text);
     return print_failure(
-        "secret %s can be synced only with the key that set it; use that key with --operator "
+        "secret %s can be synced only with the key that set it; use the same key file with --operator "
         "FILE, or enter the value again with `katydid secret set %s`",
         draft->name.text, draft->name.text);
 }
