@@ -176,6 +176,7 @@ static const struct command_option KEY[] = {
     {"out", "FILE", .help = "request: where to write the new key", .default_text = "your key directory"},
     {"passphrase", NULL, .help = "request: encrypt the new key with a passphrase"},
     {"ssh-key", "FILE", .help = "request: use an Ed25519 key in ssh-agent; FILE is its .pub file"},
+    {"remove", NULL, .help = "passwd: store the key without a passphrase"},
     {"namespace", "NAME", .help = "grant: allow only jobs in this namespace", .default_text = "all",
      .is_repeatable = true},
     {"action", "ACTION", .help = "grant: allow only this action: define, pause, trigger or invite",
@@ -289,14 +290,15 @@ static const struct command COMMANDS[] = {
                 "peers that are always on. A change needs the root key and a majority of the previous "
                 "voters; the command exits with 5 if they have not confirmed it within 20 seconds."),
     COMMAND(
-        "key", commands_key, "list|request NAME|grant FILE|revoke NAME", 1, 2,
+        "key", commands_key, "list|request NAME|grant FILE|revoke NAME|passwd [FILE]", 1, 2,
         "list, request, grant or revoke operator keys",
         .example = "key grant anna.request --namespace lab --action pause --action trigger",
         COMMAND_OPTIONS(KEY),
         .details =
             "A new operator runs `key request NAME`, which creates a key and a request. The holder of the "
             "root key approves the request with `key grant`, optionally with restricted permissions. A key "
-            "may act on every job in its namespaces, whoever signed it."),
+            "may act on every job in its namespaces, whoever signed it. `key passwd` sets or changes the "
+            "passphrase of your operator key, or of any key FILE."),
     COMMAND("secret", commands_secret, "set NAME|list|rm NAME|sync [NAME]", 1, SIZE_MAX,
             "store passwords and keys for jobs, encrypted for chosen nodes",
             .example = "secret set RESTIC_PASSWORD --node nas", COMMAND_OPTIONS(SECRET),

@@ -119,6 +119,8 @@ static const struct command_option VARIABLES[] = {
     {"KATYDID_URL", .help = "the default for --url, unless --dir is given"},
     {"KATYDID_KEYS", .help = "the default for --keys"},
     {"KATYDID_PASSPHRASE", .help = "the passphrase for your keys, instead of a prompt"},
+    {"KATYDID_NEW_PASSPHRASE", .help = "the new passphrase for `key passwd`, instead of a prompt"},
+    {"SSH_AUTH_SOCK", .help = "the socket of ssh-agent, for a key made with --ssh-key"},
     {"TZDIR", .help = "the directory of the time zone files; the agent passes it on to jobs, and `service "
                       "install` to the service"},
     {"VISUAL, EDITOR", .help = "the editor for `katydid edit`"},

@@ -56,7 +56,7 @@ int archive_begin(struct archive_writer *writer, FILE *file, const char *passphr
     if (!passphrase[0])
         return print_failure("the backup passphrase must not be empty");
     clock_entropy(key, sizeof key);
-    int status = passphrase_seal(passphrase, key, sealed);
+    int status = passphrase_seal(passphrase, PASSPHRASE_PORTABLE, key, sealed);
     crypto_secretstream_xchacha20poly1305_init_push(&writer->stream, header, key);
     sodium_memzero(key, sizeof key);
     RETURN_IF_ERROR(status);

@@ -184,22 +184,27 @@ static bool find_hex(const char *text, const char *word, void *out, size_t size)
            hex_decode(value, out, size);
 }
 
-int keystore_write(const char *path, const struct keystore_text *file)
+static int write_key(const char *path, const struct keystore_text *file, bool may_replace)
 {
-    int error = write_file(path, file->text, false);
+    int error = write_file(path, file->text, may_replace);
     if (error == -EEXIST)
         return print_failure("%s already exists, and a key is never overwritten; move it away first", path);
     return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
 }
 
-int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase)
+int keystore_write(const char *path, const struct keystore_text *file)
+{
+    return write_key(path, file, false);
+}
+
+static int save(const char *path, const struct keystore_key *key, const char *passphrase, bool may_replace)
 {
     char secret[2 * PASSPHRASE_SEALED_SIZE + 1];
     uint8_t sealed[PASSPHRASE_SEALED_SIZE];
     const char *plain_word = key->is_in_agent ? "ssh-agent" : "seed";
     if (key->is_in_agent)
         passphrase = NULL;
-    if (passphrase && passphrase_seal(passphrase, key->seed, sealed) != COMMAND_DONE)
+    if (passphrase && passphrase_seal(passphrase, PASSPHRASE_STRONG, key->seed, sealed) != COMMAND_DONE)
         return COMMAND_FAILED;
     if (passphrase)
         hex_encode(sealed, sizeof sealed, secret);
@@ -210,10 +215,15 @@ int keystore_save(const char *path, const struct keystore_key *key, const char *
              KEY_FILE_VERSION, key->role == KEYSTORE_ROOT ? "root" : "operator",
              print_hex(&key->fleet, HASH_SIZE).text, key->name,
              print_hex(&key->public_key, PUBLIC_KEY_SIZE).text, passphrase ? "sealed" : plain_word, secret);
-    int status = keystore_write(path, &file);
+    int status = write_key(path, &file, may_replace);
     sodium_memzero(secret, sizeof secret);
     sodium_memzero(&file, sizeof file);
     return status;
+}
+
+int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase)
+{
+    return save(path, key, passphrase, false);
 }
 
 static int open_seed(const char *path, const char *text, struct keystore_key *key)
@@ -282,6 +292,28 @@ int keystore_load(const char *path, struct keystore_key *ret_key)
     if (status == COMMAND_DONE)
         status = keystore_open(path, &file, ret_key);
     sodium_memzero(&file, sizeof file);
+    return status;
+}
+
+int keystore_change_passphrase(const char *path, bool is_sealed)
+{
+    SUDO_ENTER_KEYS(path);
+    CLEANUP(keystore_wipe) struct keystore_key key = {0};
+    char *passphrase = NULL;
+    AUTO_FREE char *target = realpath(path, NULL);
+    if (!target)
+        return print_failure("the key file %s cannot be read: %s", path, strerror(errno));
+    RETURN_IF_ERROR(keystore_load(target, &key));
+    if (key.is_in_agent)
+        return print_failure(
+            "%s stands for a key in ssh-agent; change that key's passphrase with `ssh-keygen -p`", path);
+    if (is_sealed)
+        RETURN_IF_ERROR(passphrase_ask_next(&passphrase));
+    const int status =
+        passphrase && !passphrase[0]
+            ? print_failure("the new passphrase is empty; to store the key unencrypted, add --remove")
+            : save(target, &key, passphrase, true);
+    passphrase_wipe(passphrase);
     return status;
 }
 

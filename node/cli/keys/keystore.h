@@ -84,6 +84,9 @@ bool keystore_mark_noted(const char *directory);
 // is stored unencrypted, as the file of a key in ssh-agent always is.
 int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase) WARN_UNUSED;
 int keystore_load(const char *path, struct keystore_key *ret_key) WARN_UNUSED;
+// Asks for the key's present passphrase, if any, and for a new one if `is_sealed`. Then replaces the file
+// atomically; for a symbolic link, its target.
+int keystore_change_passphrase(const char *path, bool is_sealed) WARN_UNUSED;
 // These functions are the individual steps of loading and saving a key, for callers that copy a key file
 // unchanged. keystore_read() parses the public fields only and needs no passphrase. keystore_open() also
 // decrypts the private key, and uses `name` in error messages.

@@ -15,11 +15,14 @@
 #include "node/os/clock.h"
 #include "proto/base/bytes.h"
 
-// Argon2id costs, low enough for a router. Many passes make up for the small memory (RFC 9106, section 4).
+// Argon2id costs. Many passes make up for the small memory of a router (RFC 9106, section 4).
 enum {
     OPERATIONS = 16,
     MEMORY_KIB = 8 * 1024,
-    SPARE_KIB = 1024, // memory that must remain available besides
+    STRONG_OPERATIONS = 8,
+    STRONG_MEMORY_KIB = 64 * 1024,
+    STRONG_AVAILABLE_KIB = 512 * 1024, // the key must still open when the machine is busy
+    SPARE_KIB = 1024,                  // memory that must remain available besides
     OPERATIONS_MAX = 64,
     MEMORY_KIB_MAX = 1024 * 1024,
 };
@@ -82,16 +85,16 @@ bool passphrase_prompt(const char *question, char **ret_answer)
     return size > 0;
 }
 
-int passphrase_ask(const char *what, bool is_new, char **ret_passphrase)
+static int ask(const char *variable, const char *what, bool is_new, char **ret_passphrase)
 {
-    const char *given = getenv("KATYDID_PASSPHRASE");
+    const char *given = getenv(variable);
     if (given && strlen(given) <= PASSPHRASE_SIZE_MAX) {
         *ret_passphrase = base_copy_text(given);
         return COMMAND_DONE;
     }
     if (!passphrase_prompt(print_format("passphrase for %s: ", what).text, ret_passphrase))
-        return print_failure(
-            "%s needs a passphrase, but there is no terminal to prompt on; set KATYDID_PASSPHRASE", what);
+        return print_failure("%s needs a passphrase, but there is no terminal to prompt on; set %s", what,
+                             variable);
     char *again = NULL;
     bool is_confirmed =
         !is_new || (passphrase_prompt("again: ", &again) && strcmp(again, *ret_passphrase) == 0);
@@ -101,6 +104,16 @@ int passphrase_ask(const char *what, bool is_new, char **ret_passphrase)
     passphrase_wipe(*ret_passphrase);
     *ret_passphrase = NULL;
     return print_failure("the passphrases do not match; nothing was changed");
+}
+
+int passphrase_ask(const char *what, bool is_new, char **ret_passphrase)
+{
+    return ask("KATYDID_PASSPHRASE", what, is_new, ret_passphrase);
+}
+
+int passphrase_ask_next(char **ret_passphrase)
+{
+    return ask("KATYDID_NEW_PASSPHRASE", "the new key file", true, ret_passphrase);
 }
 
 void passphrase_wipe(char *passphrase)
@@ -124,16 +137,22 @@ static int derive(const char *passphrase, const uint8_t *salt, uint32_t operatio
         print_size(needed_bytes).text);
 }
 
-int passphrase_seal(const char *passphrase, const uint8_t seed[32],
+int passphrase_seal(const char *passphrase, enum passphrase_cost cost, const uint8_t seed[32],
                     uint8_t ret_sealed[PASSPHRASE_SEALED_SIZE])
 {
     uint8_t random[16 + 24], key[32];
     CLEANUP(buffer_deinit) struct buffer sealed = {0};
     clock_entropy(random, sizeof random);
-    // Half the memory with four times the passes costs an attacker the same product of memory and time.
-    const bool is_short = capacity_available_memory_bytes() / 1024 < MEMORY_KIB + 2 * SPARE_KIB;
-    const uint32_t operations = is_short ? 4 * OPERATIONS : OPERATIONS;
-    const uint32_t memory_kib = is_short ? MEMORY_KIB / 2 : MEMORY_KIB;
+    const uint64_t available_kib = capacity_available_memory_bytes() / 1024;
+    uint32_t operations = OPERATIONS, memory_kib = MEMORY_KIB;
+    if (cost == PASSPHRASE_STRONG && available_kib >= STRONG_AVAILABLE_KIB) {
+        operations = STRONG_OPERATIONS;
+        memory_kib = STRONG_MEMORY_KIB;
+    } else if (available_kib < MEMORY_KIB + 2 * SPARE_KIB) {
+        // Half the memory with four times the passes costs an attacker the same product of memory and time.
+        operations *= 4;
+        memory_kib /= 2;
+    }
     RETURN_IF_ERROR(derive(passphrase, random, operations, memory_kib, key));
     buffer_add_u32(&sealed, operations);
     buffer_add_u32(&sealed, memory_kib);

@@ -235,6 +235,8 @@ int commands_key(const struct command_line *line)
     } KINDS[] = {{"list", list}, {"request", key_request}, {"grant", key_grant}, {"revoke", key_revoke}};
     const char *what = command_line_argument(line, 0);
     bool has_argument = command_line_argument(line, 1) != NULL;
+    if (strcmp(what, "passwd") == 0) // its argument is optional
+        return key_passwd(line);
     for (size_t i = 0; i < COUNT_OF(KINDS); i++) {
         if (strcmp(what, KINDS[i].name) != 0)
             continue;
@@ -244,5 +246,5 @@ int commands_key(const struct command_line *line)
                   : "too many arguments; usage: katydid key list");
         return KINDS[i].run(line);
     }
-    return print_usage("`key %.40s` is unknown; expected key list, request, grant or revoke", what);
+    return print_usage("`key %.40s` is unknown; expected key list, request, grant, revoke or passwd", what);
 }

@@ -13,6 +13,7 @@
 
 // Each function runs one `key` subcommand and returns a command_status.
 int key_request(const struct command_line *line);
+int key_passwd(const struct command_line *line);
 int key_grant(const struct command_line *line);
 int key_revoke(const struct command_line *line);
 

@@ -1,4 +1,4 @@
-// `key request` and `key grant`: add an operator, or change an operator's permissions and expiry.
+// `key request`, `key passwd` and `key grant`: add an operator, or change a key's passphrase or permissions.
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -104,6 +104,22 @@ static void print_request(const struct keystore_key *key, const char *path)
         hex.text, path, hex.text));
 }
 
+static int find_fleet(const struct command_line *line, struct fleet_id *ret_fleet)
+{
+    AUTO_FREE char *directory = location_agent(line);
+    if (!directory[0])
+        return COMMAND_NO_AGENT;
+    struct pin pin;
+    int status = trust_load_pin(directory, &pin);
+    if (status != COMMAND_DONE) {
+        print_notice("a key belongs to one fleet: run this command on a node of that fleet, or select a node "
+                     "with --url ssh://HOST or --dir");
+        return status;
+    }
+    *ret_fleet = pin.fleet;
+    return COMMAND_DONE;
+}
+
 int key_request(const struct command_line *line)
 {
     const char *name = command_line_argument(line, 1);
@@ -116,19 +132,38 @@ int key_request(const struct command_line *line)
             "--passphrase cannot be combined with --ssh-key; protect that key with `ssh-keygen -p`");
     keystore_generate(KEYSTORE_OPERATOR, name, &key);
     RETURN_IF_ERROR(keystore_use_agent(&key, command_line_find(line, "ssh-key")));
-    AUTO_FREE char *directory = location_agent(line);
-    if (!directory[0])
-        return COMMAND_NO_AGENT;
-    struct pin pin;
-    int status = trust_load_pin(directory, &pin);
-    if (status != COMMAND_DONE) {
-        print_notice("a key belongs to one fleet: run this command on a node of that fleet, or select a node "
-                     "with --url ssh://HOST or --dir");
-        return status;
-    }
-    key.fleet = pin.fleet;
+    RETURN_IF_ERROR(find_fleet(line, &key.fleet));
     RETURN_IF_ERROR(save_key(line, &key, &path));
     print_request(&key, path);
+    return COMMAND_DONE;
+}
+
+// ---- the passphrase ----
+
+int key_passwd(const struct command_line *line)
+{
+    const char *const named[] = {command_line_argument(line, 1), command_line_find(line, "root"),
+                                 command_line_find(line, "operator")};
+    const bool is_sealed = !command_line_has(line, "remove");
+    AUTO_FREE char *path = NULL;
+    for (size_t i = 0; i < COUNT_OF(named); i++) {
+        if (named[i] && path)
+            return print_usage("too many key files; usage: katydid key passwd [FILE]");
+        if (named[i])
+            path = base_copy_text(named[i]);
+    }
+    if (!path) {
+        struct fleet_id fleet;
+        RETURN_IF_ERROR(find_fleet(line, &fleet));
+        AUTO_FREE char *keys = location_keys(line, &fleet);
+        path = keystore_path(keys, KEYSTORE_OPERATOR_FILE);
+    }
+    RETURN_IF_ERROR(keystore_change_passphrase(path, is_sealed));
+    RESULT_SHOW(json_pack("{s:o, s:b}", "file", document_text(path), "is_sealed", is_sealed),
+                print_line("%s now has %s passphrase", path, is_sealed ? "the new" : "no"));
+    if (is_sealed)
+        RESULT_HINT(print_notice(
+            "copies and backups of the key open as before; if one may be in other hands, revoke the key"));
     return COMMAND_DONE;
 }
 
