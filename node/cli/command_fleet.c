@@ -99,7 +99,7 @@ static const struct command_option INVITE[] = {
     {"replace", "NODE",
      .help = "make the new node replace NODE and inherit its name, labels, role and pinned jobs"},
     {"list", NULL, .help = "list the tokens that are still valid instead of creating one"},
-    {"revoke", NULL, .help = "revoke all tokens (with a restricted key: your own) instead of creating one"},
+    {"revoke", NULL, .help = "revoke the token ID, or else all tokens (with a restricted key: your own)"},
 };
 
 static const struct command_option JOIN[] = {
@@ -236,8 +236,10 @@ static const struct command COMMANDS[] = {
                        "A node whose new version fails goes back by itself, and the rollout stops. Nodes "
                        "that were installed from a package, run 1.0 or have no binary in DIR are named and "
                        "left alone. Needs an unrestricted key, and exits like `exec`."),
-    COMMAND("invite", commands_invite, "", 0, 0, "create a token that lets a new node join the fleet",
-            .example = "invite --label site=berlin | ssh gw-1 katydid join -", COMMAND_OPTIONS(INVITE)),
+    COMMAND("invite", commands_invite, "[ID]", 0, 1, "create a token that lets a new node join the fleet",
+            .example = "invite --label site=berlin | ssh gw-1 katydid join -", COMMAND_OPTIONS(INVITE),
+            .details = "ID is for --revoke: an id that `invite` or `invite --list` has printed, or - to read "
+                       "the token itself from standard input."),
     COMMAND("join", commands_join, "-|FILE", 1, 1, "join a fleet with an invite token",
             .reach = COMMAND_LOCAL, .example = "join - --name gw-1", COMMAND_OPTIONS(JOIN),
             .details =

@@ -4,6 +4,8 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
@@ -19,11 +21,13 @@
 #include "node/cli/output/table_grid.h"
 #include "node/cli/validate/voter_advice.h"
 #include "node/os/clock.h"
+#include "node/os/file.h"
 #include "node/os/socket_address.h"
 #include "proto/peer/invite_token.h"
 
 enum {
     EXPIRES_MS_DEFAULT = 24 * 3600 * 1000,
+    ID_SIZE = 6,
     OTHER_PEER_COUNT_MAX = 12, // leaves 4 of the token's addresses to the inviting node
     INVITE_REST_SIZE = 64, // bound on the fields that are set last: the token's key and the authority number
 };
@@ -222,6 +226,13 @@ static int check_upgraded(struct inviting *inviting)
 
 // ---- the token ----
 
+// Returns the public name of a token, which the invites for all of its peers share.
+static struct print_text id_of(const struct public_key *token_key)
+{
+    const struct node_id hash = node_id_of(token_key);
+    return print_hex(&hash, ID_SIZE);
+}
+
 static struct record_id sign_invite(struct session *session, struct invite *invite)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
@@ -247,10 +258,11 @@ static void print_token(const struct command_line *line, const struct inviting *
 {
     print_line("%.*s", (int)text.size, (const char *)text.data);
     print_notice("pass this token on stdin to `katydid join -` on the new machine; it admits %u "
-                 "%s%s and expires %s",
+                 "%s%s and expires %s; its id is %s",
                  inviting->invite.uses, inviting->invite.is_worker ? "worker" : "machine",
                  inviting->invite.uses == 1 ? "" : "s",
-                 print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
+                 print_relative(inviting->invite.expires_ms, clock_wall_ms()).text,
+                 id_of(&inviting->invite.token_key).text);
     CLEANUP(buffer_deinit) struct buffer others = {0};
     for (size_t i = 0; i < inviting->other_count; i++)
         buffer_add_format(&others, ", %s", inviting->others[i].node->name);
@@ -290,9 +302,9 @@ static int invite(const struct command_line *line, struct inviting *inviting)
     RETURN_IF_ERROR(put_invite(inviting));
     CLEANUP(buffer_deinit) struct buffer text = {0};
     token_encode(&inviting->token, &text);
-    RESULT_SHOW(json_pack("{s:o, s:o, s:I}", "token", document_bytes(buffer_view(&text)), "expires",
+    RESULT_SHOW(json_pack("{s:o, s:o, s:I, s:s}", "token", document_bytes(buffer_view(&text)), "expires",
                           document_time(inviting->invite.expires_ms), "uses",
-                          (json_int_t)inviting->invite.uses),
+                          (json_int_t)inviting->invite.uses, "id", id_of(&inviting->invite.token_key).text),
                 print_token(line, inviting, buffer_view(&text)));
     sodium_memzero(text.data, text.size);
     return COMMAND_DONE;
@@ -303,6 +315,7 @@ static int invite(const struct command_line *line, struct inviting *inviting)
 struct listing {
     struct session session;
     bool revokes;
+    struct print_text id; // of the one token to revoke, or empty for all
     int64_t now_ms;
     bool is_unrestricted; // the revoking key has no restrictions
     size_t foreign_count; // open tokens of other keys, which a restricted key cannot revoke
@@ -330,15 +343,16 @@ static void show_invite(struct listing *listing, const char *by, const struct in
     if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, clock_wall_ms()))
         expires = print_format("void: future-dated");
     add_labels(&invite->labels, &labels);
+    grid_add(&listing->grid, id_of(&invite->token_key).text);
     grid_add(&listing->grid, by);
     grid_add_format(&listing->grid, "%u of %u", left, invite->uses);
     grid_add(&listing->grid, (const char *)labels.data);
     grid_add(&listing->grid, expires.text);
     json_array_append_new(listing->documents,
-                          json_pack("{s:o, s:I, s:I, s:o, s:o}", "by", document_text(by), "uses",
+                          json_pack("{s:o, s:I, s:I, s:o, s:o, s:s}", "by", document_text(by), "uses",
                                     (json_int_t)invite->uses, "uses_left", (json_int_t)left, "labels",
                                     document_text((const char *)labels.data), "expires",
-                                    document_time(invite->expires_ms)));
+                                    document_time(invite->expires_ms), "id", id_of(&invite->token_key).text));
 }
 
 // Revokes a join token by signing a new invite for the same token that allows zero uses. The inviting node
@@ -382,7 +396,9 @@ static int handle_invite(struct listing *listing, struct bytes record, bool with
     if (envelope_parse(record, &envelope) || invite_decode(envelope.body, &arena, &invite))
         return print_failure("the agent sent an invite that cannot be parsed");
     const struct directory_record parsed = {.signer = envelope.signer, .body.invite = invite};
-    if (is_repeated(listing, &parsed))
+    const bool is_meant =
+        !listing->id.text[0] || strcmp(listing->id.text, id_of(&invite.token_key).text) == 0;
+    if (!is_meant || is_repeated(listing, &parsed))
         return COMMAND_DONE;
     const struct authority_log_operator *by =
         authority_log_find_operator(&listing->session.trust.log, &envelope.signer);
@@ -412,11 +428,38 @@ static int query_invites(struct listing *listing, bool with_spent)
     return status == COMMAND_DONE ? end : status;
 }
 
+// Reads the argument of --revoke, which may be NULL. It is never echoed, because it may be a token.
+static int read_id(const char *argument, struct print_text *ret_id)
+{
+    uint8_t id[ID_SIZE];
+    if (!argument)
+        return COMMAND_DONE;
+    if (hex_decode(argument, id, sizeof id)) {
+        *ret_id = print_hex(id, sizeof id);
+        return COMMAND_DONE;
+    }
+    if (strcmp(argument, "-") != 0)
+        return print_usage(
+            "--revoke: expected an id from `katydid invite --list`, or - with the token on standard input");
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    struct token token;
+    struct public_key key;
+    const int error = file_read(STDIN_FILENO, LIMIT_RECORD_SIZE_MAX, &text);
+    const int outcome = token_decode(buffer_view(&text), &token, &(size_t){0});
+    if (error || outcome)
+        return print_failure("standard input: %s; nothing was revoked",
+                             error ? strerror(-error) : token_outcome_text(outcome));
+    envelope_keypair(token.seed, &key, &(struct secret_key){0});
+    *ret_id = id_of(&key);
+    return COMMAND_DONE;
+}
+
 // Lists the open tokens. A restricted key revokes its own among them. An unrestricted key revokes all tokens,
-// including the used and expired ones.
+// including the used and expired ones. An id narrows either to one token.
 static int fetch_invites(const struct command_line *line, struct listing *listing)
 {
     struct session *session = &listing->session;
+    RETURN_IF_ERROR(read_id(command_line_argument(line, 0), &listing->id));
     RETURN_IF_ERROR(listing->revokes ? session_open_signing(line, session) : session_open(line, session));
     RETURN_IF_ERROR(nodes_load(session));
     if (listing->revokes) {
@@ -427,6 +470,15 @@ static int fetch_invites(const struct command_line *line, struct listing *listin
     RETURN_IF_ERROR(query_invites(listing, false));
     if (listing->is_unrestricted)
         RETURN_IF_ERROR(query_invites(listing, true));
+    if (listing->id.text[0] && !session->record_count && !listing->foreign_count)
+        return print_status(COMMAND_NOT_FOUND,
+                            "no invite token %s: it is no longer valid, or has not reached this node; see "
+                            "`katydid invite --list`",
+                            listing->id.text);
+    if (listing->id.text[0] && !session->record_count)
+        return print_failure("another key issued the invite token %s; revoke it with that key, or with one "
+                             "without restrictions",
+                             listing->id.text);
     return session_put(session);
 }
 
@@ -434,7 +486,11 @@ static void print_invites(struct listing *listing)
 {
     size_t count = json_array_size(listing->documents);
     RESULT_SHOW(json_incref(listing->documents), grid_print_or(&listing->grid, NULL));
-    if (listing->foreign_count)
+    if (listing->id.text[0])
+        print_notice(
+            "the invite token %s is now invalid; `katydid members` shows the nodes that already joined",
+            listing->id.text);
+    else if (listing->foreign_count)
         print_notice("your own invite tokens are now invalid (%zu revoked); other keys issued %zu more, "
                      "which only a key without restrictions may revoke",
                      count, listing->foreign_count);
@@ -448,7 +504,7 @@ static void print_invites(struct listing *listing)
 
 static int list_or_revoke(const struct command_line *line)
 {
-    static const char *const HEADINGS[] = {"BY", "USES LEFT", "LABELS", "EXPIRES"};
+    static const char *const HEADINGS[] = {"ID", "BY", "USES LEFT", "LABELS", "EXPIRES"};
     struct listing listing = {.revokes = command_line_has(line, "revoke"),
                               .now_ms = clock_wall_ms(),
                               .documents = json_array(),
@@ -467,6 +523,8 @@ static int list_or_revoke(const struct command_line *line)
 int commands_invite(const struct command_line *line)
 {
     struct inviting inviting = {0};
+    if (command_line_argument(line, 0) && !command_line_has(line, "revoke"))
+        return print_usage("too many arguments; only `katydid invite --revoke` takes one");
     if (command_line_has(line, "list") || command_line_has(line, "revoke"))
         return list_or_revoke(line);
     if (command_line_has(line, "replace") && command_line_has(line, "uses"))
