@@ -95,6 +95,7 @@ static _Noreturn void execute_ssh(const struct tunnel *tunnel, int stream, bool 
     signal(SIGTERM, SIG_DFL);
     signal(SIGHUP, tunnel->on_hangup); // with this signal, ssh ends its proxy
     unsetenv("KATYDID_PASSPHRASE");
+    unsetenv("KATYDID_NEW_PASSPHRASE");
     execlp("ssh", "ssh", "-Tax", "-oClearAllForwardings=yes", "-oRemoteCommand=none", "-oConnectTimeout=20",
            "-oServerAliveInterval=10", is_first ? "-T" : "-oBatchMode=yes", "--",
            print_new(TUNNEL_SCHEME "%s", tunnel->host.name), command, (char *)NULL);
