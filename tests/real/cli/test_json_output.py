@@ -11,7 +11,7 @@ import fleet_case
 COMMANDS = """
 version; schema; next @daily; service show systemd; status; status --node; doctor
 members; clock; clock trust; voters; default-user; label one a=b; label '*' c=d; role one peer; drain --now; drain --undo
-invite --uses 2; invite --list; invite --revoke; queue; queue --set fifo; key list; key request ann --out HERE/ann
+invite --uses 2; invite --list; invite --revoke; queue; queue --set fifo; key list; key request ann --out HERE/ann; key passwd --remove
 secret list; secret set KEY --from-file HERE/jobs.yaml; secret list; secret sync; secret rm KEY; jobs; runs; batches; timeline
 check HERE/jobs.yaml --clash 1; apply USER HERE/jobs.yaml --dry-run; apply USER HERE/jobs.yaml; jobs; graph; owner a; next b
 add c USER --event go --collect /etc/passwd -- false; set c --retry 0; set c --time-limit 1m; edit c; revert c; history; history c --diff

@@ -88,6 +88,25 @@ class Procedures(fleet_case.FleetCase):
         self.assertIn("was revoked", answer.stderr)
         self.fleet.join("two", self.one)  # a new token still works
 
+    def test_one_token_is_revoked_and_the_others_stay(self):
+        bob = "--operator", self.one.operator("bob", "--action", "invite")
+        leaked, pasted, used, kept = (self.one.ask("invite", "--uses", uses) for uses in "2112")
+        bobs, bobs_kept = (self.one.ask(*bob, "invite") for _ in range(2))
+        self.fleet.node("two").run("join", "-", "--name", "two", stdin=used["token"])
+        for wrong in ("--revoke", ""), ("--revoke", kept["token"]), (kept["id"],), ("--list", kept["id"]):
+            self.one.run("invite", *wrong, status=fleet.USAGE)
+        self.one.run("invite", "--revoke", "-", status=fleet.FAILED)
+        self.one.run(*bob, "invite", "--revoke", kept["id"], status=fleet.FAILED)
+        self.one.run(*bob, "invite", "--revoke", bobs["id"])
+        self.one.run("invite", "--revoke", "-", stdin=pasted["token"])
+        for token in leaked, used:
+            self.one.run("invite", "--revoke", token["id"])
+            self.one.run("invite", "--revoke", token["id"], status=fleet.NOT_FOUND)
+        self.assertEqual({row["id"] for row in self.one.ask("invite", "--list")}, {kept["id"], bobs_kept["id"]})
+        self.one.run("label", "two", "still=member")
+        for token, status in (leaked, fleet.FAILED), (kept, fleet.DONE):
+            self.fleet.node("three").run("join", "-", "--name", "three", stdin=token["token"], status=status)
+
     def test_stolen_node_is_expelled_and_its_token_revoked(self):
         thief = self.fleet.join("gw-1", self.one)
         fleet.wait_until(lambda: three_nodes.alive_count(self.one) == 2, 30, "both see each other")

@@ -20,6 +20,7 @@
 struct fixture {
     char directory[64];
     char key_path[96];
+    pid_t ssh_agent; // or 0
 };
 
 static int set_up(void **state)
@@ -38,6 +39,8 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct fixture *fixture = *state;
+    if (fixture->ssh_agent)
+        kill(fixture->ssh_agent, SIGKILL);
     char command[128];
     snprintf(command, sizeof command, "rm -r %s", fixture->directory);
     int status = system(command);
@@ -166,6 +169,42 @@ static void only_the_right_passphrase_decrypts_the_key(void **state)
     assert_int_equal(keystore_load(fixture->key_path, &back), COMMAND_FAILED);
 }
 
+static void ssh_agent_signs_the_largest_record(void **state)
+{
+    struct fixture *fixture = *state;
+    if (system("command -v ssh-agent >/dev/null") != 0) {
+        print_message("needs the program ssh-agent\n");
+        skip();
+    }
+    char command[512], pid[32];
+    AUTO_FREE char *agent = keystore_path(fixture->directory, "agent");
+    AUTO_FREE char *public_file = keystore_path(fixture->directory, "id.pub");
+    snprintf(command, sizeof command,
+             "cd %s && ssh-keygen -q -t ed25519 -N '' -f id && eval $(ssh-agent -sa %s) >/dev/null && "
+             "ssh-add -q id && echo $SSH_AGENT_PID",
+             fixture->directory, agent);
+    FILE *output = popen(command, "r");
+    assert_non_null(fgets(pid, sizeof pid, output));
+    pclose(output);
+    fixture->ssh_agent = (pid_t)strtol(pid, NULL, 10);
+    setenv("SSH_AUTH_SOCK", agent, 1);
+
+    static const uint8_t body[LIMIT_SECRET_RECORD_SIZE_MAX];
+    CLEANUP(buffer_deinit) struct buffer record = {0};
+    struct envelope envelope;
+    struct keystore_key key = new_key();
+    assert_int_equal(keystore_use_agent(&key, public_file), COMMAND_DONE);
+    struct envelope_signer signer = keystore_signer(&key);
+    envelope_sign(&signer, ENVELOPE_SECRET, bytes_of(body, sizeof body), &record);
+    assert_int_equal(envelope_parse(buffer_view(&record), &envelope), 0);
+    assert_int_equal(envelope_verify(&envelope, &key.fleet, &key.public_key, NULL), 0);
+
+    const struct dh_secret with_agent = keystore_decryption_key(&signer);
+    signer.sign = NULL;
+    const struct dh_secret from_file = keystore_decryption_key(&signer);
+    assert_memory_not_equal(&with_agent, &from_file, sizeof from_file);
+}
+
 static void corruption_is_detected(void **state)
 {
     struct fixture *fixture = *state;
@@ -224,6 +263,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_directory_that_others_may_enter_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(directories_are_created_with_mode_0700, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_the_right_passphrase_decrypts_the_key, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(ssh_agent_signs_the_largest_record, set_up, tear_down),
         cmocka_unit_test_setup_teardown(corruption_is_detected, set_up, tear_down),
         cmocka_unit_test(encrypted_seed_with_invalid_costs_is_rejected),
         cmocka_unit_test_setup_teardown(last_seen_log_head_is_persisted, set_up, tear_down),
