@@ -15,6 +15,8 @@ static const struct command_option INIT[] = {
     {"min-version", "VERSION",
      .help = "the oldest katydid that may join; `none` admits all, at the price of unranked root keys",
      .default_text = VERSION_RANKED_ROOTS},
+    {"ssh-key", "FILE",
+     .help = "use an Ed25519 key in ssh-agent as your operator key; FILE is its .pub file"},
     {"from", "FILE",
      .help = "restore a fleet from this backup; this node replaces the one that made the backup, or the "
              "one given with --name"},
@@ -101,7 +103,7 @@ static const struct command_option INVITE[] = {
     {"replace", "NODE",
      .help = "make the new node replace NODE and inherit its name, labels, role and pinned jobs"},
     {"list", NULL, .help = "list the tokens that are still valid instead of creating one"},
-    {"revoke", NULL, .help = "revoke all tokens (with a restricted key: your own) instead of creating one"},
+    {"revoke", NULL, .help = "revoke the token ID, or else all tokens (with a restricted key: your own)"},
 };
 
 static const struct command_option JOIN[] = {
@@ -182,6 +184,8 @@ static const struct command_option KEY[] = {
     {"out", "FILE", .help = "request, rotate: where to write the new key",
      .default_text = "your key directory"},
     {"passphrase", NULL, .help = "request, rotate: encrypt the new key with a passphrase"},
+    {"ssh-key", "FILE", .help = "request: use an Ed25519 key in ssh-agent; FILE is its .pub file"},
+    {"remove", NULL, .help = "passwd: store the key without a passphrase"},
     {"namespace", "NAME", .help = "grant: allow only jobs in this namespace", .default_text = "all",
      .is_repeatable = true},
     {"action", "ACTION", .help = "grant: allow only this action: define, pause, trigger or invite",
@@ -195,10 +199,10 @@ static const struct command_option KEY[] = {
     {"max-priority", "N", .help = "grant: highest priority of the key's jobs", .default_text = "100"},
     {"expires", "TIME", .help = "grant: when the permission expires", .default_text = "never"},
     {"adopt", NULL, .help = "revoke: re-sign the operator's jobs with your key so that they keep running"},
-    {"accept", "ENTRY",
+    {"head", "ENTRY",
      .help = "rotate: the last entry of `key log` that is yours; later ones and other branches become void",
      .default_text = "the last"},
-    {"keep", "ENTRY", .help = "rotate: sign this entry again, which --accept would void",
+    {"keep", "ENTRY", .help = "rotate: sign this entry again, which --head would void",
      .is_repeatable = true},
     {"root", "FILE", .help = "grant, revoke: the root key; rotate: the recovery key",
      .default_text = "root.key or spare-root.key in your key directory"},
@@ -247,8 +251,10 @@ static const struct command COMMANDS[] = {
                        "A node whose new version fails goes back by itself, and the rollout stops. Nodes "
                        "that were installed from a package, run 1.0 or have no binary in DIR are named and "
                        "left alone. Needs an unrestricted key, and exits like `exec`."),
-    COMMAND("invite", commands_invite, "", 0, 0, "create a token that lets a new node join the fleet",
-            .example = "invite --label site=berlin | ssh gw-1 katydid join -", COMMAND_OPTIONS(INVITE)),
+    COMMAND("invite", commands_invite, "[ID]", 0, 1, "create a token that lets a new node join the fleet",
+            .example = "invite --label site=berlin | ssh gw-1 katydid join -", COMMAND_OPTIONS(INVITE),
+            .details = "ID is for --revoke: an id that `invite` or `invite --list` has printed, or - to read "
+                       "the token itself from standard input."),
     COMMAND("join", commands_join, "-|FILE", 1, 1, "join a fleet with an invite token",
             .reach = COMMAND_LOCAL, .example = "join - --name gw-1", COMMAND_OPTIONS(JOIN),
             .details =
@@ -304,7 +310,7 @@ static const struct command COMMANDS[] = {
                 "peers that are always on. A change needs the root key and a majority of the previous "
                 "voters; the command exits with 5 if they have not confirmed it within 20 seconds."),
     COMMAND(
-        "key", commands_key, "list|request NAME|grant FILE|revoke NAME|log|rotate root|recovery", 1, 2,
+        "key", commands_key, "list|request NAME|grant FILE|revoke NAME|passwd [FILE]|log|rotate KEY", 1, 2,
         "manage operator keys and root keys",
         .example = "key grant anna.request --namespace lab --action pause --action trigger",
         COMMAND_OPTIONS(KEY),
@@ -312,8 +318,9 @@ static const struct command COMMANDS[] = {
             "A new operator runs `key request NAME`, which creates a key and a request. The holder of the "
             "root key approves the request with `key grant`, optionally with restricted permissions. A key "
             "may act on every job in its namespaces, whoever signed it. `key log` lists what the root keys "
-            "have signed. `key rotate` replaces the root key or the recovery key, and needs the recovery "
-            "key."),
+            "have signed. `key rotate root` and `key rotate recovery` replace that key, and need the "
+            "recovery key. `key passwd` sets or changes the "
+            "passphrase of your operator key, or of any key FILE."),
     COMMAND("secret", commands_secret, "set NAME|list|rm NAME|sync [NAME]", 1, SIZE_MAX,
             "store passwords and keys for jobs, encrypted for chosen nodes",
             .example = "secret set RESTIC_PASSWORD --node nas", COMMAND_OPTIONS(SECRET),

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "node/cli/keys/passphrase.h"
+#include "node/cli/keys/ssh_agent.h"
 #include "node/cli/keys/sudo_caller.h"
 #include "node/cli/output/print.h"
 #include "node/os/atomic_file_update.h"
@@ -32,6 +33,15 @@ void keystore_generate(enum keystore_role role, const char *name, struct keystor
     sodium_memzero(&secret, sizeof secret);
 }
 
+int keystore_use_agent(struct keystore_key *key, const char *path)
+{
+    if (!path)
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(ssh_agent_read_key(path, &key->public_key));
+    key->is_in_agent = true;
+    return ssh_agent_check(&key->public_key);
+}
+
 void keystore_wipe(struct keystore_key *key)
 {
     sodium_memzero(key, sizeof *key);
@@ -41,7 +51,25 @@ struct envelope_signer keystore_signer(const struct keystore_key *key)
 {
     struct envelope_signer signer = {.fleet = key->fleet};
     envelope_keypair(key->seed, &signer.key, &signer.secret);
+    if (key->is_in_agent) {
+        signer.key = key->public_key;
+        signer.sign = ssh_agent_sign;
+    }
     return signer;
+}
+
+struct dh_secret keystore_decryption_key(const struct envelope_signer *signer)
+{
+    struct dh_secret key;
+    crypto_sign_ed25519_sk_to_curve25519(key.b, signer->secret.b);
+    if (!signer->sign)
+        return key;
+    const struct hash message = hash_tagged("katydid-decryption-1", bytes_of(key.b, sizeof key.b));
+    struct signature signature;
+    envelope_sign_bytes(signer, bytes_of(message.b, sizeof message.b), &signature);
+    crypto_generichash(key.b, sizeof key.b, signature.b, sizeof signature.b, NULL, 0);
+    sodium_memzero(&signature, sizeof signature);
+    return key;
 }
 
 char *keystore_path(const char *directory, const char *file)
@@ -156,19 +184,27 @@ static bool find_hex(const char *text, const char *word, void *out, size_t size)
            hex_decode(value, out, size);
 }
 
-int keystore_write(const char *path, const struct keystore_text *file)
+static int write_key(const char *path, const struct keystore_text *file, bool may_replace)
 {
-    int error = write_file(path, file->text, false);
+    int error = write_file(path, file->text, may_replace);
     if (error == -EEXIST)
         return print_failure("%s already exists, and a key is never overwritten; move it away first", path);
     return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
 }
 
-int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase)
+int keystore_write(const char *path, const struct keystore_text *file)
+{
+    return write_key(path, file, false);
+}
+
+static int save(const char *path, const struct keystore_key *key, const char *passphrase, bool may_replace)
 {
     char secret[2 * PASSPHRASE_SEALED_SIZE + 1];
     uint8_t sealed[PASSPHRASE_SEALED_SIZE];
-    if (passphrase && passphrase_seal(passphrase, key->seed, sealed) != COMMAND_DONE)
+    const char *plain_word = key->is_in_agent ? "ssh-agent" : "seed";
+    if (key->is_in_agent)
+        passphrase = NULL;
+    if (passphrase && passphrase_seal(passphrase, PASSPHRASE_STRONG, key->seed, sealed) != COMMAND_DONE)
         return COMMAND_FAILED;
     if (passphrase)
         hex_encode(sealed, sizeof sealed, secret);
@@ -178,17 +214,24 @@ int keystore_save(const char *path, const struct keystore_key *key, const char *
     snprintf(file.text, sizeof file.text, "katydid-key %d\nrole %s\nfleet %s\nname %s\npublic %s\n%s %s\n",
              KEY_FILE_VERSION, key->role == KEYSTORE_ROOT ? "root" : "operator",
              print_hex(&key->fleet, HASH_SIZE).text, key->name,
-             print_hex(&key->public_key, PUBLIC_KEY_SIZE).text, passphrase ? "sealed" : "seed", secret);
-    int status = keystore_write(path, &file);
+             print_hex(&key->public_key, PUBLIC_KEY_SIZE).text, passphrase ? "sealed" : plain_word, secret);
+    int status = write_key(path, &file, may_replace);
     sodium_memzero(secret, sizeof secret);
     sodium_memzero(&file, sizeof file);
     return status;
+}
+
+int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase)
+{
+    return save(path, key, passphrase, false);
 }
 
 static int open_seed(const char *path, const char *text, struct keystore_key *key)
 {
     uint8_t sealed[PASSPHRASE_SEALED_SIZE];
     char *passphrase = NULL;
+    if (key->is_in_agent && find_hex(text, "ssh-agent", key->seed, sizeof key->seed))
+        return ssh_agent_check(&key->public_key);
     if (find_hex(text, "seed", key->seed, sizeof key->seed))
         return COMMAND_DONE;
     if (!find_hex(text, "sealed", sealed, sizeof sealed))
@@ -209,6 +252,7 @@ static bool parse_key(const char *text, struct keystore_key *key)
         !find_value(text, "name", key->name, sizeof key->name) || !name_is_valid(bytes_of_text(key->name)))
         return false;
     key->is_sealed = strstr(text, "\nsealed ") != NULL;
+    key->is_in_agent = strstr(text, "\nssh-agent ") != NULL;
     key->role = strcmp(role, "root") == 0 ? KEYSTORE_ROOT : KEYSTORE_OPERATOR;
     return key->role == KEYSTORE_ROOT || strcmp(role, "operator") == 0;
 }
@@ -256,6 +300,28 @@ int keystore_read_public(const char *path, struct keystore_key *ret_key)
     struct keystore_text file;
     const int status = keystore_read(path, &file, ret_key);
     sodium_memzero(&file, sizeof file);
+    return status;
+}
+
+int keystore_change_passphrase(const char *path, bool is_sealed)
+{
+    SUDO_ENTER_KEYS(path);
+    CLEANUP(keystore_wipe) struct keystore_key key = {0};
+    char *passphrase = NULL;
+    AUTO_FREE char *target = realpath(path, NULL);
+    if (!target)
+        return print_failure("the key file %s cannot be read: %s", path, strerror(errno));
+    RETURN_IF_ERROR(keystore_load(target, &key));
+    if (key.is_in_agent)
+        return print_failure(
+            "%s stands for a key in ssh-agent; change that key's passphrase with `ssh-keygen -p`", path);
+    if (is_sealed)
+        RETURN_IF_ERROR(passphrase_ask_next(&passphrase));
+    const int status =
+        passphrase && !passphrase[0]
+            ? print_failure("the new passphrase is empty; to store the key unencrypted, add --remove")
+            : save(target, &key, passphrase, true);
+    passphrase_wipe(passphrase);
     return status;
 }
 

@@ -95,7 +95,7 @@ class RootKeys(Desk):
         self.one.stop()
         self.one.start()
         self.one.run("show", "beat", status=fleet.NOT_FOUND)
-        self.assertIn("--accept", self.one.run("key", "rotate", "root", "--root", self.recovery, status=fleet.FAILED).stderr)
+        self.assertIn("--head", self.one.run("key", "rotate", "root", "--root", self.recovery, status=fleet.FAILED).stderr)
         self.run_procedure("The root key was stolen", ENTRY=entry)
         self.await_recovery(self.one, two)
         self.assertEqual(self.states(), {owner: "valid", "anna": "valid"})
@@ -119,7 +119,7 @@ class RootKeys(Desk):
         carl = self.one.operator("carl", "--namespace", "lab")
         self.one.operator("bob")
         self.add_beat()
-        options = ["--accept", self.head()]
+        options = ["--head", self.head()]
         self.as_thief(self.one, "key", "grant", "carl", "--namespace", "main")
         self.one.run("--operator", carl, "set", "beat", "--shell", "true")
         self.one.run("key", "revoke", "bob")

@@ -236,20 +236,26 @@ int key_put_setting(const struct command_line *line, const char *key, const char
 int commands_key(const struct command_line *line)
 {
     static const struct {
-        const char *name;
+        const char *name, *argument; // the argument is optional if it is in brackets
         int (*run)(const struct command_line *line);
-    } KINDS[] = {{"list", list},           {"log", key_log},     {"rotate", key_rotate},
-                 {"request", key_request}, {"grant", key_grant}, {"revoke", key_revoke}};
+    } KINDS[] = {{"list", "", list},
+                 {"request", " NAME", key_request},
+                 {"grant", " FILE|NAME", key_grant},
+                 {"revoke", " NAME", key_revoke},
+                 {"passwd", " [FILE]", key_passwd},
+                 {"log", "", key_log},
+                 {"rotate", " root|recovery", key_rotate}};
     const char *what = command_line_argument(line, 0);
-    bool has_argument = command_line_argument(line, 1) != NULL;
+    const bool has_argument = command_line_argument(line, 1) != NULL;
     for (size_t i = 0; i < COUNT_OF(KINDS); i++) {
         if (strcmp(what, KINDS[i].name) != 0)
             continue;
-        if (has_argument != (i > 1))
-            return print_usage(
-                i ? "missing argument; usage: katydid key request NAME, key grant FILE|NAME, key revoke NAME"
-                  : "too many arguments; usage: katydid key list");
+        if (has_argument != (KINDS[i].argument[0] != '\0') && !strchr(KINDS[i].argument, '['))
+            return print_usage("%s; usage: katydid key %s%s",
+                               has_argument ? "too many arguments" : "missing argument", what,
+                               KINDS[i].argument);
         return KINDS[i].run(line);
     }
-    return print_usage("`key %.40s` is unknown; expected key list, request, grant or revoke", what);
+    return print_usage(
+        "`key %.40s` is unknown; expected key list, request, grant, revoke, passwd, log or rotate", what);
 }

@@ -200,13 +200,13 @@ static int install_successor(const struct rotation *rotation)
 static int select_accepted(const struct command_line *line, struct rotation *rotation)
 {
     const struct authority_log *log = &rotation->session.trust.log;
-    const char *text = command_line_find(line, "accept");
+    const char *text = command_line_find(line, "head");
     if (text)
-        RETURN_IF_ERROR(find_entry(log, "accept", text, &rotation->accepted));
+        RETURN_IF_ERROR(find_entry(log, "head", text, &rotation->accepted));
     else if (log->has_fork || !log->chain_count)
         return print_failure(
             "the authority log has no single last entry; find the last of yours with `katydid "
-            "key log`, and name it with --accept ENTRY");
+            "key log`, and name it with --head ENTRY");
     else
         rotation->accepted = log->chain[log->chain_count - 1];
     rotation->signer.number = rotation->accepted->number;
@@ -271,8 +271,9 @@ static int try_entries(struct session *session)
         uint64_t needed;
         if (authority_log_add(&session->trust.log, buffer_view(&session->records[i]), &needed) >
             AUTHORITY_LOG_FORK)
-            return print_failure("a recovery key cannot void the entries from before it was made; --accept a "
-                                 "later entry, and undo the others with `katydid key revoke`");
+            return print_failure(
+                "a recovery key cannot void the entries from before it was made; choose as --head a "
+                "later entry, and undo the others with `katydid key revoke`");
     }
     return COMMAND_DONE;
 }
@@ -291,7 +292,7 @@ static void print_rotated(const struct rotation *rotation, const json_t *rows, b
             "the void entries are undone, even revocations; `katydid history` shows what the keys that "
             "they granted have done");
     else if (!rotation->is_recovery)
-        print_line("if a valid entry is not yours, repeat this with --accept and the last entry before it");
+        print_line("if a valid entry is not yours, repeat this with --head and the last entry before it");
 }
 
 int key_replace(const struct command_line *line, bool is_recovery)
