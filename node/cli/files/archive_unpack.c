@@ -1,0 +1,326 @@
+// archive_unpack.c - the half of archive.h that writes files. Its input is not trusted.
+#include "node/cli/files/archive.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "node/cli/files/archive_format.h"
+#include "node/cli/files/request_order.h"
+#include "node/os/atomic_file_update.h"
+#include "node/os/file.h"
+
+#define REQUEST_ATTRIBUTE "user.katydid.requested" // see request_order.h
+
+static const char MALFORMED[] = "the archive is malformed",
+                  DIFFERS[] = "a different file of this name exists; --force replaces it";
+
+struct archive_unpacker {
+    enum unpacker_state { AT_VERSION, AT_HEADER, AT_NAME, AT_TARGET, AT_CONTENTS, AT_END } state;
+    uint64_t left_bytes; // of the state's field
+    struct buffer field; // except for contents
+    uint8_t type;
+    mode_t mode, umask;
+    uint64_t size_bytes;
+    int fd; // the file that is written or compared, or -1
+    bool is_comparing;
+    struct file_update update; // has a path while `fd` is a temporary file
+    size_t depth;
+    struct level {
+        int fd;
+        char name[NAME_MAX + 1]; // of the newest entry
+    } levels[ARCHIVE_DEPTH_MAX + 1];
+};
+
+static const struct file_update *volatile unfinished;
+
+static void on_signal(int number)
+{
+    if (unfinished)
+        unlinkat(unfinished->directory, unfinished->temporary, 0);
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+void archive_handle_signals(void)
+{
+    static const int NUMBERS[] = {SIGHUP, SIGINT, SIGTERM};
+    for (size_t i = 0; i < COUNT_OF(NUMBERS); i++)
+        if (signal(NUMBERS[i], on_signal) == SIG_IGN)
+            signal(NUMBERS[i], SIG_IGN);
+}
+
+static bool fail(struct archive_target *target, const char *cause)
+{
+    const struct archive_unpacker *unpacker = target->unpacker;
+    CLEANUP(buffer_deinit) struct buffer path = {0};
+    for (size_t i = 0; i <= unpacker->depth && unpacker->levels[i].name[0]; i++)
+        buffer_add_format(&path, "%s%s", i ? "/" : "", unpacker->levels[i].name);
+    buffer_add_u8(&path, 0);
+    snprintf(target->error, sizeof target->error, "%.400s%s%s", (const char *)path.data,
+             path.size > 1 ? ": " : "", cause);
+    return false;
+}
+
+static bool expect(struct archive_unpacker *unpacker, enum unpacker_state state, uint64_t size_bytes)
+{
+    unpacker->state = state;
+    unpacker->left_bytes = size_bytes;
+    buffer_clear(&unpacker->field);
+    return true;
+}
+
+static bool enter_folder(struct archive_target *target, struct level *level)
+{
+    if (mkdirat(level->fd, level->name, target->unpacker->mode | S_IRWXU) != 0 && errno != EEXIST)
+        return fail(target, strerror(errno));
+    level[1] =
+        (struct level){.fd = openat(level->fd, level->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
+    if (level[1].fd < 0)
+        return fail(target,
+                    errno == ENOTDIR ? "a file or link has the name of this folder" : strerror(errno));
+    target->unpacker->depth++;
+    return expect(target->unpacker, AT_HEADER, HEADER_SIZE);
+}
+
+static bool leave_folder(struct archive_target *target, struct level *level)
+{
+    if (target->policy != ARCHIVE_CREATE && fsync(level->fd) != 0 && errno != EINVAL)
+        return fail(target, strerror(errno));
+    if (!target->unpacker->depth)
+        return expect(target->unpacker, AT_END, 1);
+    close(level->fd);
+    target->unpacker->depth--;
+    return expect(target->unpacker, AT_HEADER, HEADER_SIZE);
+}
+
+// Returns 0 or -errno. `old` is the file that will be replaced, or NULL.
+static int open_temporary(struct archive_target *target, const struct level *level, const struct stat *old)
+{
+    struct archive_unpacker *unpacker = target->unpacker;
+    unpacker->update = (struct file_update){.directory = level->fd, .path = level->name};
+    const int error = file_update_begin(&unpacker->update);
+    const int fd = unpacker->fd = unpacker->update.fd;
+    if (error)
+        return error;
+    unfinished = &unpacker->update;
+    if (target->keeps_order) // not all file systems have attributes
+        (void)fsetxattr(fd, REQUEST_ATTRIBUTE, request_order_own(), strlen(request_order_own()), 0);
+    mode_t mode = old ? old->st_mode & MODE_MASK : unpacker->mode & ~unpacker->umask;
+    if (old && fchown(fd, old->st_uid, old->st_gid) != 0 && fchown(fd, (uid_t)-1, old->st_gid) != 0)
+        mode &= ~(mode_t)S_IRWXG | mode << 3;                    // the new group gains no rights
+    return fchmod(fd, mode) == 0 || errno == EPERM ? 0 : -errno; // FAT has no modes
+}
+
+static bool open_file(struct archive_target *target, const struct level *level)
+{
+    struct archive_unpacker *unpacker = target->unpacker;
+    struct stat old = {0};
+    const bool exists = fstatat(level->fd, level->name, &old, AT_SYMLINK_NOFOLLOW) == 0;
+    if (exists && !S_ISREG(old.st_mode) && !S_ISLNK(old.st_mode))
+        return fail(target, "a folder or special file has the name of this file");
+    unpacker->is_comparing = exists && target->policy == ARCHIVE_KEEP;
+    if (unpacker->is_comparing && (uint64_t)old.st_size != unpacker->size_bytes)
+        return fail(target, DIFFERS);
+    int error;
+    if (unpacker->is_comparing || target->policy == ARCHIVE_CREATE) {
+        const int flags = unpacker->is_comparing ? O_RDONLY : O_WRONLY | O_CREAT | O_EXCL;
+        unpacker->fd = openat(level->fd, level->name, flags | O_NOFOLLOW | O_CLOEXEC, unpacker->mode);
+        error = unpacker->fd < 0 ? -errno : 0;
+    } else {
+        error = open_temporary(target, level, S_ISREG(old.st_mode) ? &old : NULL);
+    }
+    return error ? fail(target, strerror(-error)) : expect(unpacker, AT_CONTENTS, unpacker->size_bytes);
+}
+
+static bool add_to_file(struct archive_target *target, struct bytes data)
+{
+    if (target->unpacker->is_comparing) {
+        AUTO_FREE uint8_t *old = base_resize(NULL, data.size, 1);
+        return (read(target->unpacker->fd, old, data.size) == (ssize_t)data.size &&
+                memcmp(old, data.data, data.size) == 0) ||
+               fail(target, DIFFERS);
+    }
+    const int error = file_write(target->unpacker->fd, data);
+    return !error || fail(target, strerror(-error));
+}
+
+static int close_file(struct archive_unpacker *unpacker, int error)
+{
+    if (unpacker->update.path)
+        error = file_update_finish(&unpacker->update, error);
+    unfinished = NULL;
+    unpacker->update.path = NULL;
+    file_close_fd(&unpacker->fd);
+    return error;
+}
+
+static bool has_later_file(const struct level *level)
+{
+    char other[INSTANT_TEXT_SIZE] = "";
+    CLEANUP(file_close_fd)
+    int fd = openat(level->fd, level->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    return fd >= 0 && fgetxattr(fd, REQUEST_ATTRIBUTE, other, sizeof other - 1) > 0 &&
+           request_order_is_later(other);
+}
+
+static bool end_file(struct archive_target *target, const struct level *level)
+{
+    struct archive_unpacker *unpacker = target->unpacker;
+    // Syncing first leaves another process almost no time between the check and the rename.
+    int error = target->keeps_order && fsync(unpacker->fd) != 0 ? -errno : 0;
+    if (!error && target->keeps_order && has_later_file(level)) {
+        close_file(unpacker, -ECANCELED);
+        target->superseded_count++;
+    } else {
+        error = close_file(unpacker, error);
+        target->file_count += !error;
+    }
+    return error ? fail(target, strerror(-error)) : expect(unpacker, AT_HEADER, HEADER_SIZE);
+}
+
+static bool make_link(struct archive_target *target, const struct level *level, const char *text)
+{
+    char old[PATH_MAX] = "", temporary[32];
+    if (!stays_within(text, target->unpacker->depth))
+        return fail(target, LINK_LEAVES);
+    if (readlinkat(level->fd, level->name, old, sizeof old - 1) > 0 && strcmp(old, text) == 0)
+        return true;
+    if (target->policy != ARCHIVE_REPLACE)
+        return symlinkat(text, level->fd, level->name) == 0 ||
+               fail(target, errno == EEXIST && target->policy == ARCHIVE_KEEP ? DIFFERS : strerror(errno));
+    snprintf(temporary, sizeof temporary, ".katydid-link.%d", (int)getpid());
+    if (symlinkat(text, level->fd, temporary) == 0 &&
+        renameat(level->fd, temporary, level->fd, level->name) == 0)
+        return true;
+    fail(target, strerror(errno));
+    unlinkat(level->fd, temporary, 0);
+    return false;
+}
+
+static bool on_header(struct archive_target *target, struct level *level)
+{
+    struct archive_unpacker *unpacker = target->unpacker;
+    struct reader header = reader_of(buffer_view(&unpacker->field));
+    unpacker->type = reader_u8(&header);
+    unpacker->mode = reader_u16(&header);
+    const size_t name_size = reader_u8(&header);
+    unpacker->size_bytes = reader_u64(&header);
+    if (!(unpacker->type | unpacker->mode | name_size | unpacker->size_bytes))
+        return leave_folder(target, level);
+    if (unpacker->depth == ARCHIVE_DEPTH_MAX)
+        return fail(target, TOO_DEEP);
+    return unpacker->mode > MODE_MASK ? fail(target, MALFORMED) : expect(unpacker, AT_NAME, name_size);
+}
+
+bool archive_starts_with(struct bytes start, const char *name)
+{
+    struct reader reader = reader_of(start);
+    (void)reader_u32(&reader); // version, type and mode
+    const size_t name_size = reader_u8(&reader);
+    (void)reader_u64(&reader);
+    return bytes_equal(reader_bytes(&reader, name_size), bytes_of_text(name));
+}
+
+static bool is_requested(const struct archive_target *target, const char *name)
+{
+    for (size_t i = 0; i < target->pattern_count; i++)
+        if (!target->patterns[i][0] || strcmp(target->patterns[i], name) == 0 ||
+            fnmatch(target->patterns[i], name, FNM_PERIOD) == 0)
+            return true;
+    return !target->pattern_count;
+}
+
+static bool on_name(struct archive_target *target, struct level *level, const char *name)
+{
+    struct archive_unpacker *unpacker = target->unpacker;
+    if (target->rename && !unpacker->depth)
+        name = target->rename; // a second entry is then out of order
+    if (strcmp(level->name, name) >= 0)
+        return fail(target, MALFORMED);
+    if (snprintf(level->name, sizeof level->name, "%s", name) > NAME_MAX)
+        return fail(target, strerror(ENAMETOOLONG));
+    if (is_dots(name) || strchr(name, '/'))
+        return fail(target, PATH_LEAVES);
+    if (!unpacker->depth && !target->rename && !is_requested(target, name))
+        return fail(target, "this file was not requested");
+    switch (unpacker->type) {
+    case TYPE_FILE:
+        return open_file(target, level);
+    case TYPE_FOLDER:
+        return unpacker->size_bytes ? fail(target, MALFORMED) : enter_folder(target, level);
+    case TYPE_LINK:
+        return unpacker->size_bytes >= PATH_MAX ? fail(target, MALFORMED)
+                                                : expect(unpacker, AT_TARGET, unpacker->size_bytes);
+    default:
+        return fail(target, SPECIAL);
+    }
+}
+
+static bool on_field(struct archive_target *target)
+{
+    struct archive_unpacker *unpacker = target->unpacker;
+    struct level *level = &unpacker->levels[unpacker->depth];
+    if (unpacker->state == AT_HEADER)
+        return on_header(target, level);
+    if (unpacker->state == AT_CONTENTS)
+        return end_file(target, level);
+    buffer_add_u8(&unpacker->field, 0);
+    const char *text = (const char *)unpacker->field.data;
+    if (unpacker->state == AT_END || strlen(text) + 1 != unpacker->field.size)
+        return fail(target, MALFORMED);
+    if (unpacker->state == AT_NAME)
+        return on_name(target, level, text);
+    if (unpacker->state == AT_TARGET)
+        return make_link(target, level, text) && expect(unpacker, AT_HEADER, HEADER_SIZE);
+    return *text == VERSION ? expect(unpacker, AT_HEADER, HEADER_SIZE)
+                            : fail(target, "the archive has an unknown format; upgrade katydid");
+}
+
+static struct archive_unpacker *get_unpacker(struct archive_target *target)
+{
+    if (!target->unpacker) {
+        *ON_DEMAND(target->unpacker) = (struct archive_unpacker){
+            .left_bytes = 1, .umask = umask(077), .fd = -1, .levels[0].fd = target->directory};
+        umask(target->unpacker->umask);
+    }
+    return target->unpacker;
+}
+
+bool archive_unpack(void *context, struct bytes data)
+{
+    struct archive_target *target = context;
+    struct archive_unpacker *unpacker = get_unpacker(target);
+    for (struct reader input = reader_of(data); !target->error[0] && input.rest.size;) {
+        const struct bytes part = reader_bytes(&input, (size_t)MIN_OF(unpacker->left_bytes, input.rest.size));
+        unpacker->left_bytes -= part.size;
+        if (unpacker->state != AT_CONTENTS)
+            buffer_add(&unpacker->field, part.data, part.size);
+        else if (!add_to_file(target, part))
+            return false;
+        while (!unpacker->left_bytes)
+            if (!on_field(target))
+                return false;
+    }
+    return !target->error[0];
+}
+
+bool archive_finish(struct archive_target *target)
+{
+    struct archive_unpacker *unpacker = get_unpacker(target);
+    if (!target->error[0] && unpacker->state != AT_END)
+        fail(target, "the archive is incomplete");
+    close_file(unpacker, -ECANCELED);
+    while (unpacker->depth)
+        close(unpacker->levels[unpacker->depth--].fd);
+    buffer_deinit(&unpacker->field);
+    free(unpacker);
+    target->unpacker = NULL;
+    return !target->error[0];
+}
