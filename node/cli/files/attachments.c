@@ -122,7 +122,8 @@ static int store(const struct attachment *attachment, struct client *client,
                                             : reuse(&stream, origin);
     const int status = report(outcome, files, &source, client);
     if (outcome && !origin.prefix && !origin.job)
-        print_notice("%s: remove `content` from `attach` to read the paths", name_short_job(attachment->job));
+        print_notice("%s: if its paths are files that you want to send, remove `content` from `attach`",
+                     name_short_job(attachment->job));
     return status;
 }
 

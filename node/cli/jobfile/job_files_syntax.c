@@ -79,11 +79,15 @@ bool job_files_read_upstream(struct job_reading *reading, const struct job_file_
            job_reading_fail(reading, node, "the job has no upstream job; add `after`");
 }
 
+// Every record that becomes a job file passes here. Its paths are only labels that its signer has chosen, so
+// they are never printed without the `content` that keeps them from being read.
 void job_files_print_paths(struct buffer *out, const void *record)
 {
     const struct definition_files *files = &((const struct definition *)record)->files;
+    if (!files->attached.size_bytes)
+        return;
     yaml_writer_values(out, files->sources, files->source_count);
-    if (files->attached.size_bytes && !files->source_count) // or the whole key would be hidden
+    if (!files->source_count) // or the whole key would be hidden
         buffer_add_text(out, "[]");
 }
 
