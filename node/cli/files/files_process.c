@@ -88,7 +88,9 @@ static bool await_reply(void *context, int socket)
 {
     struct pollfd ready = {.fd = socket, .events = POLLIN};
     (void)context;
-    if (socket < 0 || poll(&ready, 1, -1) < 0 || ready.revents != POLLIN)
+    while (socket >= 0 && poll(&ready, 1, 1000) == 0) // see files_helper_tick()
+        ;
+    if (ready.revents != POLLIN)
         end(FILES_INTERRUPTED, "");
     return true;
 }

@@ -2,13 +2,27 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/statvfs.h>
+#include <time.h>
 #include <unistd.h>
 
+#include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
+
+enum { TICK_MS_MAX = 15 * 1000 }; // a longer gap is a suspension of the whole machine
+
+static unsigned idle_limit_ms(void)
+{
+#ifdef KATYDID_TESTING
+    if (getenv("KATYDID_SHORT_FILES_DEADLINE"))
+        return 3000;
+#endif
+    return 60 * 1000;
+}
 
 void files_task_add(struct files_task *task, const char *word)
 {
@@ -50,9 +64,28 @@ void files_helper_start(struct files_helper *helper, const struct files_launcher
                          ends[0], -1);
     close(ends[0]);
     const struct spawn_pipes pipes = {.output = {-1, ends[1]}, .errors = {-1, errors}, .values = report};
-    helper->report = report;
+    *helper = (struct files_helper){
+        .report = report, .death_count = helper->death_count, .ticked_ms = clock_now_ms()};
     helper->child =
         children_submit(children_prepare(launcher->children, NULL, &request, &pipes, launcher->owner));
+}
+
+void files_helper_tick(struct files_helper *helper)
+{
+    struct timespec used = {0};
+    clockid_t clock;
+    if (!helper->child || helper->idle_ms >= idle_limit_ms())
+        return;
+    if (helper->child->report.pid && clock_getcpuclockid(helper->child->report.pid, &clock) == 0)
+        clock_gettime(clock, &used);
+    const uint64_t cpu_ns = (uint64_t)used.tv_sec * 1000000000 + (uint64_t)used.tv_nsec;
+    const uint64_t now_ms = clock_now_ms(),
+                   passed_ms = MIN_OF(now_ms - helper->ticked_ms, (uint64_t)TICK_MS_MAX);
+    helper->idle_ms = cpu_ns == helper->cpu_ns ? helper->idle_ms + passed_ms : 0;
+    helper->ticked_ms = now_ms;
+    helper->cpu_ns = cpu_ns;
+    if (helper->idle_ms >= idle_limit_ms())
+        children_send(helper->child, SUPERVISOR_KILL);
 }
 
 struct files_report files_helper_end(struct files_helper *helper)
@@ -60,8 +93,14 @@ struct files_report files_helper_end(struct files_helper *helper)
     const struct supervisor_report *process = &helper->child->report;
     struct files_report report = {0};
     (void)!pread(helper->report, &report, sizeof report, 0);
-    if (report.outcome == FILES_DIED || report.outcome > FILES_FAILED ||
-        report.collected.size_bytes > CONTENT_SIZE_MAX) {
+    if (helper->idle_ms >= idle_limit_ms()) {
+        report = (struct files_report){.outcome = FILES_FAILED};
+        snprintf(
+            report.detail, sizeof report.detail,
+            "katydid-files made no progress for %u s; check the disk, and whether the job's user stops it",
+            idle_limit_ms() / 1000);
+    } else if (report.outcome == FILES_DIED || report.outcome > FILES_FAILED ||
+               report.collected.size_bytes > CONTENT_SIZE_MAX) {
         report = (struct files_report){.outcome = ++helper->death_count < FILES_TRY_COUNT ? FILES_INTERRUPTED
                                                                                           : FILES_FAILED};
         snprintf(report.detail, sizeof report.detail, "%.255s",

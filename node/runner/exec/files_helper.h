@@ -49,6 +49,9 @@ struct files_helper {             // may be zeroed
     struct children_entry *child; // borrowed; NULL unless the helper is running
     int report;                   // owned while it is
     unsigned death_count;
+    uint64_t cpu_ns;    // its processor time at the last tick
+    uint64_t ticked_ms; // monotonic
+    uint64_t idle_ms;   // since `cpu_ns` has changed
 };
 
 struct files_launcher {
@@ -64,6 +67,10 @@ void files_task_deinit(struct files_task *task);
 // Does nothing if descriptors are short, so the caller must try again.
 void files_helper_start(struct files_helper *helper, const struct files_launcher *launcher,
                         const struct account *user, const struct files_task *task);
+// Kills a helper that has not run for 60 s, because its user has stopped it or its file system hangs. The
+// outcome is then FILES_FAILED. A helper that waits for the network wakes up every second. Call once a
+// second.
+void files_helper_tick(struct files_helper *helper);
 // Call when the child is SUPERVISOR_DONE. Turns FILES_DIED into _INTERRUPTED or, at the last try, _FAILED.
 struct files_report files_helper_end(struct files_helper *helper);
 void files_helper_close(struct files_helper *helper); // kills a running helper

@@ -18,7 +18,7 @@
 #define FOLDER "files"
 
 enum {
-    HELPER_COUNT = 4,       // at a time, for unpacking the files of one key, and for removing
+    HELPER_COUNT = 4,       // at a time and per user: for unpacking the files of one key, and for removing
     REPEAT_MS = 900,        // a problem is also the answer for this long after it was first given
     MISSING_MS = 20 * 1000, // files that no node has may still be on their way to the replicas
     RETRY_BYTES_PER_MS = 1000,
@@ -37,6 +37,7 @@ struct staged_copy {
     struct hash definition;  // the job's current one at that time
     struct hash fingerprint;
     struct files_helper helper;
+    uid_t user;            // of the helper
     struct reason problem; // of the last try
     uint64_t pause_ms;     // before the next try, so that one which fails late does not wear the disk out
     uint64_t wanted_ms, answered_ms, missing_ms, remove_ms, restore_ms; // monotonic, or 0
@@ -85,13 +86,14 @@ static bool has_served(const struct staged_copy *copy)
     return copy->state == COPY_USED || copy->state == COPY_CHANGED;
 }
 
-// Counts the helpers that unpack for `signer`, or if that is NULL, those that remove.
-static size_t count_helpers(const struct staged_files *staged, const struct node_id *signer)
+// Counts the helpers of `user` that unpack for `signer`, or if that is NULL, those that remove. A user can
+// hold up its own helpers, and a key can name files that arrive slowly, so neither shares a count.
+static size_t count_helpers(const struct staged_files *staged, uid_t user, const struct node_id *signer)
 {
     size_t count = 0;
     for (size_t i = 0; i < staged->count; i++) {
         const struct staged_copy *copy = &staged->items[i];
-        if (copy->helper.child)
+        if (copy->helper.child && copy->user == user)
             count +=
                 copy->state == COPY_DISCARDED ? !signer : signer && node_id_equal(signer, &copy->wish.signer);
     }
@@ -108,6 +110,7 @@ static void start_helper(struct staged_files *staged, struct staged_copy *copy, 
         buffer_add(&task.words, sources->words.data, sources->words.size);
         buffer_add(&task.grants, sources->grants.data, sources->grants.size);
     }
+    copy->user = user->user;
     files_helper_start(&copy->helper, &staged->launcher, user, &task);
 }
 
@@ -132,11 +135,11 @@ static bool has_expired(const struct staged_files *staged, const struct staged_c
 static bool make_space(struct staged_files *staged, uint64_t now_ms)
 {
     struct staged_copy *oldest = NULL;
-    if (count_helpers(staged, NULL))
-        return true;
     for (size_t i = 0; i < staged->count; i++) {
         struct staged_copy *copy = &staged->items[i];
         assert(copy);
+        if (copy->state == COPY_DISCARDED && copy->helper.child)
+            return true;
         const bool is_idle = has_served(copy) || (copy->state == COPY_DISCARDED && !copy->remove_ms) ||
                              (copy->state == COPY_FRESH && now_ms >= copy->wanted_ms + OBSOLETE_MS);
         if (is_idle && (!oldest || copy->wanted_ms < oldest->wanted_ms) &&
@@ -159,7 +162,7 @@ static void remove_discarded(struct staged_files *staged, uint64_t now_ms)
         if (unlinkat(staged->directory, name_of(&copy->id).text, AT_REMOVEDIR) == 0 ||
             fstatat(staged->directory, name_of(&copy->id).text, &status, AT_SYMLINK_NOFOLLOW) != 0) {
             *copy = staged->items[--staged->count];
-        } else if (now_ms >= copy->remove_ms && count_helpers(staged, NULL) < HELPER_COUNT) {
+        } else if (now_ms >= copy->remove_ms && count_helpers(staged, status.st_uid, NULL) < HELPER_COUNT) {
             if (copy->remove_ms)
                 process_log(EFFECT_WARNING, "cannot remove %s as its owner; remove it by hand",
                             folder_of(staged, &copy->id).text);
@@ -175,6 +178,7 @@ void staged_tick(struct staged_files *staged)
     const uint64_t now_ms = clock_now_ms();
     for (size_t i = 0; i < staged->count; i++) {
         struct staged_copy *copy = &staged->items[i];
+        files_helper_tick(&copy->helper);
         if (copy->state == COPY_DISCARDED || !has_expired(staged, copy, now_ms) ||
             staged->is_in_use(staged->context, &copy->id))
             continue;
@@ -319,7 +323,7 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
         copy->answered_ms = 0;
     }
     if (!copy->problem.packed[0] && !copy->helper.child &&
-        count_helpers(staged, &wish->signer) < HELPER_COUNT) {
+        count_helpers(staged, user->user, &wish->signer) < HELPER_COUNT) {
         copy->problem = make_folder(staged, &copy->id, user);
         if (!copy->problem.packed[0])
             start_helper(staged, copy, user, sources);

@@ -60,6 +60,7 @@ static void advance(struct runner *runner, struct processes_run *run)
                  &(struct files_report){.outcome = FILES_FAILED, .detail = "it took more than 2 hours"});
         return;
     }
+    files_helper_tick(&run->files.helper);
     if (run->files.helper.child || runner->child.state != CHILD_UP)
         return;
     const struct files_launcher launcher = {&runner->children, &runner->child, {on_change, runner}};
