@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "node/cli/files/archive_format.h"
+#include "node/cli/files/safe_path.h"
 #include "node/os/file.h"
 
 enum { BLOCK_SIZE = 64 * 1024 };
@@ -40,7 +41,7 @@ struct packer {
 
 static bool refuse(struct packer *packer, const char *path, const char *cause)
 {
-    snprintf(packer->source->error, ARCHIVE_ERROR_SIZE, "%.400s: %s", path, cause);
+    snprintf(packer->source->error, ARCHIVE_ERROR_SIZE, "%.300s: %.200s", path, cause);
     return false;
 }
 
@@ -244,19 +245,18 @@ static bool put_entries(struct packer *packer, int parent, struct item *items, s
 
 // Below the paths of the source, files are opened by their parent's descriptor, so swapping a folder for a
 // link has no effect.
-static bool put_item(struct packer *packer, int parent, const struct item *item)
+static bool put_item(struct packer *packer, const struct item *item, int parent, const char *path)
 {
-    const char *path = parent == AT_FDCWD ? item->path : item->name;
+    const bool follows = parent == AT_FDCWD && item->is_named;
     struct stat status;
-    if (fstatat(parent, path, &status, item->is_named ? 0 : AT_SYMLINK_NOFOLLOW) != 0)
+    if (fstatat(parent, path, &status, follows ? 0 : AT_SYMLINK_NOFOLLOW) != 0)
         return omit_unreadable(packer, item);
     if (S_ISLNK(status.st_mode))
         return put_link(packer, item, parent, path);
     if (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode))
         return omit(packer, item->path, SPECIAL);
     CLEANUP(file_close_fd)
-    int fd = openat(parent, path,
-                    O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | (item->is_named ? 0 : O_NOFOLLOW));
+    int fd = openat(parent, path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | (follows ? 0 : O_NOFOLLOW));
     if (fd < 0 || fstat(fd, &status) != 0)
         return omit_unreadable(packer, item);
     if (S_ISREG(status.st_mode))
@@ -271,6 +271,15 @@ static bool put_item(struct packer *packer, int parent, const struct item *item)
            put_entries(&inner, fd, contents.at, contents.count);
 }
 
+static bool put_match(struct packer *packer, const struct item *item)
+{
+    CLEANUP(safe_path_close)
+    struct safe_path path = {.use = item->is_named ? SAFE_PATH_READ : SAFE_PATH_INSPECT};
+    if (safe_path_open(&path, item->path))
+        return put_item(packer, item, path.folder, path.name);
+    return errno == ENOENT ? omit_unreadable(packer, item) : omit(packer, item->path, path.error);
+}
+
 // Stores items whose names begin with the same component, of `size` bytes.
 static bool put_group(struct packer *packer, int parent, struct item *items, size_t count, size_t size)
 {
@@ -282,7 +291,10 @@ static bool put_group(struct packer *packer, int parent, struct item *items, siz
             if (!bytes_equal(bytes_of_text(items->path),
                              bytes_of(items[i].path, (size_t)(items[i].name - items[i].path) + size)))
                 return refuse(packer, items[i].path, "another of the paths has the same name");
-        return put_item(packer, parent, items);
+        if (parent != AT_FDCWD)
+            return put_item(packer, items, parent, items->name);
+        return packer->source->is_globs ? put_match(packer, items)
+                                        : put_item(packer, items, AT_FDCWD, items->path);
     }
     struct packer inner = *packer;
     inner.depth++;

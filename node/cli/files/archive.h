@@ -24,7 +24,7 @@ enum { ARCHIVE_DEPTH_MAX = 64, ARCHIVE_ERROR_SIZE = 512 };
 struct archive_source {
     const char *const *paths; // relative to the working directory
     size_t path_count;
-    bool is_globs; // a pattern without matches is not an error
+    bool is_globs; // a pattern without matches is not an error; matches are opened by safe_path.h
     bool may_omit; // for files in use: leaves out the entries that cannot be opened or stored, and lets files
                    // grow
     // NULL, or where the first pass notes the sizes of files. Later passes stop there, so that a log may
@@ -48,7 +48,8 @@ enum archive_policy {
     ARCHIVE_REPLACE, // an existing file passes on its mode and, if permitted, its owner
 };
 
-// Existing folders are merged, links are never followed, and the umask applies.
+// Existing folders are merged, links are never followed, and the umask applies. An entry that another user
+// has planted (safe_path.h) is an error.
 struct archive_target {
     // The caller sets these and zeroes the rest.
     int directory; // borrowed

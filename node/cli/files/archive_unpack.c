@@ -13,6 +13,7 @@
 
 #include "node/cli/files/archive_format.h"
 #include "node/cli/files/request_order.h"
+#include "node/cli/files/safe_path.h"
 #include "node/os/atomic_file_update.h"
 #include "node/os/file.h"
 
@@ -76,6 +77,12 @@ static bool expect(struct archive_unpacker *unpacker, enum unpacker_state state,
     return true;
 }
 
+static bool is_planted(const struct level *level, int fd)
+{
+    struct stat status;
+    return fstat(fd, &status) != 0 || safe_path_is_planted(level->fd, &status);
+}
+
 static bool enter_folder(struct archive_target *target, struct level *level)
 {
     if (mkdirat(level->fd, level->name, target->unpacker->mode | S_IRWXU) != 0 && errno != EEXIST)
@@ -86,6 +93,8 @@ static bool enter_folder(struct archive_target *target, struct level *level)
         return fail(target,
                     errno == ENOTDIR ? "a file or link has the name of this folder" : strerror(errno));
     target->unpacker->depth++;
+    if (is_planted(level, level[1].fd))
+        return fail(target, SAFE_PATH_PLANTED);
     return expect(target->unpacker, AT_HEADER, HEADER_SIZE);
 }
 
@@ -123,6 +132,8 @@ static bool open_file(struct archive_target *target, const struct level *level)
     struct archive_unpacker *unpacker = target->unpacker;
     struct stat old = {0};
     const bool exists = fstatat(level->fd, level->name, &old, AT_SYMLINK_NOFOLLOW) == 0;
+    if (exists && safe_path_is_planted(level->fd, &old))
+        return fail(target, SAFE_PATH_PLANTED);
     if (exists && !S_ISREG(old.st_mode) && !S_ISLNK(old.st_mode))
         return fail(target, "a folder or special file has the name of this file");
     unpacker->is_comparing = exists && target->policy == ARCHIVE_KEEP;
@@ -166,8 +177,8 @@ static bool has_later_file(const struct level *level)
     char other[INSTANT_TEXT_SIZE] = "";
     CLEANUP(file_close_fd)
     int fd = openat(level->fd, level->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    return fd >= 0 && fgetxattr(fd, REQUEST_ATTRIBUTE, other, sizeof other - 1) > 0 &&
-           request_order_is_later(other);
+    return fd >= 0 && !is_planted(level, fd) &&
+           fgetxattr(fd, REQUEST_ATTRIBUTE, other, sizeof other - 1) > 0 && request_order_is_later(other);
 }
 
 static bool end_file(struct archive_target *target, const struct level *level)
@@ -190,7 +201,10 @@ static bool make_link(struct archive_target *target, const struct level *level, 
     char old[PATH_MAX] = "", temporary[32];
     if (!stays_within(text, target->unpacker->depth))
         return fail(target, LINK_LEAVES);
-    if (readlinkat(level->fd, level->name, old, sizeof old - 1) > 0 && strcmp(old, text) == 0)
+    CLEANUP(file_close_fd) int fd = openat(level->fd, level->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (fd >= 0 && is_planted(level, fd))
+        return fail(target, SAFE_PATH_PLANTED);
+    if (fd >= 0 && readlinkat(fd, "", old, sizeof old - 1) > 0 && strcmp(old, text) == 0)
         return true;
     if (target->policy != ARCHIVE_REPLACE)
         return symlinkat(text, level->fd, level->name) == 0 ||

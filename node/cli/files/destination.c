@@ -4,68 +4,42 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/cli/files/safe_path.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/progress_bar.h"
 #include "node/os/file.h"
 #include "node/runner/exec/environment.h"
 
 struct place {
-    char *folder; // owned; ends with a slash
-    char *name;   // owned, or NULL
+    char *text;            // owned; the path for messages
+    struct safe_path path; // the caller sets `use`
     struct archive_target target;
 };
 
 static void place_close(struct place *place)
 {
-    file_close_fd(&place->target.directory);
-    free(place->folder);
-    free(place->name);
-}
-
-// Creates the missing folders of `path`, which ends with a slash, durably. Returns false and sets errno on
-// failure.
-static bool make_folders(const char *path)
-{
-    for (const char *slash = path; (slash = strchr(slash + 1, '/'));) {
-        AUTO_FREE char *folder = print_new("%.*s", (int)(slash - path), path),
-                       *parent = print_new("%s/..", folder);
-        if (file_exists(AT_FDCWD, folder))
-            continue;
-        if (mkdir(folder, 0777) != 0 && errno != EEXIST)
-            return false;
-        CLEANUP(file_close_fd) int fd = open(parent, O_RDONLY | O_CLOEXEC);
-        if (fd >= 0 && fsync(fd) != 0)
-            return false;
-    }
-    return true;
+    if (place->text)
+        file_close_fd(&place->target.directory);
+    free(place->text);
 }
 
 static int place_open(struct place *place, const struct destination *destination, bool is_folder)
 {
     const char *path = destination->path, *subfolder = destination->subfolder;
-    const char *separator = path[strlen(path) - 1] == '/' ? "" : "/";
-    struct stat status;
-    *place = (struct place){.target = destination->target};
-    place->target.directory = -1;
-    if (subfolder && (strchr(subfolder, '/') || !subfolder[strspn(subfolder, ".")]))
+    const char *separator = (is_folder || subfolder) && path[strlen(path) - 1] != '/' ? "/" : "";
+    if (subfolder && !name_is_valid(bytes_of_text(subfolder)))
         return print_failure("`%s` cannot be the name of a folder", subfolder);
-    if (is_folder || subfolder || !*separator || (stat(path, &status) == 0 && S_ISDIR(status.st_mode))) {
-        place->folder =
-            print_new("%s%s%s%s", path, separator, subfolder ? subfolder : "", subfolder ? "/" : "");
-    } else {
-        AUTO_FREE char *resolved = realpath(path, NULL); // as with scp, a link that is named stays a link
-        path = resolved ? resolved : path;
-        const char *slash = strrchr(path, '/');
-        place->folder = slash ? print_new("%.*s/", (int)(slash - path), path) : print_new("./");
-        place->target.rename = place->name = base_copy_text(slash ? slash + 1 : path);
-    }
-    if (place->name || make_folders(place->folder))
-        place->target.directory = open(place->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    place->text = print_new("%s%s%s%s", path, separator, subfolder ? subfolder : "", subfolder ? "/" : "");
+    place->target = destination->target;
+    const bool is_safe = safe_path_open(&place->path, place->text);
+    place->target.directory = is_safe ? openat(place->path.folder, ".", O_RDONLY | O_CLOEXEC) : -1;
+    const char *cause = is_safe ? strerror(errno) : place->path.error;
+    safe_path_close(&place->path);
     if (place->target.directory < 0)
-        return print_failure("%s: %s", place->folder, strerror(errno));
+        return print_failure("%s: %s", place->text, cause);
+    place->target.rename = strcmp(place->path.name, ".") == 0 ? NULL : place->path.name;
     archive_handle_signals();
     return COMMAND_DONE;
 }
@@ -77,7 +51,8 @@ static int place_finish(struct place *place, const char *cause)
     progress_bar_erase();
     if (*cause)
         return print_failure("%s", cause);
-    return is_whole ? COMMAND_DONE : print_failure("in %s: %s", place->folder, place->target.error);
+    return is_whole ? COMMAND_DONE
+                    : print_failure("cannot write to %s: %s", place->text, place->target.error);
 }
 
 static bool collect(void *buffer, struct bytes data)
@@ -95,7 +70,7 @@ static int explain_download(const struct content_stream *stream, const char *fol
 int destination_download(struct destination *destination, struct client *client,
                          const struct control_run *run)
 {
-    CLEANUP(place_close) struct place place = {0};
+    CLEANUP(place_close) struct place place = {.path.use = SAFE_PATH_DOWNLOAD};
     struct progress_transfer transfer = {.activity = "downloading"};
     const struct content_stream stream = {.client = client,
                                           .job = run->job,
@@ -125,7 +100,7 @@ int destination_download(struct destination *destination, struct client *client,
         return place_finish(&place, "");
     (void)archive_finish(&place.target);
     progress_bar_erase();
-    return explain_download(&stream, place.folder, outcome);
+    return explain_download(&stream, place.text, outcome);
 }
 
 static int install(const char *files, const char *path)
@@ -133,7 +108,7 @@ static int install(const char *files, const char *path)
     const char *home = getenv("HOME");
     if (*path != '/' && (!home || chdir(home) != 0))
         return print_failure("%s: the user has no home folder; use an absolute path", path);
-    CLEANUP(place_close) struct place place = {0};
+    CLEANUP(place_close) struct place place = {.path.use = SAFE_PATH_WRITE};
     AUTO_FREE char *contents = print_new("%s/.", files);
     struct archive_source source = {.paths = (const char *[]){contents}, .path_count = 1};
     RETURN_IF_ERROR(place_open(

@@ -1,0 +1,133 @@
+#include "node/cli/files/safe_path.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "node/os/file.h"
+
+enum { LINK_COUNT_MAX = 40 }; // as in Linux
+
+static bool is_trusted(uid_t user)
+{
+    return user == 0 || user == geteuid();
+}
+
+bool safe_path_is_planted(int folder, const struct stat *entry)
+{
+    struct stat parent;
+    if (fstat(folder, &parent) != 0)
+        return true;
+    if (!(parent.st_mode & (S_ISVTX | S_IWOTH)))
+        return false;
+    if (!S_ISDIR(entry->st_mode) && entry->st_nlink > 1)
+        return true;
+    return !is_trusted(entry->st_uid) && entry->st_uid != parent.st_uid;
+}
+
+static bool fail(struct safe_path *path, int error)
+{
+    snprintf(path->error, sizeof path->error, "%s", strerror(error));
+    errno = error;
+    return false;
+}
+
+static bool refuse(struct safe_path *path, const char *cause)
+{
+    snprintf(path->error, sizeof path->error, "`%s`: %.120s", path->name, cause);
+    errno = EACCES;
+    return false;
+}
+
+static bool enter(struct safe_path *path, int parent, const char *name)
+{
+    const int folder = openat(parent, name, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0)
+        return fail(path, errno);
+    safe_path_close(path);
+    path->folder = folder;
+    strcpy(path->name, ".");
+    return true;
+}
+
+static bool make_folder(struct safe_path *path)
+{
+    if (file_exists(path->folder, path->name))
+        return true;
+    if (mkdirat(path->folder, path->name, 0777) != 0 && errno != EEXIST)
+        return fail(path, errno);
+    CLEANUP(file_close_fd) int parent = openat(path->folder, ".", O_RDONLY | O_CLOEXEC);
+    return parent < 0 || fsync(parent) == 0 || fail(path, errno);
+}
+
+static bool walk(struct safe_path *path, const char *text, bool is_link);
+
+static bool follow(struct safe_path *path, int link, const struct stat *status)
+{
+    AUTO_FREE char *target = base_alloc(PATH_MAX, 1);
+    struct stat parent;
+    struct statfs disk;
+    if (++path->link_count > LINK_COUNT_MAX)
+        return fail(path, ELOOP);
+    if (fstat(path->folder, &parent) != 0 || readlinkat(link, "", target, PATH_MAX - 1) < 0)
+        return fail(path, errno);
+    if (!is_trusted(status->st_uid) || !is_trusted(parent.st_uid) ||
+        safe_path_is_planted(path->folder, status))
+        return refuse(path, "another user controls this link; name its target, or act as that user");
+    if (fstatfs(link, &disk) == 0 && disk.f_type == PROC_SUPER_MAGIC) // /proc/PID/root only reads "/"
+        return enter(path, path->folder, path->name);
+    if (path->use == SAFE_PATH_DOWNLOAD && *target != '/' && status->st_uid == geteuid())
+        return refuse(path, "an earlier download may have made this link; name its target, or remove it");
+    return walk(path, target, true);
+}
+
+// Enters `name` if it is or leads to a folder.
+static bool step(struct safe_path *path, bool follows)
+{
+    CLEANUP(file_close_fd) int fd = openat(path->folder, path->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    struct stat status;
+    if (fd < 0 || fstat(fd, &status) != 0)
+        return errno == ENOENT || fail(path, errno);
+    if (S_ISLNK(status.st_mode))
+        return !follows || follow(path, fd, &status);
+    if (path->use >= SAFE_PATH_WRITE && safe_path_is_planted(path->folder, &status))
+        return refuse(path, SAFE_PATH_PLANTED);
+    return !S_ISDIR(status.st_mode) || enter(path, fd, ".");
+}
+
+// `is_link` says that `text` is the target of a link, and not the caller's path.
+static bool walk(struct safe_path *path, const char *text, bool is_link)
+{
+    const char *slash = strrchr(text, '/');
+    const bool creates = !is_link && path->use >= SAFE_PATH_WRITE && slash && !slash[1];
+    if (!enter(path, is_link ? path->folder : AT_FDCWD, *text == '/' ? "/" : "."))
+        return false;
+    while (*(text += strspn(text, "/"))) {
+        const size_t size = strcspn(text, "/");
+        if (snprintf(path->name, sizeof path->name, "%.*s", (int)size, text) > NAME_MAX)
+            return fail(path, ENAMETOOLONG);
+        text += size;
+        if (creates && !make_folder(path))
+            return false;
+        if (!step(path, *text || is_link || path->use != SAFE_PATH_INSPECT))
+            return false;
+        if (*text && strcmp(path->name, ".") != 0)
+            return fail(path, file_exists(path->folder, path->name) ? ENOTDIR : ENOENT);
+    }
+    return true;
+}
+
+bool safe_path_open(struct safe_path *path, const char *text)
+{
+    path->folder = -1;
+    return walk(path, text, false);
+}
+
+void safe_path_close(struct safe_path *path)
+{
+    file_close_fd(&path->folder);
+}

@@ -1,0 +1,39 @@
+// safe_path.h - resolves a path without trusting what others may have put on its way.
+//
+// Each component is opened by its parent's descriptor and checked afterwards, so nothing can be swapped in. A
+// link is followed only if it and its folder belong to this user or root. Sources: Chari, Halevi and Venema,
+// "Where Do You Want to Go Today?" (2010), and fs.protected_regular of Linux, which does not cover rename(2).
+#ifndef NODE_CLI_FILES_SAFE_PATH_H
+#define NODE_CLI_FILES_SAFE_PATH_H
+
+#include <limits.h>
+#include <sys/stat.h>
+
+#include "proto/base/base.h"
+
+#define SAFE_PATH_PLANTED                                                                                    \
+    "another user may have put this into the shared folder; remove it, or act as that user"
+
+enum safe_path_use {
+    SAFE_PATH_INSPECT, // like _READ, but a link at the end is the result
+    SAFE_PATH_READ,
+    SAFE_PATH_WRITE,    // refuses what is planted; creates a path that ends with a slash, durably
+    SAFE_PATH_DOWNLOAD, // also refuses a link that a download could have made: a relative one of this user
+};
+
+struct safe_path {
+    enum safe_path_use use;  // the caller sets this and zeroes the rest
+    int folder;              // owned; opened with O_PATH
+    char name[NAME_MAX + 1]; // in `folder`, where it need not exist; "." if the path is a folder
+    char error[NAME_MAX + 128];
+    unsigned link_count;
+};
+
+// Returns false, and sets `error` and errno, on failure. Open `name` with O_NOFOLLOW. Always close the path.
+bool safe_path_open(struct safe_path *path, const char *text) WARN_UNUSED;
+void safe_path_close(struct safe_path *path);
+// Returns true if `folder` is shared, like /tmp, and `entry` in it is a hard link or belongs to neither this
+// user, root, nor the folder's owner.
+bool safe_path_is_planted(int folder, const struct stat *entry);
+
+#endif
