@@ -89,6 +89,8 @@ static const struct command_option WEB[] = {
 
 static const struct command_option FETCH[] = {
     {"force", NULL, .help = "replace existing files that differ"},
+    {"expect", "GLOB", .help = "the --collect pattern of the run; any other file is an error",
+     .default_text = "the job's present patterns", .is_repeatable = true},
     {"batch", NULL, .help = "the name is that of a batch, even if a job has it too"},
 };
 
@@ -112,7 +114,7 @@ static const struct command COMMANDS[] = {
     COMMAND("fetch", commands_fetch, "RUN|JOB|BATCH [DIR]", 1, 2,
             "download the files that a run or batch has collected", .example = "fetch sim results",
             COMMAND_OPTIONS(FETCH),
-            .details = "For a job, takes the last run that has ended. DIR defaults to the current directory. "
+            .details = "For a job, takes the last run that has ended. DIR defaults to fetched-NAME. "
                        "Each task or node gets a subfolder. Exits with 4 if there are no files, and with 5 "
                        "if some tasks have not ended."),
     COMMAND("why", commands_why, "JOB [TIME]", 1, 2, "explain what happened to a due time of a job",

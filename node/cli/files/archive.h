@@ -14,6 +14,7 @@
 #define NODE_CLI_FILES_ARCHIVE_H
 
 #include "node/cli/files/content_stream.h"
+#include "node/cli/files/expected_files.h"
 
 enum { ARCHIVE_DEPTH_MAX = 64, ARCHIVE_ERROR_SIZE = 512 };
 
@@ -54,12 +55,13 @@ struct archive_target {
     // The caller sets these and zeroes the rest.
     int directory; // borrowed
     enum archive_policy policy;
-    const char *rename;          // NULL, or the name for the archive's top entry, which must be the only one
-    const char *const *patterns; // if there are any, each top entry must match one; "" matches all
-    size_t pattern_count;
+    const char *rename; // NULL, or the name for the archive's top entry, which must be the only one
+    // NULL for all. Any other entry is an error, and a link that leads to another is left out.
+    const struct expected_files *expected;
     bool keeps_order; // with ARCHIVE_REPLACE: a file from a later request stays (request_order.h)
     // Results
-    size_t file_count, superseded_count;
+    size_t file_count, superseded_count, omitted_link_count;
+    bool has_unexpected;            // that is the error
     char error[ARCHIVE_ERROR_SIZE]; // "PATH: cause"
     struct archive_unpacker *unpacker;
 };

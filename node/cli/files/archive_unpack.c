@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,6 +31,7 @@ struct archive_unpacker {
     int fd; // the file that is written or compared, or -1
     bool is_comparing;
     struct file_update update; // has a path while `fd` is a temporary file
+    char top[NAME_MAX + 1];    // the name of the newest top entry before `rename`
     size_t depth;
     struct level {
         int fd;
@@ -196,11 +196,31 @@ static bool end_file(struct archive_target *target, const struct level *level)
     return error ? fail(target, strerror(-error)) : expect(unpacker, AT_HEADER, HEADER_SIZE);
 }
 
+// Matches the path of the first `depth` levels, followed by `rest`.
+static enum expected_match match(const struct archive_target *target, size_t depth, const char *rest)
+{
+    CLEANUP(buffer_deinit) struct buffer path = {0};
+    if (!target->expected)
+        return EXPECTED_FOUND;
+    for (size_t i = 0; i < depth; i++)
+        buffer_add_format(&path, "%s/", i ? target->unpacker->levels[i].name : target->unpacker->top);
+    buffer_add(&path, rest, strlen(rest) + 1);
+    return expected_match(target->expected, (const char *)path.data);
+}
+
 static bool make_link(struct archive_target *target, const struct level *level, const char *text)
 {
     char old[PATH_MAX] = "", temporary[32];
-    if (!stays_within(text, target->unpacker->depth))
+    const size_t depth = target->unpacker->depth;
+    size_t climb_count = 0;
+    while (climb_count <= depth && !stays_within(text, climb_count))
+        climb_count++;
+    if (climb_count + (target->rename != NULL) > depth) // a renamed entry is the whole destination
         return fail(target, LINK_LEAVES);
+    if (match(target, depth - climb_count, text) < EXPECTED_NAMED) {
+        target->omitted_link_count++;
+        return true;
+    }
     CLEANUP(file_close_fd) int fd = openat(level->fd, level->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     if (fd >= 0 && is_planted(level, fd))
         return fail(target, SAFE_PATH_PLANTED);
@@ -242,18 +262,19 @@ bool archive_starts_with(struct bytes start, const char *name)
     return bytes_equal(reader_bytes(&reader, name_size), bytes_of_text(name));
 }
 
-static bool is_requested(const struct archive_target *target, const char *name)
+static bool is_expected(const struct archive_target *target)
 {
-    for (size_t i = 0; i < target->pattern_count; i++)
-        if (!target->patterns[i][0] || strcmp(target->patterns[i], name) == 0 ||
-            fnmatch(target->patterns[i], name, FNM_PERIOD) == 0)
-            return true;
-    return !target->pattern_count;
+    const uint8_t type = target->unpacker->type;
+    return match(target, target->unpacker->depth + 1, "") >= (type == TYPE_FOLDER ? EXPECTED_PARENT
+                                                              : type == TYPE_LINK ? EXPECTED_FOUND
+                                                                                  : EXPECTED_NAMED);
 }
 
 static bool on_name(struct archive_target *target, struct level *level, const char *name)
 {
     struct archive_unpacker *unpacker = target->unpacker;
+    if (!unpacker->depth)
+        snprintf(unpacker->top, sizeof unpacker->top, "%s", name);
     if (target->rename && !unpacker->depth)
         name = target->rename; // a second entry is then out of order
     if (strcmp(level->name, name) >= 0)
@@ -262,8 +283,10 @@ static bool on_name(struct archive_target *target, struct level *level, const ch
         return fail(target, strerror(ENAMETOOLONG));
     if (is_dots(name) || strchr(name, '/'))
         return fail(target, PATH_LEAVES);
-    if (!unpacker->depth && !target->rename && !is_requested(target, name))
-        return fail(target, "this file was not requested");
+    target->has_unexpected = !is_expected(target);
+    if (target->has_unexpected)
+        return fail(target, unpacker->type == TYPE_LINK ? "this link was not requested"
+                                                        : "this file was not requested");
     switch (unpacker->type) {
     case TYPE_FILE:
         return open_file(target, level);

@@ -49,6 +49,9 @@ static int place_finish(struct place *place, const char *cause)
 {
     const bool is_whole = archive_finish(&place->target);
     progress_bar_erase();
+    if (place->target.omitted_link_count)
+        print_notice("%s: left out %s to files that were not requested", place->text,
+                     print_count(place->target.omitted_link_count, "link").text);
     if (*cause)
         return print_failure("%s", cause);
     return is_whole ? COMMAND_DONE
@@ -88,6 +91,7 @@ int destination_download(struct destination *destination, struct client *client,
     RETURN_IF_ERROR(
         place_open(&place, destination,
                    destination->literal && !archive_starts_with(buffer_view(&start), destination->literal)));
+    place.target.expected = &destination->expected;
     // A copy in the agent's store arrives faster and can be resumed, but is not needed.
     outcome = run->files.size_bytes > CONTENT_PIECE_SIZE_MAX
                   ? content_stream_await(&stream, CONTROL_CONTENT_FETCH)
@@ -96,6 +100,7 @@ int destination_download(struct destination *destination, struct client *client,
     if (!outcome || outcome == CONTROL_CONTENT_NO_SPACE)
         outcome = content_stream_download(&stream, archive_unpack, &place.target);
     destination->file_count += place.target.file_count;
+    destination->has_unexpected |= place.target.has_unexpected;
     if (!outcome || outcome == CONTENT_STREAM_STOPPED)
         return place_finish(&place, "");
     (void)archive_finish(&place.target);

@@ -16,12 +16,14 @@ struct destination {
     // NULL, or the last component of an only source that may be a wildcard, such as "[id].js". If the node
     // has sent other names, it was one, and `path` is a folder.
     const char *literal;
-    const char *subfolder;        // of the folder, or NULL; not trusted
-    struct archive_target target; // with the policy and the patterns set
-    uint64_t file_count;          // so far
+    const char *subfolder;          // of the folder, or NULL; not trusted
+    struct archive_target target;   // with the policy set
+    struct expected_files expected; // a download writes nothing else
+    uint64_t file_count;            // so far
+    bool has_unexpected;            // a download has failed for that reason
 };
 
-// Downloads the files that a run has collected.
+// Downloads the files that a run has collected. Neither their node nor the agent is trusted.
 int destination_download(struct destination *destination, struct client *client,
                          const struct control_run *run) WARN_UNUSED;
 

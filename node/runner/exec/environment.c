@@ -94,8 +94,7 @@ const char *environment_find(const struct environment *environment, const char *
     return entry ? *entry + strlen(name) + 1 : NULL;
 }
 
-// Returns the size of the reference to a variable of ours at the start of `text`, or 0.
-static size_t read_reference(const char *text, char ret_name[NAME_SIZE])
+size_t environment_read_reference(const char *text, char ret_name[NAME_SIZE])
 {
     const bool has_braces = text_starts_with(text, "${" ENVIRONMENT_PREFIX);
     if (!has_braces && !text_starts_with(text, "$" ENVIRONMENT_PREFIX))
@@ -116,7 +115,7 @@ bool environment_works_in_files(const struct definition *definition)
 bool environment_is_in_files(const struct definition *definition, const char *path)
 {
     char name[NAME_SIZE];
-    if (!read_reference(path, name))
+    if (!environment_read_reference(path, name))
         return false;
     return strcmp(name, ENVIRONMENT_FILES) == 0
                ? definition->files.attached.size_bytes > 0
@@ -129,7 +128,7 @@ const char *environment_expand(const struct environment *environment, const char
     CLEANUP(buffer_deinit) struct buffer out = {0};
     while (*text) {
         char name[NAME_SIZE];
-        const size_t size = is_glob || !out.size ? read_reference(text, name) : 0;
+        const size_t size = is_glob || !out.size ? environment_read_reference(text, name) : 0;
         const char *value = size ? environment_find(environment, name) : NULL;
         if (!value || out.size + strlen(value) >= PATH_MAX) {
             buffer_add(&out, text++, 1);

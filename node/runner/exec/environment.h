@@ -46,6 +46,8 @@ const char *environment_find(const struct environment *environment, const char *
 bool environment_works_in_files(const struct definition *definition);
 // Returns true if `path` begins with the variable of a folder of files that the job has.
 bool environment_is_in_files(const struct definition *definition, const char *path);
+// Returns the size of the reference to a variable of ours at the start of `text`, or 0.
+size_t environment_read_reference(const char *text, char ret_name[NAME_SIZE]);
 // Replaces $KATYDID_NAME or ${KATYDID_NAME}, if it is set, at the start of `text`. In a glob it does so
 // everywhere, and the values match only themselves.
 const char *environment_expand(const struct environment *environment, const char *text, bool is_glob,

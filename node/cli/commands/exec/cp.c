@@ -4,7 +4,6 @@
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec.h"
 #include "node/cli/files/destination.h"
-#include "node/cli/jobfile/job_file_yaml_tree.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/runner/exec/spawn.h"
@@ -32,9 +31,9 @@ static struct operand read_operand(const char *text, struct arena *arena)
     return (struct operand){arena_text(arena, bytes_of(text, size)), *path ? path : "."};
 }
 
-// Collects `path` without the folders before its first wildcard or last component, and lets `target` accept
-// that component. Only the node knows whether "[id]" is a name or a wildcard, so each candidate gets a "/./".
-static void add_collect(struct command_line *exec, const char *path, struct archive_target *target,
+// Collects `path` without the folders before its first wildcard or last component, and expects that.
+// Only the node knows whether "[id]" is a name or a wildcard, so each candidate gets a "/./".
+static void add_collect(struct command_line *exec, const char *path, struct destination *destination,
                         struct arena *arena)
 {
     size_t at = strcspn(path, "*?[\\");
@@ -45,12 +44,11 @@ static void add_collect(struct command_line *exec, const char *path, struct arch
     const char *marked = arena_text(arena, bytes_of(path, at));
     for (const char *rest = path + at, *next; *rest; rest = next) {
         const size_t size = strcspn(rest, "/");
-        const char *name = archive_names_contents(path) ? "" : arena_text(arena, bytes_of(rest, size));
-        target->patterns =
-            job_file_extend(arena, target->patterns, &target->pattern_count, &name, sizeof name);
+        destination->literal = arena_text(arena, bytes_of(rest, size));
         next = memchr(rest, '*', size) ? strchr(rest, '\0') : rest + size + strspn(rest + size, "/");
         marked = arena_text_format(arena, "%s%s%.*s", marked, *marked ? "./" : "", (int)(next - rest), rest);
     }
+    expected_add(&destination->expected, marked, arena);
     exec_add_option(exec, "--collect", marked, arena);
 }
 
@@ -75,7 +73,8 @@ int commands_cp(const struct command_line *line)
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     const size_t count = line->argument_count - 1;
     const char **words = arena_alloc(&arena, count + 3, sizeof *words);
-    struct archive_target target = {.policy = ARCHIVE_REPLACE};
+    struct copying copying = {.destination.target.policy = ARCHIVE_REPLACE,
+                              .awaits_offline = command_line_has(line, "within")};
     struct operand to = read_operand(line->arguments[count], &arena);
     const char *node = to.node ? to.node : read_operand(line->arguments[0], &arena).node;
     struct command_line exec = *line;
@@ -96,7 +95,7 @@ int commands_cp(const struct command_line *line)
         if (to.node)
             exec_add_option(&exec, "--attach", from.path, &arena);
         else
-            add_collect(&exec, from.path, &target, &arena);
+            add_collect(&exec, from.path, &copying.destination, &arena);
     }
     const bool is_many = count > 1 || archive_names_contents(words[3]) || (!to.node && strchr(words[3], '*'));
     if (is_many && to.path[strlen(to.path) - 1] != '/')
@@ -113,13 +112,9 @@ int commands_cp(const struct command_line *line)
         words[3] = to.path;
         return exec_run(&exec, NULL, NULL, NULL);
     }
-    const bool may_be_many = !is_many && target.patterns && strpbrk(words[3], "?[");
-    struct copying copying = {
-        .destination = {.path = to.path,
-                        .literal = may_be_many ? target.patterns[target.pattern_count - 1] : NULL,
-                        .target = target},
-        .has_subfolders = !*node || strpbrk(node, "*?"),
-        .awaits_offline = command_line_has(line, "within")};
-
+    if (is_many || !strpbrk(words[3], "?["))
+        copying.destination.literal = NULL;
+    copying.destination.path = to.path;
+    copying.has_subfolders = !*node || strpbrk(node, "*?");
     return exec_run(&exec, NULL, download_all, &copying);
 }

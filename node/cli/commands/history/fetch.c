@@ -6,6 +6,7 @@
 #include "node/cli/client/run_ref.h"
 #include "node/cli/commands.h"
 #include "node/cli/files/destination.h"
+#include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
 #include "node/cli/output/task_rows.h"
@@ -15,7 +16,9 @@
 #include "proto/reason/reason.h"
 
 struct fetching {
-    struct client *client;
+    const struct command_line *line;
+    struct session *session;
+    struct arena *arena;
     struct destination destination;
     size_t fetched_count, failed_count, open_count, empty_count; // of runs or tasks
 };
@@ -27,6 +30,22 @@ static int read_rows(struct client *client, const char *job, const char *run, st
         task_rows_add(rows, &reply.is.run);
     const int status = client_end(client);
     return status == COMMAND_PARTIAL ? COMMAND_DONE : status;
+}
+
+// Expects what the user has typed, or else what the job's signed definition collects.
+static int expect_files(struct fetching *fetching, const char *job)
+{
+    const struct definition_files *files = &fetching->session->view.signed_.definition.files;
+    struct expected_files *expected = &fetching->destination.expected;
+    size_t typed_count = 0;
+    RETURN_IF_ERROR(session_find_job(fetching->session, job));
+    *expected = (struct expected_files){0};
+    for (const char *glob; (glob = command_line_find_nth(fetching->line, "expect", typed_count));
+         typed_count++)
+        expected_add(expected, glob, fetching->arena);
+    for (size_t i = 0; !typed_count && i < files->collect_count; i++)
+        expected_add(expected, files->collect[i], fetching->arena);
+    return COMMAND_DONE;
 }
 
 // `row` is NULL if the result is not known.
@@ -42,7 +61,7 @@ static void fetch_row(struct fetching *fetching, const struct control_run *row, 
                      ? print_failure("%s: %s", subfolder ? subfolder : row->node, reason_text(failure).text)
                      : COMMAND_DONE;
     if (row->files.size_bytes &&
-        destination_download(&fetching->destination, fetching->client, row) != COMMAND_DONE)
+        destination_download(&fetching->destination, &fetching->session->client, row) != COMMAND_DONE)
         status = COMMAND_FAILED;
     if (status != COMMAND_DONE)
         fetching->failed_count++;
@@ -71,14 +90,15 @@ static int fetch_run(struct fetching *fetching, const char *typed)
 {
     CLEANUP(task_rows_deinit) struct task_rows rows = {0};
     struct run_ref ref;
-    RETURN_IF_ERROR(run_ref_resolve(fetching->client, typed, &ref));
+    RETURN_IF_ERROR(run_ref_resolve(&fetching->session->client, typed, &ref));
     if (ref.run[0]) // refuses an ambiguous prefix
-        RETURN_IF_ERROR(run_ref_find(fetching->client, &ref, &(struct control_run){0}));
-    RETURN_IF_ERROR(read_rows(fetching->client, ref.job, ref.run, &rows));
+        RETURN_IF_ERROR(run_ref_find(&fetching->session->client, &ref, &(struct control_run){0}));
+    RETURN_IF_ERROR(read_rows(&fetching->session->client, ref.job, ref.run, &rows));
     const struct control_run *run = find_run(&rows, ref.run);
     if (!run)
         return print_status(COMMAND_NOT_FOUND, "no recent run of %s has ended; `katydid runs %s` lists them",
                             typed, typed);
+    RETURN_IF_ERROR(expect_files(fetching, ref.job[0] ? ref.job : run->job));
     if (!run->task_count)
         fetch_row(fetching, run, NULL);
     for (const struct control_run *task = run + 1;
@@ -98,14 +118,15 @@ static int fetch_batch(struct fetching *fetching, const struct command_line *lin
     CLEANUP(batch_view_deinit) struct batch_view view = {0};
     struct batch_ref ref = {0};
     RETURN_IF_ERROR(batch_ref_read(line, 0, &ref));
-    RETURN_IF_ERROR(batch_view_fetch(fetching->client,
+    RETURN_IF_ERROR(batch_view_fetch(&fetching->session->client,
                                      batch_ref_select(&ref, (struct control_request){.tasks = true}), &view));
     if (view.task_count)
         qsort(view.tasks, view.task_count, sizeof *view.tasks, by_job);
     for (size_t i = 0; i < view.task_count;) {
         CLEANUP(task_rows_deinit) struct task_rows rows = {0};
         const char *job = view.tasks[i].job;
-        RETURN_IF_ERROR(read_rows(fetching->client, job, "", &rows));
+        RETURN_IF_ERROR(read_rows(&fetching->session->client, job, "", &rows));
+        RETURN_IF_ERROR(expect_files(fetching, job));
         for (; i < view.task_count && strcmp(view.tasks[i].job, job) == 0; i++) {
             const struct control_batch_task *task = &view.tasks[i];
             const struct control_run unstarted = {.status = task->status, .reason = task->reason};
@@ -118,25 +139,33 @@ static int fetch_batch(struct fetching *fetching, const struct command_line *lin
 
 int commands_fetch(const struct command_line *line)
 {
-    CLEANUP(client_close) struct client client = {0};
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     const char *typed = command_line_argument(line, 0), *folder = command_line_argument(line, 1);
-    folder = folder && *folder ? folder : ".";
+    if (!folder || !*folder) // not ".", because the job's signer and its nodes choose the names
+        folder = arena_text_format(&arena, "fetched-%s", arena_text_name(&arena, typed, true));
     AUTO_FREE char *path = print_new("%s%s", folder, folder[strlen(folder) - 1] == '/' ? "" : "/");
     struct fetching fetching = {
-        .client = &client,
+        .line = line,
+        .session = &session,
+        .arena = &arena,
         .destination = {.path = path,
                         .target.policy = command_line_has(line, "force") ? ARCHIVE_REPLACE : ARCHIVE_KEEP}};
-    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(session_open(line, &session));
     RETURN_IF_ERROR(batch_ref_is_meant(line) ? fetch_batch(&fetching, line) : fetch_run(&fetching, typed));
     if (!fetching.fetched_count && !fetching.failed_count)
         return print_status(COMMAND_NOT_FOUND, "%s has collected no files%s", typed,
                             fetching.open_count ? " yet" : "; only those that match --collect are kept");
     RESULT_SHOW(
-        json_pack("{s:o, s:o, s:o, s:o, s:o}", "file_count", document_number(fetching.destination.file_count),
-                  "fetched", document_number(fetching.fetched_count), "failed",
-                  document_number(fetching.failed_count), "unfinished", document_number(fetching.open_count),
-                  "without_files", document_number(fetching.empty_count)),
+        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "folder", document_text(path), "file_count",
+                  document_number(fetching.destination.file_count), "fetched",
+                  document_number(fetching.fetched_count), "failed", document_number(fetching.failed_count),
+                  "unfinished", document_number(fetching.open_count), "without_files",
+                  document_number(fetching.empty_count)),
         print_line("fetched %s to %s", print_count(fetching.destination.file_count, "file").text, path));
+    if (fetching.destination.has_unexpected)
+        print_notice("if the job's --collect has changed since the run, give the old patterns with --expect; "
+                     "otherwise distrust the node");
     if (fetching.empty_count)
         print_notice("%s collected no files", print_count(fetching.empty_count, "task").text);
     if (fetching.open_count)

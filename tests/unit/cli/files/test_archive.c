@@ -72,6 +72,14 @@ static const char *unpack(struct archive_target target)
     return memcpy(error, target.error, sizeof error);
 }
 
+static const char *download(const char *pattern, const char *rename)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    struct expected_files expected = {0};
+    expected_add(&expected, pattern, &arena);
+    return UNPACK(ARCHIVE_REPLACE, .expected = &expected, .rename = rename);
+}
+
 static void the_format_is_fixed(void **state)
 {
     static const char EXPECTED[] = "\1"
@@ -148,8 +156,7 @@ static void nothing_leaves_the_folder(void **state)
     forge('c', "x", "");
     assert_string_equal(UNPACK(ARCHIVE_REPLACE), "x: not a regular file, folder or link");
     forge('f', ".profile", "");
-    assert_string_equal(UNPACK(ARCHIVE_REPLACE, .patterns = (const char *[]){"*"}, .pattern_count = 1),
-                        ".profile: this file was not requested");
+    assert_string_equal(download("*", NULL), ".profile: this file was not requested");
     LISTS("");
     SHELL("ln -s .. out/d");
     PACK(PATHS("in/d"));

@@ -1,0 +1,26 @@
+// expected_files.h - the paths that an honest node can send for some `collect` patterns.
+//
+// This mirrors how archive.h names the matches of a glob. Only the node knows whether "[id]" is a name or a
+// wildcard, so both readings count. A $KATYDID_ variable counts as a star.
+#ifndef NODE_CLI_FILES_EXPECTED_FILES_H
+#define NODE_CLI_FILES_EXPECTED_FILES_H
+
+#include "proto/base/arena.h"
+
+struct expected_files {                      // zeroed, it expects nothing
+    const struct expected_reading *readings; // a list in the arena
+};
+
+enum expected_match { // each allows more than the one before
+    EXPECTED_NOT,
+    EXPECTED_PARENT, // must be a folder
+    EXPECTED_NAMED,  // may also be a file
+    EXPECTED_FOUND,  // by a wildcard or in a folder that matches, and so may also be a link
+};
+
+// `arena` must have no ceiling.
+void expected_add(struct expected_files *expected, const char *pattern, struct arena *arena);
+// `path` is relative to the archive's root. Its components "." and ".." are skipped.
+enum expected_match expected_match(const struct expected_files *expected, const char *path);
+
+#endif
