@@ -2,20 +2,25 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "node/cli/files/safe_path.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/progress_bar.h"
 #include "node/os/file.h"
 #include "node/runner/exec/environment.h"
+#include "node/runner/sandbox/confine_process.h"
 
 struct place {
     char *text;            // owned; the path for messages
     struct safe_path path; // the caller sets `use`
     struct archive_target target;
+    content_stream_producer *produce; // with its context, for the thread of place_fill()
+    void *context;
 };
 
 static void place_close(struct place *place)
@@ -44,6 +49,35 @@ static int place_open(struct place *place, const struct destination *destination
     return COMMAND_DONE;
 }
 
+static void fill_confined(void *context)
+{
+    struct place *place = context;
+    const int error = confine_writes(place->target.directory);
+    if (error)
+        snprintf(place->target.error, ARCHIVE_ERROR_SIZE, "Landlock has failed: %s", strerror(-error));
+    else
+        place->produce(place->context, archive_unpack, &place->target);
+}
+
+// Unpacks an archive in a thread of its own, because a confinement cannot be left. That thread gets the
+// signals.
+static void place_fill(struct place *place, content_stream_producer *produce, void *context)
+{
+    uv_thread_t thread;
+    sigset_t all, before;
+    place->produce = produce;
+    place->context = context;
+    const int error = uv_thread_create(&thread, fill_confined, place);
+    if (error) {
+        snprintf(place->target.error, ARCHIVE_ERROR_SIZE, "cannot start a thread: %s", uv_strerror(error));
+        return;
+    }
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before);
+    uv_thread_join(&thread);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+}
+
 // `cause` is why the source has failed, or "".
 static int place_finish(struct place *place, const char *cause)
 {
@@ -58,54 +92,67 @@ static int place_finish(struct place *place, const char *cause)
                     : print_failure("cannot write to %s: %s", place->text, place->target.error);
 }
 
-static bool collect(void *buffer, struct bytes data)
+struct download {
+    struct content_stream stream;
+    int outcome;
+};
+
+static bool produce_download(void *context, content_stream_consumer *consume, void *sink)
 {
-    buffer_add(buffer, data.data, data.size);
-    return true;
+    struct download *download = context;
+    download->outcome = content_stream_download(&download->stream, consume, sink);
+    return !download->outcome;
 }
 
-static int explain_download(const struct content_stream *stream, const char *folder, int outcome)
+static bool add_to_start(void *context, struct bytes data)
 {
-    return print_failure("cannot download from %s to %s: %s", stream->node, folder,
-                         content_stream_explain(stream->client, outcome));
+    struct buffer *start = context;
+    buffer_add(start, data.data, data.size);
+    return start->size < ARCHIVE_START_SIZE;
+}
+
+// A consumer that has stopped the download knows the cause itself.
+static int check_download(const struct download *download, const char *path)
+{
+    progress_bar_erase();
+    if (!download->outcome || download->outcome == CONTENT_STREAM_STOPPED)
+        return COMMAND_DONE;
+    return print_failure("cannot download from %s to %s: %s", download->stream.node, path,
+                         content_stream_explain(download->stream.client, download->outcome));
 }
 
 int destination_download(struct destination *destination, struct client *client,
                          const struct control_run *run)
 {
     CLEANUP(place_close) struct place place = {.path.use = SAFE_PATH_DOWNLOAD};
-    struct progress_transfer transfer = {.activity = "downloading"};
-    const struct content_stream stream = {.client = client,
-                                          .job = run->job,
-                                          .ref = run->files,
-                                          .node = run->node,
-                                          .on_progress = progress_bar_on_bytes,
-                                          .progress_context = &transfer};
     CLEANUP(buffer_deinit) struct buffer start = {0};
-    int outcome = destination->literal
-                      ? content_stream_download_range(&stream, 0, ARCHIVE_START_SIZE, collect, &start)
-                      : 0;
-    progress_bar_erase();
-    if (outcome)
-        return explain_download(&stream, destination->path, outcome);
+    struct progress_transfer transfer = {.activity = "downloading"};
+    struct download download = {.stream = {.client = client,
+                                           .job = run->job,
+                                           .ref = run->files,
+                                           .node = run->node,
+                                           .on_progress = progress_bar_on_bytes,
+                                           .progress_context = &transfer}};
+    if (destination->literal)
+        produce_download(&download, add_to_start, &start);
+    RETURN_IF_ERROR(check_download(&download, destination->path));
     RETURN_IF_ERROR(
         place_open(&place, destination,
                    destination->literal && !archive_starts_with(buffer_view(&start), destination->literal)));
     place.target.expected = &destination->expected;
     // A copy in the agent's store arrives faster and can be resumed, but is not needed.
-    outcome = run->files.size_bytes > CONTENT_PIECE_SIZE_MAX
-                  ? content_stream_await(&stream, CONTROL_CONTENT_FETCH)
-                  : 0;
+    download.outcome = run->files.size_bytes > CONTENT_PIECE_SIZE_MAX
+                           ? content_stream_await(&download.stream, CONTROL_CONTENT_FETCH)
+                           : 0;
     transfer.activity = "writing";
-    if (!outcome || outcome == CONTROL_CONTENT_NO_SPACE)
-        outcome = content_stream_download(&stream, archive_unpack, &place.target);
+    if (!download.outcome || download.outcome == CONTROL_CONTENT_NO_SPACE)
+        place_fill(&place, produce_download, &download);
     destination->file_count += place.target.file_count;
     destination->has_unexpected |= place.target.has_unexpected;
-    if (!outcome || outcome == CONTENT_STREAM_STOPPED)
+    if (check_download(&download, place.text) == COMMAND_DONE)
         return place_finish(&place, "");
     (void)archive_finish(&place.target);
-    progress_bar_erase();
-    return explain_download(&stream, place.text, outcome);
+    return COMMAND_FAILED;
 }
 
 static int install(const char *files, const char *path)
@@ -120,7 +167,7 @@ static int install(const char *files, const char *path)
         &place,
         &(struct destination){.path = path, .target = {.policy = ARCHIVE_REPLACE, .keeps_order = true}},
         false));
-    archive_pack(&source, archive_unpack, &place.target);
+    place_fill(&place, archive_pack, &source);
     if (place.target.superseded_count)
         print_line("left %s alone that a later `katydid cp` has written",
                    print_count(place.target.superseded_count, "file").text);

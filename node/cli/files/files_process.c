@@ -16,6 +16,7 @@
 #include "node/cli/output/print.h"
 #include "node/core/content/task_index.h"
 #include "node/os/file.h"
+#include "node/runner/sandbox/confine_process.h"
 #include "proto/base/sorted_array.h"
 
 #define SNAPSHOT_FOLDER "/var/tmp"
@@ -39,7 +40,7 @@ static const char *partial_folder; // is emptied after a failure
 
 static void clear(const char *folder)
 {
-    // The folder itself goes too if this user is the agent's.
+    // The folder itself goes too if this user is the agent's and is not confined.
     (void)file_remove_tree(AT_FDCWD, folder);
 }
 
@@ -276,6 +277,9 @@ static void unpack(struct client *client, const char *const source[SOURCE_WORD_C
 
 static void stage(struct client *client, const char *folder, const char *const *sources, size_t word_count)
 {
+    CLEANUP(file_close_fd) int top = open(folder, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (top < 0 || (errno = -confine_writes(top)))
+        fail_at(folder);
     if (restore(folder))
         return;
     partial_folder = folder;

@@ -16,6 +16,7 @@
 // Landlock constants, defined here because some are newer than the build headers. Requesting a right that the
 // kernel does not know is an error, so the ABI version is queried first.
 enum landlock_right {
+    RIGHT_EXECUTE = 1 << 0,
     RIGHT_WRITE_FILE = 1 << 1,
     RIGHT_READ_FILE = 1 << 2,
     RIGHT_READ_DIRECTORY = 1 << 3,
@@ -132,6 +133,24 @@ static int restrict_files(int net_directory, int abi)
     int r = net_directory < 0 ? 0 : allow(ruleset, net_directory, wanted & known_rights(abi));
     allow_random(ruleset);
     if (r == 0 && syscall(SYS_landlock_restrict_self, ruleset, 0) != 0)
+        r = -errno;
+    close(ruleset);
+    return r;
+}
+
+int confine_writes(int folder)
+{
+    const int abi = (int)syscall(SYS_landlock_create_ruleset, NULL, 0, CREATE_RULESET_VERSION);
+    if (abi < 1)
+        return 0;
+    const struct landlock_ruleset rules = {
+        .files = known_rights(abi) & ~(uint64_t)(RIGHT_READ_FILE | RIGHT_READ_DIRECTORY | RIGHT_EXECUTE)};
+    const int ruleset = (int)syscall(SYS_landlock_create_ruleset, &rules, sizeof rules, 0);
+    if (ruleset < 0)
+        return -errno;
+    int r = allow(ruleset, folder, rules.files);
+    if (r == 0 &&
+        (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || syscall(SYS_landlock_restrict_self, ruleset, 0) != 0))
         r = -errno;
     close(ruleset);
     return r;

@@ -31,6 +31,9 @@ struct confine_report {
 // Enters the sandbox irreversibly. `net_directory` is DIR/net, or -1 for no files at all. The process must
 // still be single-threaded.
 void confine_self(int net_directory, struct confine_report *ret_report);
+// Irreversibly lets the calling thread write, create and remove files only below `folder`. Returns 0, also if
+// the kernel has no Landlock, or -errno.
+int confine_writes(int folder) WARN_UNUSED;
 // Changes from root to this user and group, without other groups. Returns false on failure.
 bool confine_become(uid_t user, gid_t group) WARN_UNUSED;
 // Gives up only the capabilities that the process holds. Returns false if any remains.
