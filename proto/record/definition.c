@@ -260,7 +260,13 @@ bool definition_needs_deliveries(const struct definition *definition)
 bool definition_has_files(const struct definition *definition)
 {
     const struct definition_files *files = &definition->files;
-    return files->attached.size_bytes || files->collect_count || files->takes_upstream;
+    return files->attached.size_bytes || files->collect_count || files->takes_upstream ||
+           definition_seals_files(definition);
+}
+
+bool definition_seals_files(const struct definition *definition)
+{
+    return memcmp(&definition->files.seal_key, &(struct public_key){{0}}, sizeof(struct public_key)) != 0;
 }
 
 static const struct {
@@ -268,6 +274,7 @@ static const struct {
     bool (*applies)(const struct definition *definition);
 } DERIVED_NEEDS[] = {{FEATURES_DELIVERIES, definition_needs_deliveries},
                      {FEATURES_FILES, definition_has_files},
+                     {FEATURES_SEALED_FILES, definition_seals_files},
                      {FEATURES_ENSURE, definition_is_ensured}};
 
 // Returns the bit of the feature's index in DERIVED_NEEDS, or 0.
@@ -417,6 +424,7 @@ static const struct codec_field FIELDS[] = {
     CODEC_TEXTS(803, struct definition, files.collect, files.collect_count, DEFINITION_PATH_COUNT_MAX,
                 LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(804, struct definition, files.takes_upstream),
+    CODEC_ID_OR_ZERO(805, struct definition, files.seal_key),
     CODEC_ANY(820, struct definition, is_upgrade),
 
     CODEC_PARTS(40, struct definition, blackouts, blackout_count, LIMIT_BLACKOUT_COUNT_MAX,

@@ -202,7 +202,8 @@ struct definition_files {        // a job with any of these needs FEATURES_FILES
     size_t source_count;
     const char *const *collect; // glob patterns of the files to keep after each run
     size_t collect_count;
-    bool takes_upstream; // the files collected by the upstream runs are unpacked too
+    bool takes_upstream;        // the files collected by the upstream runs are unpacked too
+    struct public_key seal_key; // unless zero, attached and collected files are encrypted (sealed_files.h)
 };
 
 struct definition {
@@ -310,7 +311,8 @@ const char *definition_find_unmet_need(const struct definition *definition);
 // Returns true if the job has a setting that came with FEATURES_DELIVERIES. The encoder lists that feature in
 // `needs` exactly then.
 bool definition_needs_deliveries(const struct definition *definition);
-bool definition_has_files(const struct definition *definition); // the same for FEATURES_FILES
+bool definition_has_files(const struct definition *definition);   // the same for FEATURES_FILES
+bool definition_seals_files(const struct definition *definition); // and for FEATURES_SEALED_FILES
 // Returns true if the job has `restart: always` (node/core/job/services.h).
 bool definition_is_service(const struct definition *definition);
 // Returns true if the job has `ensure` (node/core/triggers/sources/ensured_versions.h).

@@ -20,6 +20,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_DELIVERIES,
                                         FEATURES_AUDIT,
                                         FEATURES_FILES,
+                                        FEATURES_SEALED_FILES,
                                         FEATURES_LARGE_ROLLOUTS,
                                         FEATURES_ENSURE,
 #ifdef KATYDID_TESTING
@@ -110,6 +111,8 @@ const char *features_find_missing(const struct features *features, const struct 
     // A definition that has not been encoded yet does not list these.
     if (definition_is_ensured(definition) && !features_has(features, FEATURES_ENSURE))
         return FEATURES_ENSURE;
+    if (definition_seals_files(definition) && !features_has(features, FEATURES_SEALED_FILES))
+        return FEATURES_SEALED_FILES;
     return definition_has_files(definition) && !features_has(features, FEATURES_FILES) ? FEATURES_FILES
                                                                                        : NULL;
 }

@@ -28,6 +28,8 @@ struct definition;
 #define FEATURES_ENSURE "ensure" // since 1.1: definition_trigger.ensures
 #define FEATURES_FILES  "files"  // since 1.1: struct definition_files, MESSAGE_CHUNK_MAP
 
+#define FEATURES_SEALED_FILES "sealed-files" // since 1.1.1: definition_files.seal_key
+
 enum {
     FEATURES_COUNT_MAX = 32,
     FEATURES_DRAINED_TAG = 12, // announces that the node is drained

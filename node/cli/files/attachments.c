@@ -50,14 +50,20 @@ static int report(int outcome, const struct definition_files *files, const struc
     return outcome ? refuse(files, content_stream_explain(client, outcome)) : COMMAND_DONE;
 }
 
-int attachments_hash(struct job_schema_job *job)
+int attachments_hash_from(struct definition_files *files, struct attachments_origin origin)
 {
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
-    struct definition_files *files = &job->definition.files;
-    if (!job->attach_prefix)
+    if (!origin.prefix || !files->source_count)
         return COMMAND_DONE;
-    struct archive_source source = source_of(files, job->attach_prefix, &arena);
-    return report(content_stream_hash(archive_pack, &source, &files->attached), files, &source, NULL);
+    struct archive_source source = source_of(files, origin.prefix, &arena);
+    return report(content_stream_hash(&origin.seal, archive_pack, &source, &files->attached), files, &source,
+                  NULL);
+}
+
+int attachments_hash(struct job_schema_job *job)
+{
+    return attachments_hash_from(&job->definition.files,
+                                 (struct attachments_origin){.prefix = job->attach_prefix});
 }
 
 int attachments_check_kept(const struct job_schema_job *job, const struct definition *base)
@@ -114,7 +120,8 @@ static int store(const struct attachment *attachment, struct client *client,
 {
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     struct progress_transfer transfer = {.activity = "storing"};
-    const struct content_stream stream = stream_of(attachment, client, &transfer);
+    struct content_stream stream = stream_of(attachment, client, &transfer);
+    stream.seal = origin.seal;
     struct archive_source source =
         origin.prefix ? source_of(files, origin.prefix, &arena) : (struct archive_source){0};
     const int outcome = origin.content.size ? content_stream_upload(&stream, produce_bytes, &origin.content)

@@ -7,6 +7,7 @@
 #define NODE_CLI_FILES_ATTACHMENTS_H
 
 #include "node/cli/client/session.h"
+#include "node/cli/files/content_stream.h"
 #include "node/cli/jobfile/job_schema_parser.h"
 
 struct attachments { // what one command has uploaded; starts zeroed
@@ -26,7 +27,8 @@ int attachments_hash(struct job_schema_job *job) WARN_UNUSED;
 int attachments_check_kept(const struct job_schema_job *job, const struct definition *base) WARN_UNUSED;
 
 struct attachments_origin {
-    const char *prefix;         // the job's attach_prefix
+    const char *prefix; // the job's attach_prefix
+    struct content_seal seal;
     struct bytes content;       // if not empty, this is attached instead of an archive
     struct content_ref present; // what the job's present version has attached
     // Without a prefix: another job that has the files, or NULL, and whether another key has signed that
@@ -34,6 +36,8 @@ struct attachments_origin {
     bool is_foreign;
 };
 
+// Like attachments_hash(), with the prefix and seal of `origin`.
+int attachments_hash_from(struct definition_files *files, struct attachments_origin origin) WARN_UNUSED;
 // Stores the definition's files, if any, on this node. Unchanged paths are stored too, which replaces lost
 // copies.
 int attachments_upload(struct attachments *attachments, struct session *session,

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "node/os/idle_memory.h"
+#include "proto/record/sealed_files.h"
 
 enum { TRY_COUNT = 8, PAUSE_US = 100 * 1000, BATCH_SIZE_MAX = LIMIT_CONTROL_FRAME_SIZE_MAX - 4096 };
 
@@ -67,6 +68,9 @@ int content_stream_await(const struct content_stream *stream, enum control_conte
 
 struct upload {
     const struct content_stream *stream; // NULL if the bytes are only hashed
+    const struct content_seal *seal;
+    struct buffer block;   // plaintext that is not sealed yet
+    uint64_t sealed_bytes; // plaintext before `block`
     struct content_builder builder;
     int outcome;
     uint8_t *memory; // of BATCH_SIZE_MAX bytes, for `chunks`
@@ -108,16 +112,48 @@ static bool add(void *context, struct bytes data)
     return !upload->outcome;
 }
 
+static bool seal_block(struct upload *upload)
+{
+    CLEANUP(buffer_deinit) struct buffer frames = {0};
+    const struct content_seal *seal = upload->seal;
+    for (size_t i = 0; !upload->sealed_bytes && i < seal->count; i++)
+        sealed_add_slot(&seal->pair_keys[i], &seal->content_key, &frames);
+    sealed_add_block(&seal->content_key, upload->sealed_bytes, buffer_view(&upload->block), &frames);
+    upload->sealed_bytes += upload->block.size;
+    buffer_clear(&upload->block);
+    if (upload->sealed_bytes > CONTENT_SIZE_MAX)
+        upload->outcome = CONTENT_STREAM_TOO_LARGE;
+    return add(upload, buffer_view(&frames));
+}
+
+static bool add_sealed(void *context, struct bytes data)
+{
+    struct upload *upload = context;
+    for (struct reader input = reader_of(data); input.rest.size;) {
+        const struct bytes part =
+            reader_bytes(&input, MIN_OF(input.rest.size, SEALED_BLOCK_SIZE - upload->block.size));
+        buffer_add(&upload->block, part.data, part.size);
+        if (upload->block.size == SEALED_BLOCK_SIZE && !seal_block(upload))
+            return false;
+    }
+    return true;
+}
+
 static struct content_ref build(struct upload *upload, content_stream_producer *produce, void *context)
 {
-    if (!upload->outcome && !produce(context, add, upload) && !upload->outcome)
+    if (!upload->outcome && !produce(context, upload->seal->count ? add_sealed : add, upload) &&
+        !upload->outcome)
         upload->outcome = CONTENT_STREAM_STOPPED;
+    if (!upload->outcome && upload->block.size)
+        seal_block(upload);
+    buffer_deinit(&upload->block);
     return content_builder_finish(&upload->builder);
 }
 
-int content_stream_hash(content_stream_producer *produce, void *context, struct content_ref *ret_ref)
+int content_stream_hash(const struct content_seal *seal, content_stream_producer *produce, void *context,
+                        struct content_ref *ret_ref)
 {
-    struct upload upload = {0};
+    struct upload upload = {.seal = seal};
     const struct content_ref ref = build(&upload, produce, context);
     if (!upload.outcome)
         *ret_ref = ref;
@@ -127,8 +163,10 @@ int content_stream_hash(content_stream_producer *produce, void *context, struct 
 static int upload_once(const struct content_stream *stream, content_stream_producer *produce, void *context)
 {
     AUTO_FREE uint8_t *memory = base_alloc(BATCH_SIZE_MAX, 1);
-    struct upload upload = {
-        .stream = stream, .builder = {.on_chunk = on_chunk, .context = &upload}, .memory = memory};
+    struct upload upload = {.stream = stream,
+                            .seal = &stream->seal,
+                            .builder = {.on_chunk = on_chunk, .context = &upload},
+                            .memory = memory};
     upload.outcome = exchange(stream, (struct control_request){.action = CONTROL_CONTENT_RESERVE}, NULL);
     const struct content_ref ref = build(&upload, produce, context);
     if (!upload.outcome && !content_ref_equal(&ref, &stream->ref))
@@ -221,10 +259,35 @@ static int read_part(struct download *download, struct content_ref part, size_t 
     return outcome;
 }
 
+struct unsealing {
+    struct sealed_reader reader;
+    content_stream_consumer *consume;
+    void *context;
+    bool has_failed;
+};
+
+static bool unseal(void *context, struct bytes data)
+{
+    struct unsealing *unsealing = context;
+    struct bytes block;
+    for (struct reader input = reader_of(data); input.rest.size;) {
+        unsealing->has_failed = sealed_read(&unsealing->reader, &input, &block) != 0;
+        if (unsealing->has_failed || (block.size && !unsealing->consume(unsealing->context, block)))
+            return false;
+    }
+    return true;
+}
+
 int content_stream_download(const struct content_stream *stream, content_stream_consumer *consume,
                             void *context)
 {
-    return content_stream_download_range(stream, 0, UINT64_MAX, consume, context);
+    if (!stream->seal.count)
+        return content_stream_download_range(stream, 0, UINT64_MAX, consume, context);
+    struct unsealing unsealing = {
+        .reader.key = *stream->seal.pair_keys, .consume = consume, .context = context};
+    const int outcome = content_stream_download_range(stream, 0, UINT64_MAX, unseal, &unsealing);
+    sealed_reader_deinit(&unsealing.reader);
+    return unsealing.has_failed ? CONTENT_STREAM_UNREADABLE : outcome;
 }
 
 int content_stream_download_range(const struct content_stream *stream, uint64_t from, uint64_t to,
@@ -249,6 +312,8 @@ const char *content_stream_explain(const struct client *client, int outcome)
         return "the agent's data does not match its hash";
     case CONTENT_STREAM_TOO_LARGE:
         return "the files are larger than 64 GiB";
+    case CONTENT_STREAM_UNREADABLE:
+        return "the files were encrypted with another key; repeat the `katydid cp`";
     default:
         return client->end.text;
     }

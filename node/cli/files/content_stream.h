@@ -13,6 +13,7 @@ enum {
     CONTENT_STREAM_CHANGED,       // the producer's bytes are not those of `ref`
     CONTENT_STREAM_CORRUPT,       // nor are the agent's
     CONTENT_STREAM_TOO_LARGE,     // above CONTENT_SIZE_MAX
+    CONTENT_STREAM_UNREADABLE,    // not sealed to the given key
 };
 
 // Takes the next bytes of a stream. Returns false to stop it.
@@ -20,16 +21,23 @@ typedef bool content_stream_consumer(void *context, struct bytes data);
 // Passes a whole stream, which is not empty, to `consume`. Returns false if it or `consume` has failed.
 typedef bool content_stream_producer(void *context, content_stream_consumer *consume, void *sink);
 
+struct content_seal {             // see proto/record/sealed_files.h; zeroed, the content is not encrypted
+    const struct hash *pair_keys; // borrowed; a download uses the first
+    size_t count;
+    struct hash content_key; // for hashing and uploading; random
+};
+
 struct content_stream {
     struct client *client;
     const char *job; // namespace/name
     struct content_ref ref;
-    const char *node; // name of the node to ask first, or NULL
+    struct content_seal seal; // producers and consumers see the plaintext
+    const char *node;         // name of the node to ask first, or NULL
     void (*on_progress)(void *context, uint64_t done_bytes, uint64_t size_bytes); // may be NULL
     void *progress_context;
 };
 
-int content_stream_hash(content_stream_producer *produce, void *context,
+int content_stream_hash(const struct content_seal *seal, content_stream_producer *produce, void *context,
                         struct content_ref *ret_ref) WARN_UNUSED;
 // Stores the stream durably on this node. The job need not exist yet. If the agent restarts, the producer is
 // run again.
@@ -41,7 +49,7 @@ int content_stream_await(const struct content_stream *stream, enum control_conte
 // fetch.
 int content_stream_download(const struct content_stream *stream, content_stream_consumer *consume,
                             void *context) WARN_UNUSED;
-// Reads the bytes [from, to), and only the pieces that contain them.
+// Reads the bytes [from, to), and only the pieces that contain them. Does not decrypt.
 int content_stream_download_range(const struct content_stream *stream, uint64_t from, uint64_t to,
                                   content_stream_consumer *consume, void *context) WARN_UNUSED;
 

@@ -121,18 +121,23 @@ static int check_download(const struct download *download, const char *path)
                          content_stream_explain(download->stream.client, download->outcome));
 }
 
-int destination_download(struct destination *destination, struct client *client,
+int destination_download(struct destination *destination, struct session *session,
                          const struct control_run *run)
 {
     CLEANUP(place_close) struct place place = {.path.use = SAFE_PATH_DOWNLOAD};
     CLEANUP(buffer_deinit) struct buffer start = {0};
     struct progress_transfer transfer = {.activity = "downloading"};
-    struct download download = {.stream = {.client = client,
+    struct download download = {.stream = {.client = &session->client,
                                            .job = run->job,
                                            .ref = run->files,
                                            .node = run->node,
                                            .on_progress = progress_bar_on_bytes,
                                            .progress_context = &transfer}};
+    struct hash pair_key;
+    if (destination->key) {
+        RETURN_IF_ERROR(copy_key_pair(destination->key, session, &run->target, run->node, &pair_key));
+        download.stream.seal = (struct content_seal){.pair_keys = &pair_key, .count = 1};
+    }
     if (destination->literal)
         produce_download(&download, add_to_start, &start);
     RETURN_IF_ERROR(check_download(&download, destination->path));

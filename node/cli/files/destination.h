@@ -5,6 +5,7 @@
 #define NODE_CLI_FILES_DESTINATION_H
 
 #include "node/cli/files/archive.h"
+#include "node/cli/files/copy_key.h"
 
 // The first argument of the step that `cp` runs on each node. Signed jobs contain it and the words after it.
 #define DESTINATION_ARGUMENT "--copy-step"
@@ -19,12 +20,13 @@ struct destination {
     const char *subfolder;          // of the folder, or NULL; not trusted
     struct archive_target target;   // with the policy set
     struct expected_files expected; // a download writes nothing else
+    const struct copy_key *key;     // NULL unless the files are sealed
     uint64_t file_count;            // so far
     bool has_unexpected;            // a download has failed for that reason
 };
 
 // Downloads the files that a run has collected. Neither their node nor the agent is trusted.
-int destination_download(struct destination *destination, struct client *client,
+int destination_download(struct destination *destination, struct session *session,
                          const struct control_run *run) WARN_UNUSED;
 
 // Runs "put DEST", which installs the attached files, or "find GLOB...", which fails unless each has a match.

@@ -15,6 +15,7 @@
 #include "node/cli/files/archive.h"
 #include "node/cli/output/print.h"
 #include "node/core/content/task_index.h"
+#include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/runner/sandbox/confine_process.h"
 #include "proto/base/sorted_array.h"
@@ -24,7 +25,7 @@
 #define INDEX           "index" // beside a complete tree; has its stamps
 
 enum {
-    SOURCE_WORD_COUNT = 5,
+    SOURCE_WORD_COUNT = 6,
     SLICE_BYTES = 16 * 1024,
     GROWTH_MAX = 512, // a block for each of the smallest entries
     COLLECT_TRY_COUNT = 3
@@ -77,6 +78,8 @@ static void require(int outcome, const char *error)
         end(FILES_UNREACHABLE, "");
     case CONTENT_STREAM_STOPPED:
         end(FILES_FAILED, error);
+    case CONTENT_STREAM_UNREADABLE:
+        end(FILES_FAILED, "they were not encrypted for this node; repeat the `katydid cp`");
     case CONTENT_STREAM_TOO_LARGE:
         end(FILES_FAILED, "they are larger than 64 GiB");
     default:
@@ -184,6 +187,14 @@ static void await_tick(void)
 
 // --- tasks ---
 
+// `word` is a pair key or "". The result borrows `key`.
+static struct content_seal read_seal(const char *word, struct hash *key)
+{
+    struct content_seal seal = {.pair_keys = key, .count = hex_decode(word, key, sizeof *key)};
+    clock_entropy(&seal.content_key, sizeof seal.content_key);
+    return seal;
+}
+
 // Looks at the disk often, because small files take far more space there than in the archive.
 static bool unpack_within_space(void *context, struct bytes data)
 {
@@ -262,7 +273,9 @@ static void unpack_tasks(struct content_stream stream, struct buffer *index, con
 static void unpack(struct client *client, const char *const source[SOURCE_WORD_COUNT])
 {
     CLEANUP(buffer_deinit) struct buffer index = {0};
+    struct hash key;
     struct content_stream stream = {.client = client,
+                                    .seal = read_seal(source[5], &key),
                                     .job = source[0],
                                     .ref.size_bytes = strtoull(source[2], NULL, 10),
                                     .node = source[3][0] ? source[3] : NULL};
@@ -333,17 +346,16 @@ static int upload_snapshot(struct content_stream *stream, struct archive_source 
     source->sizes = NULL;
     if (!archive_pack(source, add_to_snapshot, &snapshot))
         return CONTENT_STREAM_STOPPED;
-    const int outcome = content_stream_hash(read_snapshot, &snapshot, &stream->ref);
+    const int outcome = content_stream_hash(&stream->seal, read_snapshot, &snapshot, &stream->ref);
     return outcome ? outcome : content_stream_upload(stream, read_snapshot, &snapshot);
 }
 
-static void collect(struct client *client, const char *job, const char *const *globs, size_t count)
+static void collect(struct content_stream stream, const char *const *globs, size_t count)
 {
-    struct content_stream stream = {.client = client, .job = job};
     CLEANUP(buffer_deinit) struct buffer sizes = {0};
     struct archive_source source = {
         .paths = globs, .path_count = count, .is_globs = true, .may_omit = true, .sizes = &sizes};
-    int outcome = content_stream_hash(archive_pack, &source, &stream.ref);
+    int outcome = content_stream_hash(&stream.seal, archive_pack, &source, &stream.ref);
     if (!outcome && !source.entry_count)
         end(source.omitted_count ? FILES_FAILED : FILES_DONE, source.omitted_count ? source.error : globs[0]);
     if (!outcome)
@@ -360,7 +372,7 @@ static void collect(struct client *client, const char *job, const char *const *g
     end(FILES_DONE, find_unmatched(globs, count));
 }
 
-static void finish(struct client *client, const char *const *words, size_t count)
+static void finish(struct client *client, const char *key_word, const char *const *words, size_t count)
 {
     enum { JOB = FILES_FOLDER_COUNT, HOME, DIRECTORY, GLOBS };
     for (size_t i = 0; i < FILES_FOLDER_COUNT; i++)
@@ -370,7 +382,9 @@ static void finish(struct client *client, const char *const *words, size_t count
     for (size_t i = words[DIRECTORY][0] == '/' ? DIRECTORY : HOME; i <= DIRECTORY; i++)
         if (chdir(words[i]) != 0)
             fail_at(words[i]);
-    collect(client, words[JOB], words + GLOBS, count - GLOBS);
+    struct hash key;
+    collect((struct content_stream){.client = client, .job = words[JOB], .seal = read_seal(key_word, &key)},
+            words + GLOBS, count - GLOBS);
 }
 
 _Noreturn void files_process_main(void)
@@ -389,7 +403,9 @@ _Noreturn void files_process_main(void)
     if (count > 1 && strcmp(words[0], "stage") == 0)
         stage(&client, words[1], words + 2, count - 2);
     else if (count > FILES_FOLDER_COUNT && strcmp(words[0], "finish") == 0)
-        finish(&client, words + 1, count - 1);
+        finish(&client, "", words + 1, count - 1);
+    else if (count > 1 + FILES_FOLDER_COUNT && strcmp(words[0], "seal") == 0)
+        finish(&client, words[1], words + 2, count - 2);
     else if (count > 1 && strcmp(words[0], "clear") == 0)
         clear(words[1]);
     end(FILES_DONE, "");

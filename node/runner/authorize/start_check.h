@@ -110,6 +110,7 @@ struct check {
     struct env_file env_file;
     // Set by start_files_check()
     struct run_id copies[FILES_FOLDER_COUNT];
+    char files_key[2 * HASH_SIZE + 1]; // the KEY of files_helper.h
     struct reason files_failure;
     struct hash needed; // hash of the missing record, after CHECK_NEED
     uint8_t rule;       // number of the rule that failed, after CHECK_DENIED

@@ -4,9 +4,12 @@
 // Its standard output is a socket to the network process, and SPAWN_VALUES_FD takes its report. Its standard
 // input has one of these lists of words:
 //
-//     stage FOLDER [JOB HASH SIZE NODE SUBFOLDER]...  restores FOLDER/tree or unpacks it, asking NODE first
-//     finish TREE TREE JOB HOME DIRECTORY [GLOB]...   fingerprints the trees, which may be "", and collects
-//     clear FOLDER                                    removes a copy
+//     stage FOLDER [JOB HASH SIZE NODE SUBFOLDER KEY]...  restores or unpacks FOLDER/tree; asks NODE first
+//     finish TREE TREE JOB HOME DIRECTORY [GLOB]...       fingerprints the trees, unless "", and collects
+//     seal KEY TREE TREE JOB HOME DIRECTORY [GLOB]...     the same, and encrypts what it collects
+//     clear FOLDER                                        removes a copy
+//
+// KEY is a pair key (proto/record/sealed_files.h) in hex, or "". A hot upgrade passes `finish` and `seal` on.
 #ifndef NODE_RUNNER_EXEC_FILES_HELPER_H
 #define NODE_RUNNER_EXEC_FILES_HELPER_H
 

@@ -1,12 +1,16 @@
 // start_files.c - holds back an authorized START until its files are unpacked, and tells the command where
 // they are.
+#include "node/runner/disk/runner_key.h"
 #include "node/runner/loop/runner_state.h"
 #include "proto/base/text.h"
+#include "proto/record/sealed_files.h"
 #include "proto/record/transient_job.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
+// Adds the words of a source, except for its KEY.
 static void add_source(struct files_task *task, const char *job, const struct content_ref *content,
                        const char *node, const char *subfolder)
 {
@@ -38,6 +42,7 @@ static void add_upstream(struct files_task *task, struct check *check, const str
         return;
     }
     add_source(task, result->job, &result->files, node ? node->name : "", name);
+    files_task_add(task, "");
     if (!result->is_task) // the files may be a task index, which only the helper reads
         files_task_grant(task, result->job, &(struct content_ref){0});
 }
@@ -104,10 +109,12 @@ static struct staged_wish wish_of(const struct check *check, enum files_folder f
 static bool request_copy(struct runner *runner, struct check *check, enum files_folder folder)
 {
     CLEANUP(files_task_deinit) struct files_task sources = {0};
-    if (folder == FILES_ATTACHED)
+    if (folder == FILES_ATTACHED) {
         add_source(&sources, check->occurrence.job, &check->definition.files.attached, "", ".");
-    else
+        files_task_add(&sources, check->files_key);
+    } else {
         add_upstreams(&sources, check);
+    }
     if (check->files_failure.packed[0])
         return false;
     const struct staged_wish wish = wish_of(check, folder, &sources);
@@ -120,13 +127,30 @@ static bool request_copy(struct runner *runner, struct check *check, enum files_
     return answer.state == STAGED_PENDING;
 }
 
+// The job's user gets only this key, which is of no use for other copies.
+static void derive_key(const struct runner *runner, struct check *check)
+{
+    struct dh_secret secret;
+    struct hash key;
+    if (runner_key_load(runner->dir.runner, &secret) == 0 &&
+        sealed_pair_key(&secret, &check->definition.files.seal_key, &check->entry->signer,
+                        check->definition.user, &key))
+        hex_encode(&key, sizeof key, check->files_key);
+    else
+        check->files_failure = reason_make(
+            REASON_FILES_NOT_UNPACKED,
+            "the runner key or the key of the copy is unusable; run `katydid doctor` on the node");
+    sodium_memzero(&secret, sizeof secret);
+}
+
 int start_files_check(void *context, struct check *check)
 {
     struct runner *runner = context;
     const struct definition_files *files = &check->definition.files;
     if (check->user_error)
         return 0;
-
+    if (definition_seals_files(&check->definition))
+        derive_key(runner, check);
     bool waits = files->attached.size_bytes && request_copy(runner, check, FILES_ATTACHED);
     waits |= files->takes_upstream && request_copy(runner, check, FILES_UPSTREAM);
     if (!waits || check->files_failure.packed[0])
@@ -196,7 +220,9 @@ struct processes_files start_files_plan(const struct runner *runner, const struc
         return plan;
     memcpy(plan.copies, check->copies, sizeof plan.copies);
     memcpy(plan.user, check->user.name, sizeof plan.user);
-    files_task_add(&plan.task, "finish");
+    files_task_add(&plan.task, check->files_key[0] ? "seal" : "finish");
+    if (check->files_key[0])
+        files_task_add(&plan.task, check->files_key);
     for (size_t i = 0; i < FILES_FOLDER_COUNT; i++)
         files_task_add(&plan.task, staged_path(&runner->staged, &plan.copies[i]).text);
     files_task_add(&plan.task, check->occurrence.job);

@@ -279,6 +279,7 @@ static int read_definition(struct submission *submission, struct definition *ret
     RETURN_IF_ERROR(add_options_read(&line, NULL, &submission->arena, map));
     RETURN_IF_ERROR(
         transient_run_read(submission->line, namespace_name, map, &submission->arena, ret_definition));
+    RETURN_IF_ERROR(attachments_hash_from(&ret_definition->files, (struct attachments_origin){.prefix = ""}));
     // Python holds back what it writes to a pipe, so `logs` of a running task would be empty.
     static const struct definition_pair UNBUFFERED = {"PYTHONUNBUFFERED", "1"};
     if (!ret_definition->env_file && !definition_sets_variable(ret_definition, UNBUFFERED.key) &&

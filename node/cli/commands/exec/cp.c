@@ -1,11 +1,14 @@
 // the `cp` command: an `exec` of a built-in step (files/destination.h), with attached or collected files.
+#include <stdio.h>
 #include <string.h>
 
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands.h"
 #include "node/cli/commands/exec/exec.h"
 #include "node/cli/files/destination.h"
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/print.h"
+#include "node/os/clock.h"
 #include "node/runner/exec/spawn.h"
 #include "proto/base/text.h"
 
@@ -15,6 +18,8 @@ struct operand {
 };
 
 struct copying {
+    struct arena *arena;
+    struct copy_key key;
     struct destination destination;
     bool has_subfolders, awaits_offline;
 };
@@ -52,19 +57,48 @@ static void add_collect(struct command_line *exec, const char *path, struct dest
     exec_add_option(exec, "--collect", marked, arena);
 }
 
-static int download_all(void *context, struct exec_nodes *nodes)
+// Seals the attached files to the nodes. The agent has listed those, so their signed records must confirm it.
+// A node without a key fails by itself, and does not hold up the others.
+static int seal_to_nodes(void *context, struct session *session, const struct definition *definition,
+                         const struct exec_nodes *nodes, struct content_seal *seal)
+{
+    struct copying *copying = context;
+    struct hash *keys = arena_alloc(copying->arena, nodes->count, sizeof *keys);
+    copying->key.signer = session->signer.operator_->id;
+    snprintf(copying->key.user, sizeof copying->key.user, "%s", definition->user);
+    RETURN_IF_ERROR(nodes_load(session));
+    for (const struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++) {
+        const struct directory_node *entry = directory_find(&session->directory, &node->id);
+        if (!entry || !directory_node_is_selected(entry, definition))
+            return print_failure(
+                "the agent lists %s, but its signed records do not match; try again, or use another peer",
+                node->name);
+        if (definition->node[0] && entry->has_lost_name)
+            print_notice("several nodes are called %s; see `katydid status`", node->name);
+        else if (copy_key_pair(&copying->key, session, &node->id, node->name, &keys[seal->count]) ==
+                 COMMAND_DONE)
+            seal->count++;
+    }
+    seal->pair_keys = keys;
+    clock_entropy(&seal->content_key, sizeof seal->content_key);
+    return seal->count ? COMMAND_DONE : print_failure("nothing was copied");
+}
+
+static int download_all(void *context, struct session *session, struct exec_nodes *nodes)
 {
     struct copying *copying = context;
     for (struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++) {
-        const struct control_run run = {.job = nodes->job, .node = node->name, .files = node->task.files};
+        const struct control_run run = {
+            .job = nodes->job, .node = node->name, .target = node->id, .files = node->task.files};
         copying->destination.subfolder = copying->has_subfolders ? node->name : NULL;
         if (run.files.size_bytes &&
-            destination_download(&copying->destination, nodes->client, &run) != COMMAND_DONE)
+            destination_download(&copying->destination, session, &run) != COMMAND_DONE)
             node->state = EXEC_FAILED;
     }
-    if (copying->awaits_offline && exec_nodes_count(nodes, EXEC_OFFLINE))
-        print_notice("get the other nodes' files later with `katydid fetch %s DIR`",
-                     name_short_job(nodes->job));
+    if (!copying->awaits_offline || !exec_nodes_count(nodes, EXEC_OFFLINE))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(copy_key_save(&copying->key, session, nodes->job));
+    print_notice("get the other nodes' files later with `katydid fetch %s DIR`", name_short_job(nodes->job));
     return COMMAND_DONE;
 }
 
@@ -73,7 +107,8 @@ int commands_cp(const struct command_line *line)
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     const size_t count = line->argument_count - 1;
     const char **words = arena_alloc(&arena, count + 3, sizeof *words);
-    struct copying copying = {.destination.target.policy = ARCHIVE_REPLACE,
+    struct copying copying = {.arena = &arena,
+                              .destination = {.target.policy = ARCHIVE_REPLACE, .key = &copying.key},
                               .awaits_offline = command_line_has(line, "within")};
     struct operand to = read_operand(line->arguments[count], &arena);
     const char *node = to.node ? to.node : read_operand(line->arguments[0], &arena).node;
@@ -108,13 +143,16 @@ int commands_cp(const struct command_line *line)
     exec_add_option(&exec, "--no-stdin", "", &arena);
     if (*node)
         exec_add_option(&exec, "--node", node, &arena);
+    clock_entropy(&copying.key.secret, sizeof copying.key.secret);
+    const struct exec_copy copy = {dh_public_of(&copying.key.secret), seal_to_nodes,
+                                   to.node ? NULL : download_all, &copying};
     if (to.node) {
         words[3] = to.path;
-        return exec_run(&exec, NULL, NULL, NULL);
+        return exec_run(&exec, NULL, &copy);
     }
     if (is_many || !strpbrk(words[3], "?["))
         copying.destination.literal = NULL;
     copying.destination.path = to.path;
     copying.has_subfolders = !*node || strpbrk(node, "*?");
-    return exec_run(&exec, NULL, download_all, &copying);
+    return exec_run(&exec, NULL, &copy);
 }

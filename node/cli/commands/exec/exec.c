@@ -240,6 +240,13 @@ static int select_nodes(const struct command_line *line, struct session *session
     RETURN_IF_ERROR(exec_nodes_select(nodes, definition));
     if (secret_warnings_check(session, &secrets, definition))
         return print_failure("nothing was run");
+    return COMMAND_DONE;
+}
+
+// Decides how the selected nodes are named in the records, and how their output is shown.
+static int plan_run(struct session *session, struct arena *arena, struct definition *definition,
+                    struct exec_nodes *nodes)
+{
     // Run requests list the nodes, which any version understands. But a rollout must be a single request.
     if (nodes->is_listed && definition->fanout.kind && nodes->count > sign_target_count_max()) {
         nodes->is_listed = false;
@@ -264,11 +271,10 @@ static int report_nothing(struct exec_report *report)
     return exec_report_finish(report);
 }
 
-int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade, exec_callback *on_ended,
-             void *context)
+int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade,
+             const struct exec_copy *copy)
 {
     CLEANUP(attachments_deinit) struct attachments attachments = {0};
-
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     CLEANUP(session_close) struct session session = {0};
     const struct command_line options = node_selection_strip(line, &arena);
@@ -281,6 +287,10 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
     struct transient_span span;
     RETURN_IF_ERROR(read_definition(&options, &arena, &definition));
     struct attachments_origin origin = {.prefix = ""};
+    if (copy)
+        definition.files.seal_key = copy->seal_key;
+    else
+        RETURN_IF_ERROR(attachments_hash_from(&definition.files, origin));
     if (upgrade) {
         definition.is_upgrade = true;
         definition.files.attached = upgrade->ref;
@@ -293,6 +303,11 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
         RETURN_IF_ERROR(transient_run_read_input(line, &definition, &arena));
     RETURN_IF_ERROR(session_open_signing(line, &session));
     RETURN_IF_ERROR(select_nodes(line, &session, &arena, &definition, &nodes));
+    if (copy) {
+        RETURN_IF_ERROR(copy->on_selected(copy->context, &session, &definition, &nodes, &origin.seal));
+        RETURN_IF_ERROR(attachments_hash_from(&definition.files, origin));
+    }
+    RETURN_IF_ERROR(plan_run(&session, &arena, &definition, &nodes));
     if (is_dry) {
         exec_report_selection(&report);
         return COMMAND_DONE;
@@ -316,8 +331,8 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
         handle_signals(&nodes, SIG_DFL);
     if (status == COMMAND_DONE && report.awaits_offline && exec_nodes_count(&nodes, EXEC_OFFLINE))
         (void)!attachments_replicate(&attachments, &session.client); // the outcome is partial anyway
-    if (status == COMMAND_DONE && on_ended)
-        status = on_ended(context, &nodes);
+    if (status == COMMAND_DONE && copy && copy->on_ended)
+        status = copy->on_ended(copy->context, &session, &nodes);
     const int outcome = exec_report_finish(&report);
     return status == COMMAND_DONE ? outcome : status;
 }
@@ -331,5 +346,5 @@ void exec_add_option(struct command_line *line, const char *option, const char *
 
 int commands_exec(const struct command_line *line)
 {
-    return exec_run(line, NULL, NULL, NULL);
+    return exec_run(line, NULL, NULL);
 }

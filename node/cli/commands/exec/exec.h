@@ -3,9 +3,9 @@
 #define NODE_CLI_COMMANDS_EXEC_EXEC_H
 
 #include "node/cli/commands/exec/exec_nodes.h"
+#include "node/cli/files/content_stream.h"
 
-// Called when the nodes have ended, before the totals are printed. Returns a command_status.
-typedef int exec_callback(void *context, struct exec_nodes *nodes);
+struct session;
 
 // Adds an option of `exec`, like "--attach", to a copy of another command's line, which then points into
 // `arena`.
@@ -18,9 +18,19 @@ struct exec_upgrade { // what makes the command an upgrade
     const void *context;
 };
 
+struct exec_copy { // what makes the command a copy; the callbacks return a command_status
+    struct public_key seal_key;
+    // Called when the nodes are chosen. Sets the seal of the attached files, if there are any.
+    int (*on_selected)(void *context, struct session *session, const struct definition *definition,
+                       const struct exec_nodes *nodes, struct content_seal *seal);
+    // NULL, or called when the nodes have ended, before the totals are printed
+    int (*on_ended)(void *context, struct session *session, struct exec_nodes *nodes);
+    void *context;
+};
+
 // Does what `katydid exec` does with this line. A command whose first word is SPAWN_OWN_PROGRAM runs each
-// node's katydid. `upgrade` and `on_ended` may be NULL. Returns the exit status.
-int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade, exec_callback *on_ended,
-             void *context);
+// node's katydid. `upgrade` and `copy` may be NULL. Returns the exit status.
+int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade,
+             const struct exec_copy *copy);
 
 #endif

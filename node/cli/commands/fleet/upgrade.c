@@ -108,5 +108,5 @@ int commands_upgrade(const struct command_line *line)
     for (size_t i = 0; i < COUNT_OF(DEFAULTS); i++)
         if (!command_line_has(line, DEFAULTS[i][0] + 2))
             exec_add_option(&exec, DEFAULTS[i][0], DEFAULTS[i][1], &release.arena);
-    return exec_run(&exec, &upgrade, NULL, NULL);
+    return exec_run(&exec, &upgrade, NULL);
 }

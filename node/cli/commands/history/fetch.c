@@ -19,6 +19,7 @@ struct fetching {
     const struct command_line *line;
     struct session *session;
     struct arena *arena;
+    struct copy_key key;
     struct destination destination;
     size_t fetched_count, failed_count, open_count, empty_count; // of runs or tasks
 };
@@ -35,7 +36,8 @@ static int read_rows(struct client *client, const char *job, const char *run, st
 // Expects what the user has typed, or else what the job's signed definition collects.
 static int expect_files(struct fetching *fetching, const char *job)
 {
-    const struct definition_files *files = &fetching->session->view.signed_.definition.files;
+    const struct definition *definition = &fetching->session->view.signed_.definition;
+    const struct definition_files *files = &definition->files;
     struct expected_files *expected = &fetching->destination.expected;
     size_t typed_count = 0;
     RETURN_IF_ERROR(session_find_job(fetching->session, job));
@@ -45,7 +47,8 @@ static int expect_files(struct fetching *fetching, const char *job)
         expected_add(expected, glob, fetching->arena);
     for (size_t i = 0; !typed_count && i < files->collect_count; i++)
         expected_add(expected, files->collect[i], fetching->arena);
-    return COMMAND_DONE;
+    fetching->destination.key = definition_seals_files(definition) ? &fetching->key : NULL;
+    return fetching->destination.key ? copy_key_load(fetching->session, job, &fetching->key) : COMMAND_DONE;
 }
 
 // `row` is NULL if the result is not known.
@@ -61,7 +64,7 @@ static void fetch_row(struct fetching *fetching, const struct control_run *row, 
                      ? print_failure("%s: %s", subfolder ? subfolder : row->node, reason_text(failure).text)
                      : COMMAND_DONE;
     if (row->files.size_bytes &&
-        destination_download(&fetching->destination, &fetching->session->client, row) != COMMAND_DONE)
+        destination_download(&fetching->destination, fetching->session, row) != COMMAND_DONE)
         status = COMMAND_FAILED;
     if (status != COMMAND_DONE)
         fetching->failed_count++;

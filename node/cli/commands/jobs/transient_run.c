@@ -4,7 +4,6 @@
 
 #include "crdt/scope_match.h"
 #include "node/cli/client/verified_nodes.h"
-#include "node/cli/files/attachments.h"
 #include "node/cli/jobfile/add_options.h"
 #include "node/cli/jobfile/standard_input.h"
 #include "node/cli/output/print.h"
@@ -34,7 +33,6 @@ int transient_run_read(const struct command_line *line, const char *namespace_na
     snprintf(job.definition.name, NAME_SIZE, "%0*d", LIMIT_NAME_SIZE_MAX, 0);
     if (!job_schema_read(map, &context, arena, &job, &error))
         return add_options_print_error(&error);
-    RETURN_IF_ERROR(attachments_hash(&job));
     *ret_definition = job.definition;
     snprintf(ret_definition->name, NAME_SIZE, "%s", line->command->name); // for messages
     return COMMAND_DONE;

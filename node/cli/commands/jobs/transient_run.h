@@ -15,6 +15,7 @@ struct transient_span { // each at most TRANSIENT_SPAN_MS_MAX
 };
 
 // Builds a definition from the job keys in `map` (jobfile/add_options.h). The result points into `arena`.
+// Its attachments are not hashed yet.
 int transient_run_read(const struct command_line *line, const char *namespace_name,
                        const struct job_file_node *map, struct arena *arena,
                        struct definition *ret_definition) WARN_UNUSED;
