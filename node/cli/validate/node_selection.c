@@ -45,6 +45,25 @@ static int check_label(const struct labels *wanted, const struct demand_nodes *n
     return refuse("where", &typo);
 }
 
+// A peer schedules a rollout or batch even if only workers run it.
+static int check_owner(const struct definition *definition, const struct demand_nodes *nodes)
+{
+    const char *missing = NULL;
+    for (size_t i = 0; definition_lets_any_peer_own(definition) && i < nodes->count; i++) {
+        const struct control_member *member = &nodes->members[i];
+        if (member->is_worker)
+            continue;
+        missing = features_find_missing(&member->features, definition);
+        if (!missing || member->has_unknown_features)
+            return COMMAND_DONE;
+    }
+    return missing
+               ? print_failure(
+                     "no peer has the feature %s to schedule the command, so nothing was run; upgrade a peer",
+                     missing)
+               : COMMAND_DONE;
+}
+
 static int check_features(const struct signer *signer, const struct definition *definition,
                           const struct demand_nodes *nodes)
 {
@@ -65,7 +84,7 @@ static int check_features(const struct signer *signer, const struct definition *
         }
     }
     if (!feature)
-        return COMMAND_DONE;
+        return check_owner(definition, nodes);
     return print_failure("the command needs the feature %s, so nothing was run; upgrade these nodes, or "
                          "leave them out with --not-node:%.*s",
                          feature, (int)names.size, (const char *)names.data);
