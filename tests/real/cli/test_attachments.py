@@ -112,8 +112,10 @@ class Attachments(fleet_case.FleetCase):
         b.stop()
         fleet.wait_until(lambda: any(row["state"] == "dead" for row in self.a.ask("members")["items"]), 60, "b is offline")
         self.sh("katydid cp $U g b:$PWD/late --within 1h", 5)
+        later = self.a.ask("cp", *fleet.USER, f"b:{self.here}/g", self.here / "none", "--within", "1h", status=5)["name"]
         b.start()
         fleet.wait_until((self.here / "late").exists, 60, "b gets the file on return")
+        self.sh(f"until katydid fetch {later} later; do sleep 0.2; done; cmp g later/g")
 
     def test_a_name_that_exists_is_no_wildcard(self):
         self.sh("mkdir -p i '[id]' all; for f in i.js '[id].js' i/p.js '[id]/p.js' '[id]/q.js' all/a 'all/*'; do echo \"$f\" >\"$f\"; done")
@@ -157,6 +159,17 @@ class Attachments(fleet_case.FleetCase):
         self.assertIn("--not-node: old", self.sh("katydid cp $U src :$PWD/to", 1))
         self.assertIn("upgraded: old", self.sh("katydid add j $U --attach src -- true"))
         self.sh("katydid run j --wait; katydid cp $U src :$PWD/to --not-node old")
+
+
+class MixedCopies(fleet_case.FleetCase):
+    @suite.slow
+    def test_cp_never_falls_back_to_plain_files(self):
+        old = self.fleet.first_node("old", binary=released.binary("1.1.0"))
+        self.fleet.join("w", old, "--worker", "--label", "a=b")
+        fleet.wait_until(lambda: old.status()["members"]["alive"] == 2, 60, "w is alive")
+        for options, status, text in ("", 1, "--not-node: old"), ("--where a=b --rolling 1", 1, "upgrade a peer"), ("--where a=b; cmp f g", 0, ""):
+            line = f"echo x >f; katydid cp {' '.join(fleet.USER)} f :$PWD/g {options} # exits {status}"
+            self.assertIn(text, guide.run_line(line, old, self.fleet.folder))
 
 
 if __name__ == "__main__":

@@ -14,7 +14,9 @@
 
 #include <cmocka.h>
 
+#include "node/cli/jobfile/job_files_syntax.h"
 #include "node/cli/output/print.h"
+#include "node/runner/sandbox/confine_process.h"
 #include "tests/unit/support/support_dir.h"
 
 #define SHELL(command) assert_int_equal(system(command), 0)
@@ -163,6 +165,64 @@ static void nothing_leaves_the_folder(void **state)
     assert_string_equal(UNPACK(ARCHIVE_REPLACE), "d: a file or link has the name of this folder");
 }
 
+static void what_a_pattern_collects_is_expected(void **state)
+{
+    static const char *const PATTERNS[] = {"in",         "in/.",       "./in/d/",  "in/*/f",    "in/./d/f",
+                                           "in/[d]/./f", "in/*/./e/l", "in/[x]/f", "in/[x]/./?"};
+    (void)state;
+    SHELL("mkdir 'in/[x]' && : >'in/[x]/f' && ln -sf l in/d/e/l");
+    for (size_t i = 0; i < 2 * COUNT_OF(PATTERNS); i++) {
+        AUTO_FREE char *pattern = print_new("%s%s%s", i % 2 ? root : "", i % 2 ? "/" : "", PATTERNS[i / 2]);
+        assert_string_equal(PACK(PATHS(pattern), .is_globs = true), "");
+        assert_string_equal(download(pattern, NULL), "");
+    }
+    PACK(PATHS("in/d.x"));
+    assert_string_equal(download("$KATYDID_FILES/in/${KATYDID_NODE}.x", NULL), "");
+}
+
+static void nothing_else_is_downloaded(void **state)
+{
+    (void)state;
+    PACK(PATHS("in/d"));
+    assert_string_equal(download("d/*.csv", NULL), "d/e: this file was not requested");
+    assert_string_equal(download("/var/log", "new"), "new: this file was not requested");
+    forge('f', "x", "");
+    assert_string_equal(download("x/*", NULL), "x: this file was not requested");
+    forge('l', "x.log", ".profile");
+    assert_string_equal(download("/var/x.log", NULL), "x.log: this link was not requested");
+    assert_string_equal(download("[x].log", "new"), "new: the link leads out of its folder");
+    assert_string_equal(download("*.log", NULL), "");
+    SHELL("rm in/d.x && ln -s ../.profile in/d/out");
+    PACK(PATHS("in/."));
+    assert_string_equal(download("d", NULL), "");
+    LISTS("d d/e d/e/l d/f");
+}
+
+static void the_paths_of_a_record_are_printed_only_with_content(void **state)
+{
+    CLEANUP(buffer_deinit) struct buffer yaml = {0};
+    struct definition job = {.files = {.sources = (const char *[]){"marker"}, .source_count = 1}};
+    (void)state;
+    job_files_print_paths(&yaml, &job);
+    assert_int_equal(yaml.size, 0);
+    job.files.attached.size_bytes = 1;
+    job_files_print_paths(&yaml, &job);
+    assert_true(bytes_equal(buffer_view(&yaml), bytes_of_text("[marker]")));
+}
+
+static void a_confined_process_writes_only_in_its_folder(void **state)
+{
+    enum { LANDLOCK_CREATE_RULESET = 444 };
+    const bool has_landlock = syscall(LANDLOCK_CREATE_RULESET, NULL, 0, 1) > 0;
+    int status;
+    (void)state;
+    PACK(PATHS("in/d"));
+    if (fork() == 0)
+        _exit(confine_writes(open("out", O_RDONLY)) || *UNPACK(ARCHIVE_REPLACE) ||
+              (open("in/d/f", O_WRONLY) < 0) != has_landlock || (unlink("in/d.x") < 0) != has_landlock);
+    assert_true(wait(&status) > 0 && status == 0);
+}
+
 static void an_existing_file_survives_every_failure(void **state)
 {
     (void)state;
@@ -200,6 +260,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(globs_keep_their_paths, set_up, tear_down),
         cmocka_unit_test_setup_teardown(bad_sources_are_named, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nothing_leaves_the_folder, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(what_a_pattern_collects_is_expected, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(nothing_else_is_downloaded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_paths_of_a_record_are_printed_only_with_content, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_confined_process_writes_only_in_its_folder, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_existing_file_survives_every_failure, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,82 @@
+# test_file_trust.py - nodes and their users choose no path of `fetch` and `cp`, and neither read nor block a copy.
+import os
+import pathlib
+
+import fleet
+import fleet_case
+import guide
+import leak_search
+import needs
+import processes
+
+
+class FileTrust(fleet_case.FleetCase):
+    def setUp(self):
+        self.a = self.fleet.first_node("a")
+        self.here = pathlib.Path(self.fleet.path("scratch"))
+        self.here.mkdir()
+        self.sh("mkdir -p src/d; echo new >f; echo old >src/d/kept")
+
+    def sh(self, line, status=0):
+        return guide.run_line(f"set -e; U='{' '.join(fleet.USER)}'; {line} # exits {status}", self.a, self.here)
+
+    def test_fetch_writes_what_is_signed_or_typed_into_its_own_folder(self):
+        self.sh("katydid add j $U --directory $PWD/src --collect d -- true; katydid run j --wait; katydid set j --collect 'd/*.csv'")
+        self.assertIn("d/kept: this file was not requested", self.sh("katydid fetch j", 1))
+        self.sh("test ! -e fetched-j/d/kept; katydid fetch j --expect d; test -e fetched-j/d/kept -a ! -e d")
+
+    def test_a_download_follows_no_downloaded_link(self):
+        self.sh("ln -s d/kept src/file; ln -s d src/folder; katydid cp $U a:$PWD/src/. .")
+        for path in "file", "folder/kept":
+            self.assertIn("an earlier download", self.sh(f"katydid cp $U a:$PWD/f {path}", 1))
+        self.sh("grep old d/kept; ln -s $PWD/d own; katydid cp $U a:$PWD/f own/kept; grep new d/kept")
+
+    @needs.root
+    def test_cp_trusts_nothing_of_another_user(self):
+        self.sh("mkdir -m 1777 tmp; mkdir home tmp/d; touch tmp/f home/f; ln -s ../src/d/kept tmp/link; ln -s ../src/d home/link; "
+                "chown -Rh nobody home tmp/*")
+        for operands in ("f a:$PWD/tmp/link", "f a:$PWD/home/link/kept", "f a:$PWD/tmp/", "f a:$PWD/tmp/d/new", "src/d a:$PWD/tmp/",
+                         "a:$PWD/tmp/link got", "a:$PWD/home/link/. got"):
+            self.assertIn("another user", self.sh(f"katydid cp $U {operands}", 1))
+        self.sh("grep old src/d/kept; test ! -s tmp/f -a ! -e got; rmdir tmp/d; katydid cp $U f a:$PWD/home/; katydid cp $U a:$PWD/tmp/f got")
+        self.assertEqual((self.here / "home/f").owner(), "nobody")
+
+    def test_the_network_process_sees_no_copied_file(self):
+        sent, received, attached = (os.urandom(16).hex().encode() for _ in range(3))
+        for name, marker in ("sent", sent), ("received", received), ("attached", attached):
+            (self.here / name).write_bytes(marker)
+        self.sh("katydid cp $U sent a:$PWD/to; cmp sent to; katydid exec $U -n --attach attached -- true")
+        job = self.a.ask("cp", *fleet.USER, f"a:{self.here}/received", self.here / "got")["name"]
+        stored = b"".join(map(leak_search.read, pathlib.Path(self.a.directory, "net").rglob("content-*")))
+        self.assertEqual([marker in stored for marker in (sent, received, attached)], [False, False, True])
+        self.assertIn("are encrypted", self.sh(f"cmp received got; katydid fetch {job}", 1))
+
+    def hold_up(self, count, *user):
+        """Starts jobs whose helpers hang: each finds a pipe that its job has put in place of the index of its files."""
+        for number in range(count):
+            self.sh(f"echo {number} >g; katydid add j{number} {' '.join(user)} --event go --attach g "
+                    f"--shell 'rm -f g ../index; mkfifo ../index'; katydid run j{number} --wait")
+        self.a.run("emit", "go")
+        fleet.wait_until(lambda: self.count_helpers() == count, 30, "the helpers hang")
+
+    def count_helpers(self):
+        return [*map(processes.name_of, processes.descendants_of(self.a.runner))].count("katydid-files")
+
+    @needs.root
+    def test_helpers_hold_up_only_their_own_user(self):
+        self.hold_up(4, "--user", "nobody")
+        self.sh("timeout 40 katydid cp $U f a:$PWD/to")
+        self.assertGreaterEqual(self.count_helpers(), 4)
+
+    @needs.hooks
+    def test_a_helper_without_progress_fails_its_run(self):
+        self.a.stop()
+        self.a.environment["KATYDID_SHORT_FILES_DEADLINE"] = "1"
+        self.a.start()
+        self.hold_up(1, *fleet.USER)
+        self.assertIn("no progress", fleet.wait_until(lambda: self.a.ended("j0", "failed"), 30, "the run fails")[0]["reason"])
+        fleet.wait_until(lambda: "j0" in self.a.run("status", status=None).stdout, 30, "status names the job")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
