@@ -5,6 +5,7 @@
 #define NODE_CLI_FILES_DESTINATION_H
 
 #include "node/cli/files/archive.h"
+#include "node/cli/files/copy_key.h"
 
 // The first argument of the step that `cp` runs on each node. Signed jobs contain it and the words after it.
 #define DESTINATION_ARGUMENT "--copy-step"
@@ -16,13 +17,16 @@ struct destination {
     // NULL, or the last component of an only source that may be a wildcard, such as "[id].js". If the node
     // has sent other names, it was one, and `path` is a folder.
     const char *literal;
-    const char *subfolder;        // of the folder, or NULL; not trusted
-    struct archive_target target; // with the policy and the patterns set
-    uint64_t file_count;          // so far
+    const char *subfolder;          // of the folder, or NULL; not trusted
+    struct archive_target target;   // with the policy set
+    struct expected_files expected; // a download writes nothing else
+    const struct copy_key *key;     // NULL unless the files are sealed
+    uint64_t file_count;            // so far
+    bool has_unexpected;            // a download has failed for that reason
 };
 
-// Downloads the files that a run has collected.
-int destination_download(struct destination *destination, struct client *client,
+// Downloads the files that a run has collected. Neither their node nor the agent is trusted.
+int destination_download(struct destination *destination, struct session *session,
                          const struct control_run *run) WARN_UNUSED;
 
 // Runs "put DEST", which installs the attached files, or "find GLOB...", which fails unless each has a match.

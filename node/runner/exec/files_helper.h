@@ -4,9 +4,12 @@
 // Its standard output is a socket to the network process, and SPAWN_VALUES_FD takes its report. Its standard
 // input has one of these lists of words:
 //
-//     stage FOLDER [JOB HASH SIZE NODE SUBFOLDER]...  restores FOLDER/tree or unpacks it, asking NODE first
-//     finish TREE TREE JOB HOME DIRECTORY [GLOB]...   fingerprints the trees, which may be "", and collects
-//     clear FOLDER                                    removes a copy
+//     stage FOLDER [JOB HASH SIZE NODE SUBFOLDER KEY]...  restores or unpacks FOLDER/tree; asks NODE first
+//     finish TREE TREE JOB HOME DIRECTORY [GLOB]...       fingerprints the trees, unless "", and collects
+//     seal KEY TREE TREE JOB HOME DIRECTORY [GLOB]...     the same, and encrypts what it collects
+//     clear FOLDER                                        removes a copy
+//
+// KEY is a pair key (proto/record/sealed_files.h) in hex, or "". A hot upgrade passes `finish` and `seal` on.
 #ifndef NODE_RUNNER_EXEC_FILES_HELPER_H
 #define NODE_RUNNER_EXEC_FILES_HELPER_H
 
@@ -49,6 +52,9 @@ struct files_helper {             // may be zeroed
     struct children_entry *child; // borrowed; NULL unless the helper is running
     int report;                   // owned while it is
     unsigned death_count;
+    uint64_t cpu_ns;    // its processor time at the last tick
+    uint64_t ticked_ms; // monotonic
+    uint64_t idle_ms;   // since `cpu_ns` has changed
 };
 
 struct files_launcher {
@@ -64,6 +70,10 @@ void files_task_deinit(struct files_task *task);
 // Does nothing if descriptors are short, so the caller must try again.
 void files_helper_start(struct files_helper *helper, const struct files_launcher *launcher,
                         const struct account *user, const struct files_task *task);
+// Kills a helper that has not run for 60 s, because its user has stopped it or its file system hangs. The
+// outcome is then FILES_FAILED. A helper that waits for the network wakes up every second. Call once a
+// second.
+void files_helper_tick(struct files_helper *helper);
 // Call when the child is SUPERVISOR_DONE. Turns FILES_DIED into _INTERRUPTED or, at the last try, _FAILED.
 struct files_report files_helper_end(struct files_helper *helper);
 void files_helper_close(struct files_helper *helper); // kills a running helper
