@@ -68,8 +68,9 @@ enum effect_write_kind {
     // Keeps the content, which may be zero, in place of the job's earlier attachment. That is cached, unless
     // `after_ms` is 0.
     EFFECT_WRITE_CONTENT_PIN,
-    EFFECT_WRITE_AUDIT, // adds `envelope` to the audit log (ledger/audit_entry.h), as EFFECT_WRITE_RECORD
-                        // does
+    // Adds `envelope` to the audit log (ledger/audit_entry.h), as having arrived at `stamp`, or if that is 0
+    // when it was signed.
+    EFFECT_WRITE_AUDIT,
     EFFECT_WRITE_AUDIT_EXPIRE, // deletes its entries that were obsolete by `before_ms`
 };
 
@@ -90,7 +91,7 @@ struct effect_write {
     uint8_t record_kind; // enum envelope_kind
     struct node_id signer;
     struct bytes envelope;
-    bool is_foreign; // true if a history record comes from another node and so is subject to a storage quota
+    bool is_foreign;     // true if the record comes from another node and so is subject to a storage quota
     bool joins_previous; // the write is atomic with the previous one, if the disk has space for both
     bool can_wait;       // peers also have the record, so the write may be batched for seconds
     struct event_log_entry log_entry;
@@ -176,6 +177,7 @@ enum effect_query_kind {
     EFFECT_QUERY_FILES,
     // These return lists from the audit log (ledger/audit_entry.h).
     EFFECT_QUERY_AUDIT,         // a page of the entries about `job` before the key `ids`, newest first
+    EFFECT_QUERY_AUDIT_ARRIVED, // the same by arrival, before (`until_ms`, `ids`), as time u64 | entry
     EFFECT_QUERY_AUDIT_GAPS,    // each struct audit_gap
     EFFECT_QUERY_AUDIT_KEYS,    // the MESSAGE_AUDIT_WANT that follows the key `ids`
     EFFECT_QUERY_AUDIT_MISSING, // the answer to the MESSAGE_AUDIT_WANT in `ids`

@@ -90,6 +90,8 @@ struct event_row {
 
 enum event_storage { EVENT_STORAGE_OK, EVENT_STORAGE_FULL, EVENT_STORAGE_FAILED };
 
+enum { EVENT_FULL_KEY_COUNT_MAX = 8 }; // their entries alone would be twice the size limit
+
 struct event_store_space {
     uint64_t size_max_bytes; // size limit of the database
     uint64_t needed_bytes;   // free space at which a full disk counts as usable again
@@ -101,6 +103,10 @@ struct event_store_space {
     char lost_jobs[160];     // the names that are known, as text for people
     bool is_unprotected;     // checksums or the mirror are missing for lack of space
     bool has_audit_gaps;     // the audit log has dropped entries for lack of space
+    struct event_full_key {  // has used up its share of the audit log
+        struct node_id key;
+        uint8_t urgency_min;               // the lowest enum audit_urgency that still has space
+    } full_keys[EVENT_FULL_KEY_COUNT_MAX]; // followed by zeros
 };
 
 // The most history that this node keeps of any job, whatever the job asks for. 0 means no limit.

@@ -9,6 +9,19 @@
 #include "proto/record/secret_record.h"
 #include "proto/record/transient_job.h"
 
+struct trailer {
+    uint8_t tag[11];
+    struct hash hash; // in a record, the salt
+    struct signature signature;
+};
+// Field 900 of 104 bytes, and a word that no input ends up with by chance.
+static const struct trailer EMPTY_TRAILER = {
+    .tag = {0xa2, 0x38, 104, 'r', 'e', 'd', 'a', 'c', 't', 'e', 'd'}};
+_Static_assert(sizeof(struct trailer) == 3 + 104, "the trailer has no padding");
+
+// The envelope of a redacted entry has one of these in place of its signature.
+static const struct signature WITNESSED = {{0}}, SECOND_HAND = {{1}};
+
 struct audit_key audit_key_at(uint64_t stamp)
 {
     struct audit_key key = {{0}};
@@ -58,7 +71,6 @@ static bool read_definition(struct audit_entry *entry, struct arena *arena, stru
     return true;
 }
 
-// All pages of a version give the same entry.
 static bool read_secret(struct audit_entry *entry, struct arena *arena, struct buffer *redacted)
 {
     static const uint8_t NO_VALUE[SECRET_PADDING_SIZE + SECRET_TAG_SIZE];
@@ -83,12 +95,13 @@ static bool read_request(struct audit_entry *entry, struct arena *arena)
     if (run_request_decode(entry->envelope.body, arena, &request))
         return false;
     entry->authority_number = request.authority_number;
-    if (set_job(entry, request.namespace_name, request.name,
-                request.stamp)) // the definition says the rest, and `exec` always ends with a cancellation
-        return request.user[0] || (request.action == RUN_REQUEST_RUN
-                                       ? transient_has_prefix(request.name, TRANSIENT_EXEC_LISTED)
-                                       : strcmp(strchr(entry->subject, '/') + 1, TRANSIENT_EXEC) != 0);
-    entry->class = request.user[0] ? AUDIT_COMMANDS : AUDIT_RUNS;
+    entry->urgency = request.action == RUN_REQUEST_CANCEL ? AUDIT_STOP : AUDIT_WORK;
+    if (!set_job(entry, request.namespace_name, request.name, request.stamp))
+        entry->class = request.user[0] ? AUDIT_COMMANDS : AUDIT_RUNS;
+    else if (!request.user[0]) // `exec` always ends with a cancellation
+        entry->is_routine = request.action == RUN_REQUEST_RUN
+                                ? !transient_has_prefix(request.name, TRANSIENT_EXEC_LISTED)
+                                : strcmp(strchr(entry->subject, '/') + 1, TRANSIENT_EXEC) == 0;
     return true;
 }
 
@@ -111,12 +124,14 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
         if (pause_decode(body, &arena, &pause))
             return false;
         entry->authority_number = pause.authority_number;
+        entry->urgency = pause.lift_count ? AUDIT_WORK : AUDIT_STOP;
         set_job(entry, pause.namespace_name, pause.name, pause.stamp);
         return true;
     case ENVELOPE_DELETE:
         if (removal_decode(body, &arena, &removal))
             return false;
         entry->authority_number = removal.authority_number;
+        entry->urgency = AUDIT_STOP;
         entry->stamp = removal.stamp;
         if (!removal.is_secret && !set_job(entry, removal.namespace_name, removal.name, removal.stamp))
             entry->role = AUDIT_REMOVAL;
@@ -125,6 +140,7 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
         if (node_record_decode(body, &arena, &node))
             return false;
         entry->authority_number = node.authority_number;
+        entry->urgency = node.is_expelled ? AUDIT_REVOCATION : AUDIT_WORK;
         snprintf(entry->subject, sizeof entry->subject, "%s", node.name);
         entry->stamp = stamp_of_wall_ms(node.at_ms);
         entry->role = node.is_expelled ? AUDIT_REMOVAL : AUDIT_VERSION;
@@ -133,6 +149,7 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
         if (invite_decode(body, &arena, &invite))
             return false;
         entry->authority_number = invite.authority_number;
+        entry->urgency = invite.uses ? AUDIT_WORK : AUDIT_REVOCATION;
         entry->stamp = stamp_of_wall_ms(invite.made_ms);
         return true;
     default:
@@ -140,37 +157,117 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
     }
 }
 
-// A redacted entry has this in place of its signature if it is second-hand, and otherwise zeros.
-static const struct signature SECOND_HAND = {{1}};
+// --- redaction ---
+
+// Takes the trailer off `body`. Returns EMPTY_TRAILER if there is none.
+static struct trailer cut_trailer(struct bytes *body)
+{
+    struct trailer trailer = EMPTY_TRAILER;
+    if (body->size >= sizeof trailer &&
+        memcmp(body->data + body->size - sizeof trailer, trailer.tag, sizeof trailer.tag) == 0) {
+        body->size -= sizeof trailer;
+        memcpy(&trailer, body->data + body->size, sizeof trailer);
+    }
+    return trailer;
+}
+
+static struct hash hash_private(struct bytes salt, struct bytes body)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-private-1");
+    hasher_add_u64(&hasher, salt.size);
+    hasher_add(&hasher, salt.data, salt.size);
+    hasher_add(&hasher, body.data, body.size);
+    return hasher_finish(&hasher);
+}
+
+// Returns what a trailer's signature covers. That is signed as ENVELOPE_REDACTED, so that no entry can run.
+static struct hash hash_redacted(uint8_t kind, struct bytes redacted, const struct hash *private_hash)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-redacted-1");
+    hasher_add_u64(&hasher, kind);
+    hasher_add(&hasher, private_hash, sizeof *private_hash);
+    hasher_add(&hasher, redacted.data, redacted.size);
+    return hasher_finish(&hasher);
+}
+
+void audit_entry_add_trailer(const struct envelope_signer *signer, enum envelope_kind kind,
+                             const struct hash *salt, struct buffer *body)
+{
+    CLEANUP(buffer_deinit) struct buffer redacted = {0}, proof = {0};
+    struct audit_entry entry = {.envelope = {.kind = (uint8_t)kind, .body = buffer_view(body)}};
+    struct trailer trailer = EMPTY_TRAILER;
+    if (!read_body(&entry, &redacted) || !redacted.size ||
+        body->size + sizeof trailer > envelope_body_max(entry.envelope.kind))
+        return;
+    const struct hash private_hash = hash_private(bytes_of(salt, sizeof *salt), buffer_view(body)),
+                      hash = hash_redacted(entry.envelope.kind, buffer_view(&redacted), &private_hash);
+    envelope_sign(signer, ENVELOPE_REDACTED, bytes_of(&hash, sizeof hash), &proof);
+    trailer.hash = *salt;
+    memcpy(&trailer.signature, proof.data + ENVELOPE_SIGNATURE_OFFSET, sizeof trailer.signature);
+    buffer_add(body, &trailer, sizeof trailer);
+}
+
+static bool has_mark(const struct envelope *envelope, const struct signature *mark)
+{
+    return memcmp(&envelope->signature, mark, sizeof *mark) == 0;
+}
+
+// Writes the entry of a record, whose `redacted` body lacks only the trailer. An entry is copied as it is.
+static void write_redacted(struct envelope envelope, struct buffer *redacted, struct buffer *out)
+{
+    if (!has_mark(&envelope, &WITNESSED) && !has_mark(&envelope, &SECOND_HAND)) {
+        struct trailer trailer = cut_trailer(&envelope.body);
+        const struct bytes salt = hash_is_zero(&trailer.hash)
+                                      ? bytes_of(&envelope.signature, sizeof envelope.signature)
+                                      : bytes_of(&trailer.hash, sizeof trailer.hash);
+        trailer.hash = hash_private(salt, envelope.body);
+        buffer_add(redacted, &trailer, sizeof trailer);
+        envelope = (struct envelope){.kind = envelope.kind,
+                                     .version = ENVELOPE_VERSION,
+                                     .signer = envelope.signer,
+                                     .body = buffer_view(redacted)};
+    }
+    envelope_write(&envelope, out);
+}
+
+static struct audit_key key_of(const struct audit_entry *entry, struct bytes body)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-audit-1");
+    hasher_add_u64(&hasher, entry->envelope.kind);
+    hasher_add(&hasher, &entry->envelope.signer, sizeof entry->envelope.signer);
+    hasher_add(&hasher, body.data, body.size);
+    const struct hash hash = hasher_finish(&hasher);
+    struct audit_key key = audit_key_at(entry->stamp);
+    memcpy(key.b + sizeof entry->stamp, &hash, sizeof key - sizeof entry->stamp);
+    return key;
+}
+
+// Leaves the entry whole if its redacted form could not be read again.
+static void redact(struct audit_entry *entry, struct buffer *redacted, struct buffer *scratch)
+{
+    struct audit_entry result = {0};
+    write_redacted(entry->envelope, redacted, scratch);
+    if (envelope_parse(buffer_view(scratch), &result.envelope) || !read_body(&result, redacted))
+        return;
+    struct bytes body = result.envelope.body;
+    result.class = has_mark(&result.envelope, &SECOND_HAND) ? AUDIT_SECOND_HAND : AUDIT_REDACTED;
+    result.private_hash = cut_trailer(&body).hash;
+    result.bare_key = key_of(&result, body);
+    *entry = result;
+}
 
 bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_entry *ret)
 {
     CLEANUP(buffer_deinit) struct buffer redacted = {0};
     struct audit_entry entry = {0};
-    struct envelope *envelope = &entry.envelope;
-    if (envelope_parse(record, envelope) || !read_body(&entry, &redacted))
+    if (envelope_parse(record, &entry.envelope) || !read_body(&entry, &redacted))
         return false;
-    if (redacted.size) {
-        const bool is_second_hand = memcmp(&envelope->signature, &SECOND_HAND, sizeof SECOND_HAND) == 0;
-        entry.class = AUDIT_REDACTED;
-        envelope_write(&(struct envelope){.kind = envelope->kind,
-                                          .version = ENVELOPE_VERSION,
-                                          .signer = envelope->signer,
-                                          .body = buffer_view(&redacted)},
-                       scratch);
-        if (envelope_parse(buffer_view(scratch), envelope))
-            return false;
-        if (is_second_hand)
-            audit_entry_mark_second_hand(&entry, scratch);
-    }
-    struct hasher hasher;
-    hasher_start(&hasher, "katydid-audit-1");
-    hasher_add_u64(&hasher, envelope->kind);
-    hasher_add(&hasher, &envelope->signer, sizeof envelope->signer);
-    hasher_add(&hasher, envelope->body.data, envelope->body.size);
-    const struct hash hash = hasher_finish(&hasher);
-    entry.key = audit_key_at(entry.stamp);
-    memcpy(entry.key.b + sizeof entry.stamp, &hash, sizeof entry.key - sizeof entry.stamp);
+    if (redacted.size)
+        redact(&entry, &redacted, scratch);
+    entry.key = key_of(&entry, entry.envelope.body);
     *ret = entry;
     return true;
 }
@@ -181,16 +278,31 @@ void audit_entry_mark_second_hand(struct audit_entry *entry, struct buffer *scra
     memcpy(scratch->data + ENVELOPE_SIGNATURE_OFFSET, &SECOND_HAND, sizeof SECOND_HAND);
 }
 
-bool audit_entry_is_signed(const struct audit_entry *entry)
+bool audit_entry_is_redacted(const struct audit_entry *entry)
 {
-    return entry->class < AUDIT_REDACTED;
+    return entry->class >= AUDIT_REDACTED;
+}
+
+bool audit_entry_is_signed(const struct audit_entry *entry, const struct fleet_id *fleet,
+                           const struct public_key *key, struct record_id *ret_id)
+{
+    if (!audit_entry_is_redacted(entry))
+        return !envelope_verify(&entry->envelope, fleet, key, ret_id);
+    struct bytes body = entry->envelope.body;
+    const struct trailer trailer = cut_trailer(&body);
+    const struct hash hash = hash_redacted(entry->envelope.kind, body, &trailer.hash);
+    const struct envelope proof = {.kind = ENVELOPE_REDACTED,
+                                   .version = ENVELOPE_VERSION,
+                                   .signer = entry->envelope.signer,
+                                   .signature = trailer.signature,
+                                   .body = bytes_of(&hash, sizeof hash)};
+    return !envelope_verify(&proof, fleet, key, NULL);
 }
 
 bool audit_entry_verify(const struct audit_entry *entry, const struct authority_log *log)
 {
     const struct public_key *key = authority_log_find_key(log, &entry->envelope.signer);
-    return key &&
-           (!audit_entry_is_signed(entry) || !envelope_verify(&entry->envelope, &log->fleet, key, NULL));
+    return key && (audit_entry_is_redacted(entry) || audit_entry_is_signed(entry, &log->fleet, key, NULL));
 }
 
 bool audit_range_decode(struct bytes body, struct audit_range *ret)
@@ -199,6 +311,7 @@ bool audit_range_decode(struct bytes body, struct audit_range *ret)
     reader_copy(&reader, &ret->after, sizeof ret->after);
     reader_copy(&reader, &ret->until, sizeof ret->until);
     ret->items = reader_bytes(&reader, reader_u32(&reader));
+    ret->arrivals = reader.rest;
     return !reader.failed && memcmp(&ret->after, &ret->until, sizeof ret->after) < 0;
 }
 
@@ -208,4 +321,5 @@ void audit_range_encode(const struct audit_range *range, struct buffer *out)
     buffer_add(out, &range->until, sizeof range->until);
     buffer_add_u32(out, (uint32_t)range->items.size);
     buffer_add(out, range->items.data, range->items.size);
+    buffer_add(out, range->arrivals.data, range->arrivals.size);
 }

@@ -1,7 +1,14 @@
 // audit_entry.h - the entries of the audit log, which `katydid history` shows, and their messages.
 //
 // An entry is a record that an operator has signed. A secret's value and the input of one-off work must not
-// outlive their use, so those records are redacted: they lose that part, and with it their signature.
+// outlive their use, so the entries of those records are redacted. The signer signs that form too, in a
+// trailer of the body, which other readers skip as an unknown field:
+//
+//   record:  body          | tag | salt             | signature of the entry
+//   entry:   redacted body | tag | hash(salt, body) | signature of the entry
+//
+// The salt goes with the record, so the hash confirms no guess. A record without a trailer, as 1.1.0 signs
+// them, is salted with its own signature, and its entry is unsigned. Entries that 1.1.0 made have no trailer.
 #ifndef NODE_LEDGER_AUDIT_ENTRY_H
 #define NODE_LEDGER_AUDIT_ENTRY_H
 
@@ -16,18 +23,21 @@ struct audit_key { // names an entry, and sorts by time: stamp, big endian | has
     uint8_t b[8 + 16];
 };
 
-// Each key has a share of the budget for each class, so that many runs push out no edit.
+// The classes of a key are trimmed apart, so that many runs push out no edit.
 enum audit_class {
     AUDIT_CHANGES,
     AUDIT_COMMANDS,
     AUDIT_RUNS,
-    // The last two have no signature.
+    // The last two are redacted.
     AUDIT_REDACTED,    // this node has verified the whole record
-    AUDIT_SECOND_HAND, // a redacted entry from a backup or another peer, which may have invented it
+    AUDIT_SECOND_HAND, // from a backup or another peer, which may have invented an unsigned one
     AUDIT_CLASS_COUNT
 };
 // A version stays for AUDIT_KEEP_MS after the next version or the removal of its subject.
 enum audit_role { AUDIT_NOTE, AUDIT_REMOVAL, AUDIT_VERSION };
+
+// As a key's share fills up, work is refused first, then what stops work, and a revocation never.
+enum audit_urgency { AUDIT_WORK, AUDIT_STOP, AUDIT_REVOCATION };
 
 struct audit_entry {
     struct envelope envelope;
@@ -37,14 +47,26 @@ struct audit_entry {
     char subject[NAME_JOB_SIZE]; // a job without a transient suffix, a node, or "" for the rest
     enum audit_class class;
     enum audit_role role;
+    enum audit_urgency urgency;
+    bool is_routine; // the start or end of one-off work, which its definition implies unless it is repeated
+    struct hash private_hash;  // from the trailer, or zero
+    struct audit_key bare_key; // without the trailer, as 1.1.0 knows the entry; only if it is redacted
 };
 
 // Returns false if the record does not belong in the log. Verifies no signature. The result points into
-// `record`, or into the empty buffer `scratch` if it had to be redacted.
+// `record`, or into the empty buffer `scratch` if it is redacted. A record so full that its entry would not
+// fit stays whole.
 bool audit_entry_read(struct bytes record, struct buffer *scratch, struct audit_entry *ret) WARN_UNUSED;
 // Turns the redacted entry that audit_entry_read() has left in `scratch` into one of AUDIT_SECOND_HAND.
 void audit_entry_mark_second_hand(struct audit_entry *entry, struct buffer *scratch);
-bool audit_entry_is_signed(const struct audit_entry *entry);
+bool audit_entry_is_redacted(const struct audit_entry *entry);
+// Appends the trailer to a `body` that is about to be signed, if it has a private part. `salt` is random.
+void audit_entry_add_trailer(const struct envelope_signer *signer, enum envelope_kind kind,
+                             const struct hash *salt, struct buffer *body);
+// Returns true if `key` has signed the entry. Then sets `*ret_id`, unless that is NULL or the entry is
+// redacted.
+bool audit_entry_is_signed(const struct audit_entry *entry, const struct fleet_id *fleet,
+                           const struct public_key *key, struct record_id *ret_id);
 // Returns true if the signer is known and, unless the entry is redacted, has signed it.
 bool audit_entry_verify(const struct audit_entry *entry, const struct authority_log *log) WARN_UNUSED;
 struct audit_key audit_key_at(uint64_t stamp); // the lowest with this stamp
@@ -56,12 +78,13 @@ uint64_t audit_key_stamp(const struct audit_key *key);
 struct audit_range {
     struct audit_key after, until;
     struct bytes items;
+    struct bytes arrivals; // of MESSAGE_AUDIT: the Unix time in ms of each entry, as u64; empty from 1.1.0
 };
 
 bool audit_range_decode(struct bytes body, struct audit_range *ret) WARN_UNUSED;
 void audit_range_encode(const struct audit_range *range, struct buffer *out);
 
-// Entries of a share that were dropped for lack of space. With a zero `signer`: a repair or an undone upgrade
+// Entries of a class that were dropped for lack of space. With a zero `signer`: a repair or an undone upgrade
 // may have lost any entry up to `last`.
 struct audit_gap {
     struct node_id signer;

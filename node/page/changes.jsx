@@ -55,11 +55,11 @@ function Revert({ job, revert, onClose }) {
     );
 }
 
-function Change({ change: { at, by, key, action, subject, version, verified, detail, diff }, revert }) {
+function Change({ change: { arrived, by, key, action, subject, version, verified, detail, diff }, revert }) {
     const [chosen, setChosen] = useState(), lineCount = diff?.trimEnd().split("\n").length, isFolded = lineCount > OPEN_LINE_COUNT_MAX;
     return (
         <li>
-            <span class="quiet">{at && time(Date.parse(at), nowMs())} <span title={`key ${key}`}>by {by}</span></span>
+            <span class="quiet">{arrived && time(Date.parse(arrived), nowMs())} <span title={`key ${key}`}>by {by}</span></span>
             <div>
                 {revert && <button class="link" aria-expanded={Boolean(chosen)} onClick={() => setChosen(chosen ? undefined : revert)}>{revert.label}…</button>}
                 <strong>{action}</strong> {JOB_ACTIONS.includes(action) ? <a href={linkTo("history", subject)}>{subject}</a> : subject !== action && subject}{" "}

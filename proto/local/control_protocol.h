@@ -141,6 +141,7 @@ enum control_request_kind {
     // With an audit_key in `records`: a page of the audit log before it, about `job` or everything,
     // as RECORD. Without: updates the log from other peers, and sends each audit_gap as LOG and the table's
     // versions of `job`.
+    // With a key and `until_ms`: a page in the order of arrival, as LOG with `at_ms`. 1.1.0 ignores that.
     CONTROL_AUDIT,
 };
 

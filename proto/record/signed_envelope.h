@@ -43,6 +43,8 @@ enum envelope_kind {
     ENVELOPE_SEGMENT = 0x45,
     ENVELOPE_EVENT = 0x50,
 };
+// No record has this kind. It sets the signatures of redacted entries apart (node/ledger/audit_entry.h).
+#define ENVELOPE_REDACTED 0x3a
 
 enum {
     ENVELOPE_VERSION = 1,

@@ -13,7 +13,7 @@ static void check_entry(struct bytes record)
     if (!audit_entry_read(record, &scratch, &entry))
         return;
     assert(audit_key_stamp(&entry.key) == entry.stamp);
-    assert(audit_entry_is_signed(&entry) || entry.role == AUDIT_NOTE); // `revert` takes nothing unsigned
+    assert(!audit_entry_is_redacted(&entry) || entry.role == AUDIT_NOTE); // `revert` takes nothing unsigned
     const bool is_read = audit_entry_read(entry.envelope.raw, &copy_scratch, &copy);
     assert(is_read && copy.class == entry.class && memcmp(&copy.key, &entry.key, sizeof copy.key) == 0);
 }

@@ -13,6 +13,7 @@
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
+#include "node/ledger/audit_entry.h"
 #include "node/os/clock.h"
 #include "proto/record/job_outline.h"
 #include "proto/record/secret_record.h"
@@ -237,12 +238,20 @@ uint64_t sign_stamp(struct signer *signer)
     return stamp_next(&signer->stamps, clock_wall_ms());
 }
 
+static void add_trailer(const struct signer *signer, enum envelope_kind kind, struct buffer *body)
+{
+    struct hash salt;
+    clock_entropy(&salt, sizeof salt);
+    audit_entry_add_trailer(&signer->key, kind, &salt, body);
+}
+
 #define SIGN(name, type, kind)                                                                               \
     struct record_id name(const struct signer *signer, struct type *record, struct buffer *out)              \
     {                                                                                                        \
         struct buffer body = {0};                                                                            \
         record->authority_number = signer->authority_number;                                                 \
         type##_encode(record, &body);                                                                        \
+        add_trailer(signer, kind, &body);                                                                    \
         const struct record_id id = envelope_sign(&signer->key, kind, buffer_view(&body), out);              \
         signature_cache_add(signer->trust->cache, &id);                                                      \
         buffer_deinit(&body);                                                                                \
@@ -268,6 +277,7 @@ struct record_id sign_definition(const struct signer *signer, struct definition 
     assert(!out->size);
     definition->authority_number = signer->authority_number;
     definition_encode(definition, out);
+    add_trailer(signer, draft.kind, out);
     sign_all(signer, &draft, 1);
     return draft.id;
 }

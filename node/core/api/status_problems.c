@@ -426,6 +426,11 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
     for (size_t i = 0; i < nodes->count; i++)
         if (share_is_used_up(nodes, &nodes->items[i].owner.id, SHARE_DIRECTORY.budget))
             report_key(api, &SHARE_DIRECTORY, &nodes->items[i].owner.id, found);
+    for (size_t i = 0; i < EVENT_FULL_KEY_COUNT_MAX; i++) {
+        const struct node_id *key = &api->self->store_space.full_keys[i].key;
+        if (share_owner_of_key(&api->self->authority, key).class != SHARE_RELEASED)
+            report_key(api, &SHARE_AUDIT, key, found);
+    }
 }
 
 static void report_sender(const struct api *api, const struct event_set_item *event,

@@ -11,6 +11,7 @@
 #include "crdt/table_record.h"
 #include "gossip/gossip.h"
 #include "node/core/effect.h"
+#include "node/core/ingest/audit_gate.h"
 #include "node/core/ingest/job_compile.h"
 #include "node/core/ingest/withdrawals.h"
 #include "node/core/job/jobs.h"
@@ -81,6 +82,7 @@ static uint64_t store_record(struct ingest *ingest, const struct envelope *envel
     const struct effect_write write = {.kind = EFFECT_WRITE_RECORD,
                                        .class = may_drop ? EFFECT_WRITE_MAY : EFFECT_WRITE_MUST,
                                        .can_wait = is_of_new_node && fleet_is_starting(ingest->fleet),
+                                       .is_foreign = origin != INGEST_CLIENT,
                                        .record = result->id.hash,
                                        .stamp = result->stamp,
                                        .record_kind = envelope->kind,
@@ -253,6 +255,8 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
     if (origin == INGEST_CLIENT &&
         permission_has_expired(&ingest->self->authority, &envelope->signer, ingest->self->wall_ms))
         return refuse(result, permission_text(PERMISSION_EXPIRED));
+    if (origin == INGEST_CLIENT && audit_gate_refuses(ingest->self, envelope->raw))
+        return refuse(result, SHARE_AUDIT.refusal);
     if (origin != INGEST_DISK && is_refused_from_worker(ingest, envelope))
         return refuse(result, "a worker may not sign this kind of record");
     switch (envelope->kind) {
@@ -354,6 +358,8 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
         return outcome;
     if (origin != INGEST_CLIENT)
         note_cause(ingest, envelope.kind, ret_result);
+    if (origin == INGEST_CLIENT || !fleet_is_worker(ingest->fleet, &ingest->self->id))
+        audit_gate_on_accepted(ingest->self, &envelope, &ret_result->id);
     ret_result->ticket = store_record(ingest, &envelope, origin, ret_result);
     if (concerns_runner(envelope.kind) && !is_fetched_on_demand(ingest, &envelope, &ret_result->id) &&
         !is_lifted_pause(ingest, &envelope, &ret_result->id))
@@ -396,6 +402,17 @@ void ingest_apply_changes(struct ingest *ingest)
         ingest_drop_record(ingest, &dropped.hash, 0);
 }
 
+// A worker keeps no audit log, so its records pass the gate here. The worker offers a refused one again.
+static int ingest_from(struct ingest *ingest, const struct node_id *from, struct bytes record,
+                       struct ingest_result *ret_result)
+{
+    if (!fleet_is_worker(ingest->fleet, from) || !audit_gate_refuses(ingest->self, record))
+        return ingest_record(ingest, record, INGEST_PEER, ret_result);
+    *ret_result = (struct ingest_result){.text = SHARE_AUDIT.refusal};
+    ingest->self->rejected++;
+    return INGEST_REFUSED;
+}
+
 static int retry(struct ingest *ingest, const struct sync_waiting *waiting)
 {
     struct bytes bytes = buffer_view(&waiting->envelope);
@@ -404,7 +421,7 @@ static int retry(struct ingest *ingest, const struct sync_waiting *waiting)
         .from = waiting->from, .is_repair = waiting->is_listed, .vouched_ms = GOSSIP_NOT_VOUCHED};
     if (sync_is_membership(bytes))
         return fleet_add_record(ingest->fleet, bytes, &record) ? INGEST_KNOWN : INGEST_SIGNER_UNKNOWN;
-    int outcome = ingest_record(ingest, bytes, INGEST_PEER, &result);
+    int outcome = ingest_from(ingest, &waiting->from, bytes, &result);
     if (outcome == 0 && ingest->self->is_loaded)
         fleet_spread(ingest->fleet, &result.id, bytes, &waiting->from);
     return outcome;
@@ -457,7 +474,7 @@ static int add_from_peer(struct ingest *ingest, const struct node_id *from, stru
                          bool should_gossip)
 {
     struct ingest_result result;
-    int outcome = ingest_record(ingest, envelope, INGEST_PEER, &result);
+    int outcome = ingest_from(ingest, from, envelope, &result);
     if (outcome == 0 && should_gossip)
         fleet_spread(ingest->fleet, &result.id, envelope, from);
     if (outcome == INGEST_SIGNER_UNKNOWN)

@@ -49,6 +49,16 @@ static void reply_record(struct audit_log *log, uint64_t client, struct bytes re
                  &(struct control_reply){.kind = CONTROL_REPLY_RECORD, .text = "", .is.record = record});
 }
 
+static void reply_log(struct audit_log *log, uint64_t client, struct bytes row, bool has_time)
+{
+    struct reader reader = reader_of(row);
+    const int64_t at_ms = has_time ? (int64_t)reader_u64(&reader) : 0;
+    outbox_reply(&log->net->self->outbox, client,
+                 &(struct control_reply){.kind = CONTROL_REPLY_LOG,
+                                         .text = "",
+                                         .is.log = {.stream = 1, .at_ms = at_ms, .data = reader.rest}});
+}
+
 static void reply_last(struct audit_log *log, uint64_t client, uint32_t exit_status, const char *text)
 {
     outbox_reply(&log->net->self->outbox, client,
@@ -186,14 +196,17 @@ void audit_log_follow_role(struct audit_log *log)
 }
 
 // An entry needs no permission: what a stolen key has done belongs in the log too.
-static void add_entry(struct self *self, struct bytes record)
+static void add_entry(struct self *self, struct bytes record, uint64_t arrived_ms)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct audit_entry entry;
     if (audit_entry_read(record, &scratch, &entry) && audit_entry_verify(&entry, &self->authority) &&
-        (audit_entry_is_signed(&entry) || stamp_wall_ms(entry.stamp) <= self->wall_ms + LIMIT_STAMP_AHEAD_MS))
-        outbox_write(&self->outbox,
-                     &(struct effect_write){.kind = EFFECT_WRITE_AUDIT, .envelope = entry.envelope.raw});
+        (!audit_entry_is_redacted(&entry) ||
+         stamp_wall_ms(entry.stamp) <= self->wall_ms + LIMIT_STAMP_AHEAD_MS))
+        outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_AUDIT,
+                                                           .stamp = stamp_of_wall_ms((int64_t)MIN_OF(
+                                                               arrived_ms, (uint64_t)self->wall_ms)),
+                                                           .envelope = entry.envelope.raw});
     else
         self->rejected++;
 }
@@ -206,8 +219,9 @@ bool audit_log_on_entries(struct audit_log *log, const struct node_id *from, str
     if (!log->pull_count || !node_id_equal(from, &log->partner) ||
         memcmp(&range.after, &log->cursor, sizeof range.after) != 0)
         return true;
+    struct reader arrivals = reader_of(range.arrivals);
     for (struct reader list = reader_of(range.items); list.rest.size && !list.failed;)
-        add_entry(log->net->self, reader_bytes(&list, reader_u32(&list)));
+        add_entry(log->net->self, reader_bytes(&list, reader_u32(&list)), reader_u64(&arrivals));
     log->cursor = range.until;
     const bool is_complete = audit_key_stamp(&range.until) == UINT64_MAX;
     if (is_complete || ++log->page_count == PAGE_COUNT_MAX)
@@ -251,9 +265,12 @@ void audit_log_on_request(struct audit_log *log, uint64_t client, const struct c
         reply_last(log, client, 1,
                    "this node is a worker, and only peers keep the history; use one from `katydid members`");
     } else if (request->record_count) {
-        start_query(log, (struct audit_query){.client = client},
-                    (struct effect_query){
-                        .kind = EFFECT_QUERY_AUDIT, .job = request->job, .ids = request->records[0]});
+        start_query(
+            log, (struct audit_query){.client = client},
+            (struct effect_query){.kind = request->until_ms ? EFFECT_QUERY_AUDIT_ARRIVED : EFFECT_QUERY_AUDIT,
+                                  .until_ms = request->until_ms,
+                                  .job = request->job,
+                                  .ids = request->records[0]});
     } else {
         reply_versions(log, client, request->job);
         *APPEND(log->clients, log->client_count, log->client_capacity) = client;
@@ -269,10 +286,8 @@ void audit_log_on_row(struct audit_log *log, uint64_t id, struct bytes row)
     assert(query);
     if (query->kind == EFFECT_QUERY_AUDIT)
         reply_record(log, query->client, row);
-    else if (query->kind == EFFECT_QUERY_AUDIT_GAPS)
-        outbox_reply(&log->net->self->outbox, query->client,
-                     &(struct control_reply){
-                         .kind = CONTROL_REPLY_LOG, .text = "", .is.log = {.stream = 1, .data = row}});
+    else if (query->kind == EFFECT_QUERY_AUDIT_GAPS || query->kind == EFFECT_QUERY_AUDIT_ARRIVED)
+        reply_log(log, query->client, row, query->kind == EFFECT_QUERY_AUDIT_ARRIVED);
     else
         (void)links_send(log->net, &query->node,
                          query->kind == EFFECT_QUERY_AUDIT_KEYS ? MESSAGE_AUDIT_WANT : MESSAGE_AUDIT, row);

@@ -5,6 +5,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/ledger/audit_entry.h"
+#include "proto/base/time_units.h"
 
 #define GAPS "SELECT CAST(share || key AS BLOB) FROM audit_gap"
 #define KEPT " FROM meta WHERE key = '" AUDIT_META "'"
@@ -20,50 +21,164 @@ enum {
     STEP_BYTES = BOUND(256 * 1024, 512), // of records that one call of audit_table_copy() reads
 };
 
-static int evict(struct database *database)
+enum { WORK_PARTS = 4, STOP_PARTS = 5, CEILING_PARTS = 6, PROTECTED_DAYS = 30, PROTECTED_RUN_DAYS = 7 };
+
+// --- shares ---
+
+struct share { // the column `share`
+    struct node_id signer;
+    uint8_t class;
+};
+#define SQL_SHARE(value) SQL_BYTES(bytes_of(&(value), sizeof(struct share)))
+
+// Gets the size of all classes that count together with this one.
+static int measure(struct database *database, struct share share, int64_t *ret_bytes)
 {
-    static const char oldest[] = "SELECT row FROM audit WHERE share = (SELECT share FROM audit_share WHERE "
-                                 "(SELECT sum(size) FROM audit_share) > ?1 ORDER BY size DESC) ORDER BY key";
-    static const char note[] = "INSERT INTO audit_gap SELECT share, key FROM audit WHERE row = ?1 ON "
-                               "CONFLICT (share) DO UPDATE SET key = max(key, excluded.key)";
+    struct share first = share, last = share;
+    if (share.class != AUDIT_SECOND_HAND) {
+        first.class = AUDIT_CHANGES;
+        last.class = AUDIT_REDACTED;
+    }
+    return database_number(database,
+                           "SELECT ifnull(sum(size), 0) FROM audit_share WHERE share BETWEEN ?1 AND ?2",
+                           SQL_VALUES(SQL_SHARE(first), SQL_SHARE(last)), ret_bytes);
+}
+
+static int note_gap(struct database *database, struct share share, int64_t arrived_ms)
+{
+    const struct audit_key last = audit_key_at(stamp_of_wall_ms(arrived_ms + 1) - 1);
+    database->is_audit_report_due = true;
+    return database_run(database,
+                        "INSERT INTO audit_gap VALUES (?1, ?2) ON CONFLICT (share) DO UPDATE SET key = "
+                        "max(key, excluded.key)",
+                        SQL_VALUES(SQL_SHARE(share), SQL_ID(last)));
+}
+
+// Deletes the oldest unprotected entries of a class, while its key has more than one part and the class more
+// than a quarter of one.
+static int trim(struct database *database, struct share share)
+{
+    static const char oldest[] = "SELECT arrived FROM audit WHERE share = (SELECT share FROM audit_share "
+                                 "WHERE share = ?1 AND size > ?2) ORDER BY arrived LIMIT 1";
+    static const char drop[] =
+        "DELETE FROM audit WHERE row = (SELECT row FROM audit WHERE share = ?1 ORDER BY arrived)";
+    const int64_t protected_ms =
+        database->wall_ms - (share.class == AUDIT_RUNS ? PROTECTED_RUN_DAYS : PROTECTED_DAYS) * DAY_MS;
     int outcome = 0;
-    while (!outcome && database->audit_bytes) {
-        int64_t row = 0;
-        outcome = database_number(database, oldest, SQL_VALUES(SQL_NUMBER(database->audit_bytes)), &row);
-        if (!row)
+    for (size_t i = 0; !outcome && database->audit_bytes && i < EXPIRE_COUNT; i++) {
+        int64_t size_bytes = 0, arrived_ms = INT64_MAX;
+        outcome = measure(database, share, &size_bytes);
+        if ((uint64_t)size_bytes > database->audit_bytes)
+            outcome = database_number(database, oldest,
+                                      SQL_VALUES(SQL_SHARE(share), SQL_NUMBER(database->audit_bytes / 4)),
+                                      &arrived_ms);
+        if (arrived_ms >= protected_ms)
             break;
-        database->audit_dropped_count++;
-        outcome = database_run(database, note, SQL_VALUES(SQL_NUMBER(row)));
-        outcome =
-            outcome ? outcome
-                    : database_run(database, "DELETE FROM audit WHERE row = ?1", SQL_VALUES(SQL_NUMBER(row)));
+        outcome = note_gap(database, share, arrived_ms);
+        outcome = outcome ? outcome : database_run(database, drop, SQL_VALUES(SQL_SHARE(share)));
     }
     return outcome;
 }
 
-// A copy from another log has no time of arrival, or peers would keep handing each other expired entries.
-static int add(struct database *database, struct bytes record, bool is_copy)
+static int trim_all(struct database *database)
+{
+    sqlite3_stmt *rows = database_prepare(database, "SELECT share FROM audit_share", NULL);
+    int outcome = 0;
+    for (struct share share; !outcome && database_next(database, rows, &outcome);)
+        if (database_column_id(rows, 0, &share, sizeof share))
+            outcome = trim(database, share);
+    sqlite3_reset(rows);
+    return outcome;
+}
+
+int audit_table_report(struct database *database, struct event_store_space *space)
+{
+    // Those that have written last come first, because the others may be revoked.
+    static const char sql[] = "SELECT substr(share, 1, 16), sum(size) / ?1 AS parts FROM audit_share s WHERE "
+                              "substr(share, 17) <> ?2 GROUP BY 1 HAVING parts >= ?3 ORDER BY max((SELECT "
+                              "max(arrived) FROM audit WHERE share = s.share)) DESC LIMIT ?4";
+    static const uint8_t second_hand = AUDIT_SECOND_HAND;
+    int64_t has_gaps = 0;
+    int outcome;
+    sqlite3_stmt *rows =
+        database_prepare(database, sql,
+                         SQL_VALUES(SQL_NUMBER(database->audit_bytes), SQL_BYTES(bytes_of(&second_hand, 1)),
+                                    SQL_NUMBER(WORK_PARTS), SQL_NUMBER(EVENT_FULL_KEY_COUNT_MAX)));
+    for (struct event_full_key *full = space->full_keys; database_next(database, rows, &outcome); full++) {
+        database_column_id(rows, 0, &full->key, sizeof full->key);
+        full->urgency_min = sqlite3_column_int64(rows, 1) < STOP_PARTS ? AUDIT_STOP : AUDIT_REVOCATION;
+    }
+    if (!outcome)
+        outcome = database_number(database, "SELECT 1 FROM audit_gap LIMIT 1", NULL, &has_gaps);
+    space->has_audit_gaps = has_gaps;
+    database->is_audit_report_due = false;
+    return outcome;
+}
+
+// --- adding ---
+
+// If `is_bounded`, an entry beyond the ceiling leaves only a gap. No time is 0, which could not be a cursor.
+static int insert(struct database *database, const struct audit_entry *entry, int64_t arrived_ms,
+                  bool is_bounded)
+{
+    const struct share share = {entry->envelope.signer, (uint8_t)entry->class};
+    int64_t size_bytes = 0;
+    int outcome = trim(database, share);
+    outcome = outcome ? outcome : measure(database, share, &size_bytes);
+    if (outcome)
+        return outcome;
+    if (is_bounded && database->audit_bytes && (uint64_t)size_bytes >= CEILING_PARTS * database->audit_bytes)
+        return note_gap(database, share, arrived_ms);
+    database->is_audit_report_due |=
+        (uint64_t)size_bytes + LIMIT_RECORD_SIZE_MAX >= WORK_PARTS * database->audit_bytes;
+    return database_run(database, "INSERT OR IGNORE INTO audit VALUES (NULL, ?1, ?2, ?3, ?4, ?5, ?6)",
+                        SQL_VALUES(SQL_ID(entry->key), SQL_TEXT(entry->subject), SQL_SHARE(share),
+                                   SQL_NUMBER(entry->role), SQL_NUMBER(MAX_OF(arrived_ms, INT64_C(1))),
+                                   SQL_BYTES(entry->envelope.raw)));
+}
+
+static int add(struct database *database, struct bytes record, bool is_bounded)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     struct audit_entry entry;
     int64_t is_kept = 0;
     int outcome = database_number(database, "SELECT 1" KEPT, NULL, &is_kept);
-    if (!is_kept || !audit_entry_read(record, &scratch, &entry))
+    if (!is_kept || !audit_entry_read(record, &scratch, &entry) || entry.is_routine)
         return outcome;
-    if (is_copy && entry.class == AUDIT_REDACTED)
+    const struct share copies = {entry.envelope.signer, AUDIT_SECOND_HAND};
+    if (entry.class == AUDIT_REDACTED) { // a copy may have come before its record, which takes over its space
+        outcome = database_run(database, "DELETE FROM audit WHERE key IN (?1, ?2) AND +share = ?3",
+                               SQL_VALUES(SQL_ID(entry.key), SQL_ID(entry.bare_key), SQL_SHARE(copies)));
+        is_bounded &= !sqlite3_changes(database->connection);
+    }
+    return outcome
+               ? outcome
+               : insert(database, &entry, database->wall_ms, is_bounded || entry.urgency == AUDIT_REVOCATION);
+}
+
+// A copy keeps its time of arrival, or peers would keep handing each other expired entries.
+static int add_copy(struct database *database, const struct effect_write *write)
+{
+    // Finds the same entry without its trailer, or with one.
+    static const char other_form[] = "SELECT 1 FROM audit WHERE key >= ?1 AND key < ?2 AND (key = ?3 OR "
+                                     "instr(envelope, ?4)) AND instr(share, ?5) LIMIT 1";
+    CLEANUP(buffer_deinit) struct buffer scratch = {0};
+    struct audit_entry entry;
+    int64_t is_kept = 0, is_known = 0;
+    int outcome = database_number(database, "SELECT 1" KEPT, NULL, &is_kept);
+    if (!is_kept || !audit_entry_read(write->envelope, &scratch, &entry))
+        return outcome;
+    if (audit_entry_is_redacted(&entry)) {
+        const struct audit_key from = audit_key_at(entry.stamp), until = audit_key_at(entry.stamp + 1);
         audit_entry_mark_second_hand(&entry, &scratch);
-    if (entry.class == AUDIT_REDACTED) // a copy may have come before its record
-        outcome = database_run(database, "DELETE FROM audit WHERE key = ?1 AND envelope <> ?2",
-                               SQL_VALUES(SQL_ID(entry.key), SQL_BYTES(entry.envelope.raw)));
-    if (outcome)
-        return outcome;
-    const struct audit_gap share = {.signer = entry.envelope.signer, .class = (uint8_t)entry.class};
-    outcome = database_run(database, "INSERT OR IGNORE INTO audit VALUES (NULL, ?1, ?2, ?3, ?4, ?5, ?6)",
-                           SQL_VALUES(SQL_ID(entry.key), SQL_TEXT(entry.subject),
-                                      SQL_BYTES(bytes_of(&share, offsetof(struct audit_gap, last))),
-                                      SQL_NUMBER(entry.role), SQL_NUMBER(is_copy ? 0 : database->wall_ms),
-                                      SQL_BYTES(entry.envelope.raw)));
-    return outcome || !sqlite3_changes(database->connection) ? outcome : evict(database);
+        outcome = database_number(database, other_form,
+                                  SQL_VALUES(SQL_ID(from), SQL_ID(until), SQL_ID(entry.bare_key),
+                                             SQL_BYTES(entry.envelope.body), SQL_ID(entry.envelope.signer)),
+                                  &is_known);
+    }
+    const int64_t arrived_ms = stamp_wall_ms(write->stamp ? write->stamp : entry.stamp);
+    return outcome || is_known ? outcome
+                               : insert(database, &entry, MIN_OF(arrived_ms, database->wall_ms), true);
 }
 
 // --- records that are older than the log ---
@@ -88,7 +203,7 @@ int audit_table_copy(struct database *database)
     while (!outcome && size_bytes <= step_bytes && database_next(database, rows, &outcome)) {
         size_bytes += database_column_bytes(rows, 0).size;
         row = sqlite3_column_int64(rows, 1);
-        outcome = add(database, database_column_bytes(rows, 0), false);
+        outcome = add(database, database_column_bytes(rows, 0), true);
     }
     sqlite3_reset(rows);
     if (!outcome)
@@ -123,7 +238,7 @@ static int copy_before_drop(struct database *database, const struct effect_write
         database_prepare(database, sql, SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp)));
     int outcome = 0;
     if (database_next(database, rows, &outcome))
-        outcome = add(database, database_column_bytes(rows, 0), false);
+        outcome = add(database, database_column_bytes(rows, 0), true);
     sqlite3_reset(rows);
     return outcome;
 }
@@ -138,9 +253,11 @@ static int expire(struct database *database, int64_t before_ms)
         "(role <> ?3 OR EXISTS (SELECT 1 FROM audit WHERE subject = a.subject AND key > a.key AND key < ?1 "
         "AND arrived < ?2 AND role <> ?4)) ORDER BY key LIMIT ?5)";
     const struct audit_key key = audit_key_at(stamp_of_wall_ms(before_ms));
-    const int outcome = database_run(database, sql,
-                                     SQL_VALUES(SQL_ID(key), SQL_NUMBER(before_ms), SQL_NUMBER(AUDIT_VERSION),
-                                                SQL_NUMBER(AUDIT_NOTE), SQL_NUMBER(EXPIRE_COUNT)));
+    int outcome = database_run(database, sql,
+                               SQL_VALUES(SQL_ID(key), SQL_NUMBER(before_ms), SQL_NUMBER(AUDIT_VERSION),
+                                          SQL_NUMBER(AUDIT_NOTE), SQL_NUMBER(EXPIRE_COUNT)));
+    outcome = outcome ? outcome : trim_all(database);
+    database->is_audit_report_due = true;
     return outcome ? outcome
                    : database_run(database, "DELETE FROM audit_gap WHERE key < ?1", SQL_VALUES(SQL_ID(key)));
 }
@@ -149,8 +266,9 @@ int audit_table_on_write(struct database *database, const struct effect_write *w
 {
     switch (write->kind) {
     case EFFECT_WRITE_RECORD:
+        return add(database, write->envelope, write->is_foreign);
     case EFFECT_WRITE_AUDIT:
-        return add(database, write->envelope, write->kind == EFFECT_WRITE_AUDIT);
+        return add_copy(database, write);
     case EFFECT_WRITE_RECORD_DROP:
         return copy_before_drop(database, write);
     case EFFECT_WRITE_AUDIT_EXPIRE:
@@ -158,6 +276,7 @@ int audit_table_on_write(struct database *database, const struct effect_write *w
     case EFFECT_WRITE_META:
         if (strcmp(write->key, AUDIT_META) != 0)
             return 0;
+        database->is_audit_report_due = true;
         return write->value.size
                    ? begin(database)
                    : database_execute(database, "DELETE FROM audit; DELETE FROM audit_gap; DELETE" UNCOPIED);
@@ -228,17 +347,17 @@ static bool is_known(struct bytes items, const struct audit_gap *entry)
 
 static int list_missing(struct result_set *set, struct bytes want)
 {
-    CLEANUP(buffer_deinit) struct buffer entries = {0};
+    CLEANUP(buffer_deinit) struct buffer entries = {0}, arrivals = {0};
     struct audit_range range;
     struct audit_key last;
     struct audit_gap found;
     int outcome = 0;
     if (!audit_range_decode(want, &range))
         return 0;
-    sqlite3_stmt *rows = database_prepare(
-        set->database,
-        "SELECT CAST(share || key AS BLOB), envelope FROM audit WHERE key > ?1 AND key <= ?2 ORDER BY key",
-        SQL_VALUES(SQL_ID(range.after), SQL_ID(range.until)));
+    sqlite3_stmt *rows = database_prepare(set->database,
+                                          "SELECT CAST(share || key AS BLOB), envelope, arrived FROM audit "
+                                          "WHERE key > ?1 AND key <= ?2 ORDER BY key",
+                                          SQL_VALUES(SQL_ID(range.after), SQL_ID(range.until)));
     for (last = range.after;
          database_next(set->database, rows, &outcome) && database_column_id(rows, 0, &found, sizeof found);
          last = found.last) {
@@ -251,21 +370,32 @@ static int list_missing(struct result_set *set, struct bytes want)
         }
         buffer_add_u32(&entries, (uint32_t)entry.size);
         buffer_add(&entries, entry.data, entry.size);
+        buffer_add_u64(&arrivals, (uint64_t)sqlite3_column_int64(rows, 2));
     }
+    range.arrivals = buffer_view(&arrivals);
     sqlite3_reset(rows);
     if (!outcome)
         emit_range(set, range, &entries);
     return outcome;
 }
 
+// Emits the first column of each row, after the second as u64 if there is one.
 static int list_page(struct result_set *set, const char *sql, const struct effect_query *query)
 {
-    sqlite3_stmt *rows =
-        database_prepare(set->database, sql, SQL_VALUES(SQL_BYTES(query->ids), SQL_TEXT(query->job)));
+    CLEANUP(buffer_deinit) struct buffer row = {0};
+    sqlite3_stmt *rows = database_prepare(
+        set->database, sql,
+        SQL_VALUES(SQL_BYTES(query->ids), SQL_TEXT(query->job), SQL_NUMBER(query->until_ms)));
     int outcome = 0;
     for (size_t size = 0; size < PAGE_BYTES && database_next(set->database, rows, &outcome);
-         size += database_column_bytes(rows, 0).size)
-        result_set_emit_list(set, database_column_bytes(rows, 0));
+         size += row.size) {
+        const struct bytes value = database_column_bytes(rows, 0);
+        buffer_clear(&row);
+        if (sqlite3_column_count(rows) > 1)
+            buffer_add_u64(&row, (uint64_t)sqlite3_column_int64(rows, 1));
+        buffer_add(&row, value.data, value.size);
+        result_set_emit_list(set, buffer_view(&row));
+    }
     sqlite3_reset(rows);
     return outcome;
 }
@@ -285,7 +415,11 @@ int audit_table_read(struct result_set *set, const struct effect_query *query)
     static const char of_all[] = "SELECT envelope FROM audit WHERE key < ?1 ORDER BY key DESC";
     static const char of_one[] =
         "SELECT envelope FROM audit WHERE subject = ?2 AND key < ?1 ORDER BY key DESC";
+    static const char by_arrival[] = "SELECT envelope, arrived FROM audit WHERE (arrived, key) < (?3, ?1) "
+                                     "AND ?2 IN ('', subject) ORDER BY arrived DESC, key DESC";
     switch (query->kind) {
+    case EFFECT_QUERY_AUDIT_ARRIVED:
+        return list_page(set, by_arrival, query);
     case EFFECT_QUERY_AUDIT_KEYS:
         return list_keys(set, query);
     case EFFECT_QUERY_AUDIT_MISSING:

@@ -1,11 +1,17 @@
 // audit_table.h - the audit log on disk (ledger/audit_entry.h).
 //
-// It copies the operators' records as they are stored, in the same transaction. Beyond its budget, the
-// largest share loses its oldest entries, and a gap is noted.
+// It copies the operators' records as they are stored, in the same transaction. Each key has a share of its
+// own, measured in parts of `audit_bytes`, and its second-hand entries have another:
+//
+//   over 1 part   entries go once they are 30 days old (runs and batches: 7), and a gap is noted
+//   4 parts       the core refuses the key's work (core/ingest/audit_gate.h)
+//   5 parts       and also its pauses, cancellations and deletions
+//   6 parts       what the core cannot refuse leaves only a gap
 #ifndef NODE_IO_STORE_AUDIT_TABLE_H
 #define NODE_IO_STORE_AUDIT_TABLE_H
 
 #include "node/core/effect.h"
+#include "node/core/event.h"
 #include "node/io/store/database.h"
 #include "node/io/store/result_set.h"
 
@@ -16,6 +22,8 @@ int audit_table_on_write(struct database *database, const struct effect_write *w
 int audit_table_copy(struct database *database) WARN_UNUSED;
 int audit_table_resume(struct database *database) WARN_UNUSED;     // sets that flag after opening
 int audit_table_copy_again(struct database *database) WARN_UNUSED; // starts over, after a loss of entries
+// Sets `has_audit_gaps` and the zeroed `full_keys`.
+int audit_table_report(struct database *database, struct event_store_space *space) WARN_UNUSED;
 int audit_table_read(struct result_set *set,
                      const struct effect_query *query) WARN_UNUSED; // EFFECT_QUERY_AUDIT*
 

@@ -138,9 +138,6 @@ static void count_writes(struct commit *commit, struct request_list *writes)
         commit->unswept_bytes += request->size_bytes;
         discount(commit, request);
     }
-    if (commit->database->audit_dropped_count && !commit->space.has_audit_gaps)
-        commit->unswept = COMMIT_SWEEP_COUNT; // a sweep reports the gap
-    commit->database->audit_dropped_count = 0;
 }
 
 // Reports the committed writes to the core with EVENT_STORED. The events are emitted in the order of the
@@ -206,10 +203,8 @@ static int report_space(struct commit *commit, uint64_t size_max_bytes)
                                       .needed_bytes =
                                           reserve_file_needed_bytes(commit->budget.store_reserve_bytes)};
     int outcome;
-    sqlite3_stmt *statement = database_prepare(commit->database,
-                                               "SELECT dropped, dropped_at, repaired_at, lost_at, lost_jobs, "
-                                               "EXISTS (SELECT 1 FROM audit_gap) FROM state",
-                                               NULL);
+    sqlite3_stmt *statement = database_prepare(
+        commit->database, "SELECT dropped, dropped_at, repaired_at, lost_at, lost_jobs FROM state", NULL);
     while (database_next(commit->database, statement, &outcome)) {
         space.dropped_count = (uint64_t)sqlite3_column_int64(statement, 0);
         space.dropped_ms = sqlite3_column_int64(statement, 1);
@@ -217,14 +212,16 @@ static int report_space(struct commit *commit, uint64_t size_max_bytes)
         space.lost_ms = sqlite3_column_int64(statement, 3);
         const char *jobs = (const char *)sqlite3_column_text(statement, 4);
         space.may_lack_jobs = jobs != NULL;
-        space.has_audit_gaps = sqlite3_column_int(statement, 5);
         if (jobs &&
             snprintf(space.lost_jobs, sizeof space.lost_jobs, "%s", jobs) >= (int)sizeof space.lost_jobs)
             memcpy(space.lost_jobs + sizeof space.lost_jobs - sizeof "...", "...", sizeof "...");
     }
+    if (!outcome)
+        outcome = audit_table_report(commit->database, &space);
     space.is_unprotected = commit->mirror.is_stale || !database_has_checksums(commit->database);
     if (space.is_unprotected != commit->space.is_unprotected ||
         space.has_audit_gaps != commit->space.has_audit_gaps ||
+        memcmp(space.full_keys, commit->space.full_keys, sizeof space.full_keys) != 0 ||
         space.size_max_bytes != commit->space.size_max_bytes ||
         space.dropped_count != commit->space.dropped_count)
         reply_queue_add(commit->replies, &(struct event){.kind = EVENT_STORE_SPACE, .is.store_space = space});
@@ -278,9 +275,11 @@ static int commit_part(struct commit *commit, struct request_list *writes)
     if (outcome)
         return outcome;
     count_writes(commit, writes);
+    if (commit->database->is_audit_report_due) // before the client can send more
+        outcome = report_space(commit, commit->space.size_max_bytes);
     acknowledge(commit, writes);
     request_drop_all(writes);
-    return limit_wal(commit);
+    return outcome ? outcome : limit_wal(commit);
 }
 
 // Moves the writes of one transaction to `part`, with any that must be atomic with them. A series that has

@@ -36,13 +36,13 @@ struct database {
         bool has_garbage;      // chunk_table_reclaim() has work
         bool has_deferred;     // a reservation waits for that
     } files;
-    uint64_t audit_bytes;         // budget of audit_table.h; 0 for no limit
-    uint64_t audit_dropped_count; // entries that it has evicted in the present batch
-    bool is_audit_behind;         // audit_table_copy() has work
-    int64_t wall_ms;              // when the present write arrived, or 0 if unknown
-    void (*on_progress)(void);    // see store_options; may be NULL
-    int64_t scrubbed_bytes;       // where database_scrub goes on
-    bool is_scrubbed;             // it has reached the end of the file at least once
+    uint64_t audit_bytes;      // one part of a key's share (audit_table.h); 0 for no limit
+    bool is_audit_report_due;  // the result of audit_table_report() may have changed
+    bool is_audit_behind;      // audit_table_copy() has work
+    int64_t wall_ms;           // when the present write arrived, or 0 if unknown
+    void (*on_progress)(void); // see store_options; may be NULL
+    int64_t scrubbed_bytes;    // where database_scrub goes on
+    bool is_scrubbed;          // it has reached the end of the file at least once
 };
 
 enum database_journal { DATABASE_WAL, DATABASE_NO_JOURNAL };

@@ -184,6 +184,13 @@ static const char *const STEPS[] = {
      " UPDATE audit_share SET size = size - length(old.envelope) - 200 WHERE share = old.share; END;"),
     // Serves EFFECT_QUERY_ENDED. The key omits the job, so that new results share the last page.
     "CREATE INDEX item_ended ON item (at) WHERE status > 0 AND +target = x'';",
+    // The audit log is listed and trimmed by arrival. Copies had none, and get the time in their key.
+    ("UPDATE audit SET arrived = 1 + (SELECT sum(instr('123456789ABCDEF', substr(hex(key), column1, 1)) << "
+     "(48 - 4 * column1)) FROM (VALUES (1), (2), (3), (4), (5), (6), (7), (8), (9), (10), (11), (12))) WHERE "
+     "arrived = 0;"
+     "DROP INDEX audit_oldest;"
+     "CREATE INDEX audit_oldest ON audit (share, arrived);"
+     "CREATE INDEX audit_arrived ON audit (arrived, key);"),
 };
 
 size_t schema_version(void)

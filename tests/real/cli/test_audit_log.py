@@ -4,6 +4,7 @@ import pathlib
 import fleet
 import fleet_case
 import released
+import store_files
 import suite
 from guide import follow
 
@@ -29,11 +30,12 @@ class History(fleet_case.FleetCase):
                                         "secret rm"])
         self.assertEqual(listed["edit"]["diff"].split(), ["+", "note:", "weekly"])
         self.assertEqual(listed["edit"]["detail"], "note: weekly")
-        self.assertIn("(unverified)", one.run("history", "exec").stdout)
+        self.assertIn(listed["exec"]["input_hash"][:32], one.run("history", "exec", "--diff").stdout)
+        self.assertRegex(one.log_text(), "audit: .* ann .*wc -c")
         self.assertIn("wc -c", listed["exec"]["detail"])
         self.assertIn("role=nas", listed["node"]["detail"])
-        self.assertEqual([action for action, change in listed.items() if not change["verified"]], ["exec", "secret set"])
-        self.assertNotIn("hidden", one.run("history", "--diff").stdout)
+        self.assertEqual([action for action, change in listed.items() if not change["verified"]], [])
+        self.assertNotIn("hidden", one.run("history", "--diff").stdout + one.log_text())
         self.assertTrue(one.ask("history", "--limit", "2")["more"])
         self.assertEqual([change["action"] for change in changes(one, "exec")], ["exec"])
         one.run("history", "nothing", status=fleet.NOT_FOUND)
@@ -59,6 +61,61 @@ class History(fleet_case.FleetCase):
         self.assertRegex(listed[2]["detail"], "^on one two .*true$")
         self.assertTrue(listed[4]["at"])
 
+    def test_it_shows_each_task_and_each_repetition(self):
+        one = self.fleet.first_node()
+        one.run("submit", "--each-line", "-", "--wait", *fleet.USER, "--", "echo", stdin="first\nsecond\n")
+        self.assertRegex(changes(one, "--diff")[0]["diff"], "task 1: first\n.*task 2: second")
+        one.run("run", one.ask("exec", "-n", *fleet.USER, "--", "true")["name"])
+        self.assertEqual([change["action"] for change in changes(one, "exec")], ["run", "exec"])
+
+    def test_a_full_share_refuses_work_but_no_revocation(self):
+        one = self.fleet.node("one")
+        one.init()
+        one.start("--store-size", "1M")
+        ann = ("--operator", one.operator("ann"))
+        worker = self.fleet.join("worker", one, "--worker")
+        one.run(*ann, "add", "job", *fleet.USER, "--node", "worker", "--", "true")
+        accepted = 0
+        while not (last := one.run(*ann, "set", "job", "--shell", f": {accepted} {'x' * 25000}", status=None)).returncode:
+            accepted += 1
+            self.assertLess(accepted, 20)
+        self.assertIn("history of changes", last.stderr)
+        self.assertEqual(len(changes(one, "job")), accepted + 1)
+        one.stop()
+        one.start("--store-size", "1M")
+        self.assertIn("key ann has used up", one.run("status", status=None).stdout)
+
+        fleet.wait_until(lambda: f": {accepted - 1} " in worker.run("export", status=None).stdout, 60, "the worker has the job")
+        worker.run(*ann, "set", "job", "--shell", ": smuggled")
+        worker.run(*ann, "pause", "job")
+        fleet.wait_until(lambda: changes(one, "job")[0]["action"] == "pause", 60, "the pause has arrived")
+        self.assertNotIn("smuggled", one.run("export").stdout)
+        self.assertIn("smuggled", worker.log_text())
+        one.add("other", "--", "true")
+        one.run(*ann, "expel", "worker")
+        one.run("key", "revoke", "ann")
+        self.assertNotIn("used up", one.run("status", status=None).stdout)
+
+    @suite.slow
+    def test_peers_of_1_1_0_cause_no_duplicates(self):
+        one = self.fleet.first_node(binary=released.binary("1.1.0"))
+        one.add("old", "--", "true")
+        one.run("rm", "old")
+        two = self.fleet.join("two", one, binary=released.binary("1.1.0"))
+        fleet.wait_until(lambda: len(changes(two, "old")) == 2, 60, "two has a copy")
+        two.stop()
+        two.binary = fleet.BINARY
+        two.start()
+        self.assertEqual(len(changes(two, "old", "--since", "1h")), 2)
+        for node in one, two:
+            self.assertIn("marker", node.run("exec", "--node", "one", *fleet.USER, "--", "cat", stdin="marker").stdout)
+            node.run("secret", "set", node.name, "--node", "one", stdin="value")
+
+        def verified(node):
+            return sorted(change["verified"] for change in changes(node) if change["action"] in ("exec", "secret set"))
+        for _ in range(2):
+            fleet.wait_until(lambda: verified(one) == [False] * 4 and verified(two) == [False, False, True, True], 60, "both list all")
+
     def test_status_mentions_a_gap_and_a_backup_keeps_the_rest(self):
         one, new = self.fleet.node("one"), self.fleet.node("new")
         one.init()
@@ -67,6 +124,9 @@ class History(fleet_case.FleetCase):
         self.assertFalse(one.status()["changes_dropped"])
         for number in range(9):
             one.run("set", "old", "--shell", f": audited{number} {'x' * 9000}")
+        one.stop()
+        store_files.execute(one, "UPDATE audit SET arrived = arrived - 31 * 86400000")
+        one.start("--store-size", "1M")
         one.run("rm", "old")
         fleet.wait_until(lambda: one.status()["changes_dropped"], 60, "status knows of the gap")
         self.assertIn("a year of changes", one.run("status").stdout)
@@ -78,7 +138,7 @@ class History(fleet_case.FleetCase):
         one.stop()
         new.run("init", "--from", file, "--passphrase-file", phrase)
         new.start()
-        self.assertEqual([change["record"] for change in changes(new, "old")], expected)
+        self.assertEqual([change["record"] for change in changes(new, "old", "--since", "1h")], expected)
         new.run("revert", "old", "v9")
 
     @suite.nightly
@@ -133,6 +193,7 @@ class History(fleet_case.FleetCase):
         two.run("set", "job", "--note", "loser")
         one.start()
         fleet.wait_until(lambda: "winner" in two.run("export").stdout, 60, "the edits have merged")
+        self.assertLess(changes(two, "job")[0]["at"], max(change["at"] for change in changes(two, "job")))  # listed by arrival
         two.run("rm", "job")
         self.assertIn("winner", two.run("revert", "job", "--print").stdout)
 
@@ -148,13 +209,14 @@ class History(fleet_case.FleetCase):
         two = self.fleet.join("two", one)
         expected = changes(one, "old")
         self.assertEqual(len(expected), 14)
-        fleet.wait_until(lambda: (two.ask("history", "old", status=None) or {}).get("changes") == expected, 60, "two has it all")
+        fleet.wait_until(lambda: (two.ask("history", "old", status=None) or {}).get("changes", [])[1:] == expected[1:], 60, "two has it all")
+        self.assertEqual({**changes(two, "old")[0], "arrived": 0}, {**expected[0], "arrived": 0})  # two saw the deletion arrive
         one.run("secret", "set", "token", "--node", "one", stdin="c")
 
-        def second_hand(node):
-            return [change["second_hand"] for change in changes(node) if change["action"] == "secret set"]
-        fleet.wait_until(lambda: second_hand(two) == [False, True, True], 60, "two tells what it has seen from what it has heard")
-        self.assertEqual(second_hand(one), [False] * 3)
+        def verified(node):
+            return [change["verified"] and not change["second_hand"] for change in changes(node) if change["action"] == "secret set"]
+        fleet.wait_until(lambda: verified(two) == [True] * 3, 60, "two can verify what it has only heard")
+        self.assertEqual(verified(one), [True] * 3)
         two.run("role", "one", "worker")
         fleet.wait_until(lambda: one.run("history", status=None).returncode == fleet.FAILED, 60, "one is a worker")
         fleet.wait_until(lambda: not any(b"audited" in path.read_bytes() for path in pathlib.Path(one.directory, "net").iterdir()

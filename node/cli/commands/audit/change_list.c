@@ -16,44 +16,66 @@ void change_list_deinit(struct change_list *list)
 const char *change_signer_name(const struct trust *trust, const struct node_id *signer)
 {
     const struct authority_log_operator *found = authority_log_find_operator(&trust->log, signer);
+    for (size_t i = trust->log.entry_count; !found && i-- > 0;) {
+        const struct authority_entry *entry = &trust->log.entries[i]->entry;
+        const struct node_id id = node_id_of(&entry->operator_.key);
+        if (entry->change == AUTHORITY_OPERATOR && node_id_equal(&id, signer))
+            return entry->operator_.name;
+    }
     return found ? found->name : "(root key)";
 }
 
-static int compare(const struct audit_key *a, const struct audit_key *b)
+struct place { // in the order of a list
+    int64_t arrived_ms;
+    struct audit_key key;
+};
+
+static struct place place_of(const struct change *change)
 {
-    return memcmp(a, b, sizeof *a);
+    return (struct place){change->arrived_ms, change->entry.key};
 }
 
-static int add(struct change_list *list, struct bytes record, struct audit_key *ret_key)
+static int compare(struct place a, struct place b)
+{
+    if (a.arrived_ms != b.arrived_ms)
+        return a.arrived_ms < b.arrived_ms ? -1 : 1;
+    return memcmp(&a.key, &b.key, sizeof a.key);
+}
+
+static int add(struct change_list *list, const struct control_reply *reply, struct place *ret_place)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0};
     const struct authority_log *log = &list->session->trust.log;
     struct change *change = arena_alloc(&list->arena, 1, sizeof *change);
     struct audit_entry *entry = &change->entry;
-    if (!audit_entry_read(record, &scratch, entry))
+    const bool has_time = reply->kind == CONTROL_REPLY_LOG;
+    if (!audit_entry_read(has_time ? reply->is.log.data : reply->is.record, &scratch, entry))
         return print_failure("the history has a record that this version cannot read; upgrade katydid");
     const struct bytes raw = entry->envelope.raw;
     (void)!envelope_parse(
         bytes_of(memcpy(arena_alloc(&list->arena, 1, raw.size), raw.data, raw.size), raw.size),
         &entry->envelope);
     const struct public_key *key = authority_log_find_key(log, &entry->envelope.signer);
-    *ret_key = entry->key;
+    if (list->is_by_arrival) // an agent of 1.1.0 sends no time
+        change->arrived_ms = has_time ? reply->is.log.at_ms : stamp_wall_ms(entry->stamp);
+    *ret_place = place_of(change);
     if (!key) {
         print_notice("a change is left out, because the authority log lacks the key that signed it");
         return COMMAND_DONE;
     }
-    if (audit_entry_is_signed(entry) && envelope_verify(&entry->envelope, &log->fleet, key, &change->id))
+    change->is_verified = audit_entry_is_signed(entry, &log->fleet, key, &change->id);
+    if (!change->is_verified && !audit_entry_is_redacted(entry))
         return print_failure("the agent's history has a forged record; do not trust it");
     size_t at = list->count;
-    while (at && compare(&list->items[at - 1]->entry.key, &entry->key) < 0)
+    while (at && compare(place_of(list->items[at - 1]), place_of(change)) < 0)
         at--;
-    if (!at || compare(&list->items[at - 1]->entry.key, &entry->key))
+    if (!at || compare(place_of(list->items[at - 1]), place_of(change)))
         *SORTED_INSERT(list->items, list->count, list->capacity, at) = change;
     return COMMAND_DONE;
 }
 
-// Sets `*ret_last` to the key of the last entry, if there is one.
-static int exchange(struct change_list *list, struct control_request request, struct audit_key *ret_last)
+// Sets `*ret_last` to the place of the last entry, if there is one.
+static int exchange(struct change_list *list, struct control_request request, struct place *ret_last)
 {
     struct client *client = &list->session->client;
     list->arena.ceiling = SIZE_MAX;
@@ -61,8 +83,10 @@ static int exchange(struct change_list *list, struct control_request request, st
     request.job = list->subject;
     client_send(client, &request);
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_END, &reply);)
-        if (reply.kind == CONTROL_REPLY_RECORD)
-            RETURN_IF_ERROR(add(list, reply.is.record, ret_last));
+        // A refresh brings gaps, and the table's versions, which have no time of arrival.
+        if ((reply.kind == CONTROL_REPLY_RECORD && (request.record_count || !list->is_by_arrival)) ||
+            (reply.kind == CONTROL_REPLY_LOG && request.record_count))
+            RETURN_IF_ERROR(add(list, &reply, ret_last));
         else if (reply.kind == CONTROL_REPLY_LOG && reply.is.log.data.size == sizeof(struct audit_gap))
             buffer_add(&list->gaps, reply.is.log.data.data, sizeof(struct audit_gap));
     return client_end(client);
@@ -70,22 +94,25 @@ static int exchange(struct change_list *list, struct control_request request, st
 
 int change_list_refresh(struct change_list *list)
 {
-    return exchange(list, (struct control_request){0}, &(struct audit_key){{0}});
+    return exchange(list, (struct control_request){0}, &(struct place){0});
 }
 
 int change_list_get(struct change_list *list, size_t index, const struct change **ret_change)
 {
-    if (!compare(&list->cursor, &(struct audit_key){{0}}))
-        list->cursor = audit_key_at(UINT64_MAX);
+    struct place cursor = {list->cursor_ms, list->cursor};
+    if (!compare(cursor, (struct place){0}))
+        cursor = (struct place){list->is_by_arrival ? LIMIT_WALL_MS_MAX : 0, audit_key_at(UINT64_MAX)};
     while (!list->is_complete &&
-           (index >= list->count || compare(&list->items[index]->entry.key, &list->cursor) < 0)) {
-        const struct audit_key before = list->cursor;
-        RETURN_IF_ERROR(exchange(
-            list,
-            (struct control_request){.records = &(struct bytes){before.b, sizeof before}, .record_count = 1},
-            &list->cursor));
-        list->is_complete = compare(&list->cursor, &before) >= 0;
+           (index >= list->count || compare(place_of(list->items[index]), cursor) < 0)) {
+        const struct place before = cursor;
+        const struct control_request request = {.records = &(struct bytes){before.key.b, sizeof before.key},
+                                                .record_count = 1,
+                                                .until_ms = before.arrived_ms};
+        RETURN_IF_ERROR(exchange(list, request, &cursor));
+        list->is_complete = compare(cursor, before) >= 0;
     }
+    list->cursor = cursor.key;
+    list->cursor_ms = cursor.arrived_ms;
     *ret_change = index < list->count ? list->items[index] : NULL;
     return COMMAND_DONE;
 }

@@ -9,15 +9,19 @@
 
 struct change {
     struct audit_entry entry;
-    struct record_id id;
+    struct record_id id; // zero if the entry is redacted
+    int64_t arrived_ms;  // Unix time; 0 unless the list is by arrival
+    bool is_verified;
 };
 
-struct change_list { // set the first two members, and zero the rest
+struct change_list { // set the first three members, and zero the rest
     struct session *session;
     const char *subject;   // a job, or "" for everything
+    bool is_by_arrival;    // instead of by the time that the signer claims
     struct change **items; // newest first
     size_t count, capacity;
     struct audit_key cursor; // the agent has sent all from this one on; zero at first
+    int64_t cursor_ms;       // the `arrived_ms` of that entry
     bool is_complete;
     struct buffer gaps; // of struct audit_gap
     struct arena arena;
@@ -28,6 +32,7 @@ int change_list_refresh(struct change_list *list)
     WARN_UNUSED; // has the agent ask other peers; call first, if at all
 // Gets the change at `index`, or NULL past the last. It lives as long as the list.
 int change_list_get(struct change_list *list, size_t index, const struct change **ret_change) WARN_UNUSED;
+// Also names an operator whose grant has become void.
 const char *change_signer_name(const struct trust *trust, const struct node_id *signer);
 
 #endif

@@ -8,6 +8,7 @@
 #include "node/cli/files/destination.h"
 #include "node/cli/jobfile/diff.h"
 #include "node/cli/jobfile/job_yaml_export.h"
+#include "node/cli/jobfile/yaml_writer.h"
 #include "node/cli/jobfile/zone_file.h"
 #include "node/cli/notify/channel_definition.h"
 #include "node/cli/output/arena_text.h"
@@ -87,7 +88,7 @@ static void say_command(struct change_text *out, const struct definition *job)
         say_words(out, "", job->argv, job->argument_count);
     if (channel_is(job))
         SAY(out, "to %.*s", (int)strcspn(job->standard_input, "\n"), job->standard_input);
-    else if (job->standard_input)
+    else if (job->standard_input || job->binary_input.size)
         SAY(out, "< (input)");
     out->action = job->is_upgrade ? "upgrade" : job->batch.count ? "submit" : is_copy ? "cp" : "exec";
 }
@@ -137,14 +138,34 @@ static void say_diff(struct change_text *out)
         SAY(out, "signed again, or its webhook changed");
 }
 
+static void print_tasks(const struct task_list *tasks, struct buffer *out)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    for (size_t i = 0; i < tasks->count; i++) {
+        const char *words[TASK_LIST_ARGUMENT_COUNT_MAX];
+        const size_t count = task_list_split(&tasks->items[i], words);
+        buffer_add_format(out, "    # task %u:", tasks->items[i].number);
+        for (size_t k = 0; k < count; k++) {
+            buffer_add_text(out, " ");
+            yaml_writer_comment(out, arena_text_quote(&arena, words[k]));
+        }
+        buffer_add_text(out, "\n");
+    }
+}
+
 static int describe_definition(struct change_list *list, const struct change *change, struct change_text *out)
 {
     CLEANUP(buffer_deinit) struct buffer before = {0}, after = {0};
     DECODE(definition, change, job);
     if (job.version > 1)
         RETURN_IF_ERROR(print_base(list, change, &job, &before));
-    if (!job.batch.count)
+    if (!job.batch.count || out->lists_tasks) {
         job_yaml_print_brief(&job, out->subject, &after);
+        print_tasks(&job.batch, &after);
+        if (!hash_is_zero(&change->entry.private_hash))
+            buffer_add_format(&after, "    # salted hash of the input: %s\n",
+                              print_hex(&change->entry.private_hash, 16).text);
+    }
     FILE *file = open_memstream(&out->diff, &out->diff_size);
     if (!file)
         abort();
@@ -154,7 +175,7 @@ static int describe_definition(struct change_list *list, const struct change *ch
         say_diff(out);
     else
         say_command(out, &job);
-    out->submission = job.batch.submission + job.batch.round;
+    out->submission = out->lists_tasks ? 0 : job.batch.submission + job.batch.round;
     if (change->entry.role == AUDIT_VERSION || job.version > 1) {
         out->action = job.version > 1 ? "edit" : "add";
         out->version = job.version;
@@ -233,6 +254,7 @@ static void describe_secret(const struct change *change, struct change_text *out
     DECODE(secret, change, secret);
     out->action = secret.value_stamp ? "secret sync" : "secret set";
     out->version = secret.version;
+    out->submission = secret.stamp; // each page has an entry
     set_subject(out, secret.namespace_name, secret.name);
     say_words(out, "for ", secret.selection.nodes, secret.selection.node_count);
     say_labels(out, "where ", &secret.selection.where);

@@ -4,11 +4,12 @@
 
 #include "node/cli/commands/audit/change_list.h"
 
-struct change_text {    // starts zeroed
+struct change_text {    // starts zeroed, except for the first member
+    bool lists_tasks;   // a batch gets a diff, with the arguments of each task
     const char *action; // a stable word, as listed in docs/guides/history.md
     char subject[NAME_JOB_SIZE];
     uint64_t version;     // of a job or secret, or 0
-    uint64_t submission;  // equal for the records of one `submit` or `invite`, otherwise 0
+    uint64_t submission;  // equal for the records of one `submit`, `invite` or `secret`, otherwise 0
     struct buffer detail; // one line for people
     char *diff;           // owned; lines that start with - or +, or NULL
     size_t diff_size;

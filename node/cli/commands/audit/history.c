@@ -1,4 +1,5 @@
 // the `history` command: lists who has changed what, from the audit log and the authority log.
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/cli/commands.h"
@@ -10,7 +11,7 @@
 #include "node/cli/output/table_grid.h"
 #include "node/os/clock.h"
 
-enum { LIMIT_DEFAULT = 50 };
+enum { LIMIT_DEFAULT = 50, ROW_SPAN_MS = 60 * 1000 };
 
 struct listing {
     struct change_list list;
@@ -18,7 +19,8 @@ struct listing {
     uint32_t limit;
     int64_t since_ms;
     size_t authority_count; // entries of the authority log that are yet to be listed
-    uint64_t submission;    // of the last row
+    struct hash row;        // hash_row() of the last row
+    int64_t row_ms;         // and its time
     bool has_more;
     size_t count; // of the rows
     json_t *rows;
@@ -49,27 +51,35 @@ static bool is_wanted(struct listing *listing, const struct node_id *signer)
 static json_t *row_document(const struct change *change, const struct change_text *text, const char *name)
 {
     const struct node_id *signer = &change->entry.envelope.signer;
-    const bool is_signed = audit_entry_is_signed(&change->entry);
-    return json_pack("{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o}", "at",
+    const struct hash *input = &change->entry.private_hash;
+    return json_pack("{s:o, s:s, s:o, s:s, s:s, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o}", "at",
                      document_time(stamp_wall_ms(change->entry.stamp)), "by", name, "key",
                      document_hex(signer, sizeof *signer), "action", text->action, "subject", text->subject,
                      "version", text->version ? document_number(text->version) : json_null(), "record",
-                     is_signed ? document_hex(&change->id, HASH_SIZE) : json_null(), "verified", is_signed,
-                     "second_hand", change->entry.class == AUDIT_SECOND_HAND, "detail",
-                     document_bytes(buffer_view(&text->detail)), "diff", document_text_or_null(text->diff));
+                     audit_entry_is_redacted(&change->entry) ? json_null()
+                                                             : document_hex(&change->id, HASH_SIZE),
+                     "verified", change->is_verified, "second_hand",
+                     !change->is_verified && change->entry.class == AUDIT_SECOND_HAND, "detail",
+                     document_bytes(buffer_view(&text->detail)), "diff", document_text_or_null(text->diff),
+                     "arrived", document_time(change->arrived_ms), "input_hash",
+                     hash_is_zero(input) ? json_null() : document_hex(input, HASH_SIZE));
 }
 
 static void print_row(struct listing *listing, const struct change *change, const struct change_text *text,
                       const char *name)
 {
     const struct print_text version = print_format("%llu", (unsigned long long)text->version),
-                            when = time_of(stamp_wall_ms(change->entry.stamp));
+                            when = time_of(change->arrived_ms);
+    const int64_t signed_ms = stamp_wall_ms(change->entry.stamp);
+    AUTO_FREE char *dated = llabs(signed_ms - change->arrived_ms) > LIMIT_STAMP_AHEAD_MS
+                                ? print_new("(dated %s) ", time_of(signed_ms).text)
+                                : base_copy_text("");
     AUTO_FREE char *subject =
         text->version ? print_new("%s v%s", text->subject, version.text) : base_copy_text(text->subject);
     const char *doubt =
         change->entry.class == AUDIT_SECOND_HAND ? "(unverified, second-hand) " : "(unverified) ";
     AUTO_FREE char *words =
-        print_new("%s%.*s", audit_entry_is_signed(&change->entry) ? "" : doubt, (int)text->detail.size,
+        print_new("%s%s%.*s", dated, change->is_verified ? "" : doubt, (int)text->detail.size,
                   text->detail.size ? (const char *)text->detail.data : "");
     const char *const cells[] = {when.text, name, text->action, subject, words};
     for (size_t i = 0; !listing->prints_diffs && i < COUNT_OF(cells); i++)
@@ -101,12 +111,15 @@ static void list_authority(struct listing *listing, const struct change *next)
         CLEANUP(change_text_deinit) struct change_text text = {0};
         const struct authority_log_entry *item = session->trust.log.chain[listing->authority_count - 1];
         struct change change = {.id = item->id,
+                                .is_verified = true,
                                 .entry.stamp = MAX_OF(stamp_of_wall_ms(item->entry.operator_.granted_ms),
                                                       item->entry.revoke.stamp)};
         const uint64_t stamp = change.entry.stamp;
-        if (next && (stamp ? stamp < next->entry.stamp : item->entry.number <= next->entry.authority_number))
+        change.arrived_ms = stamp_wall_ms(stamp);
+        if (next && (stamp ? change.arrived_ms < next->arrived_ms
+                           : item->entry.number <= next->entry.authority_number))
             return;
-        if (stamp && stamp_wall_ms(stamp) < listing->since_ms)
+        if (stamp && change.arrived_ms < listing->since_ms)
             return;
         if (item->entry.revoke.more || envelope_parse(buffer_view(&item->envelope), &change.entry.envelope) ||
             !is_wanted(listing, &change.entry.envelope.signer))
@@ -116,15 +129,25 @@ static void list_authority(struct listing *listing, const struct change *next)
     }
 }
 
+static struct hash hash_row(const struct change *change, const struct change_text *text)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-history-row-1");
+    hasher_add(&hasher, &change->entry.envelope.signer, NODE_ID_SIZE);
+    hasher_add_u64(&hasher, text->submission);
+    hasher_add_text(&hasher, text->subject);
+    hasher_add(&hasher, text->detail.data, text->detail.size);
+    return hasher_finish(&hasher);
+}
+
 static int list_changes(struct listing *listing)
 {
     for (size_t i = 0; !listing->has_more; i++) {
-        CLEANUP(change_text_deinit) struct change_text text = {0};
+        CLEANUP(change_text_deinit) struct change_text text = {.lists_tasks = listing->prints_diffs};
         const struct change *change;
         RETURN_IF_ERROR(change_list_get(&listing->list, i, &change));
-        const int64_t at_ms = change ? stamp_wall_ms(change->entry.stamp) : 0;
         list_authority(listing, change);
-        if (!change || at_ms < listing->since_ms)
+        if (!change || change->arrived_ms < listing->since_ms)
             break;
         if (!is_wanted(listing, &change->entry.envelope.signer))
             continue;
@@ -137,11 +160,13 @@ static int list_changes(struct listing *listing)
             RETURN_IF_ERROR(change_text_of(&listing->list, change, &text));
         }
         // The records of one command share a row, unless they differ.
-        const uint64_t submission =
-            text.submission ^ short_hash(change->entry.envelope.signer.b, buffer_view(&text.detail));
-        if (!text.submission || submission != listing->submission)
+        const struct hash row = hash_row(change, &text);
+        if (!text.submission || !hash_equal(&row, &listing->row) ||
+            listing->row_ms - change->arrived_ms > ROW_SPAN_MS) {
             add_row(listing, change, &text);
-        listing->submission = submission;
+            listing->row = row;
+            listing->row_ms = change->arrived_ms;
+        }
     }
     return COMMAND_DONE;
 }
@@ -182,7 +207,7 @@ int commands_history(const struct command_line *line)
     char job[NAME_JOB_SIZE] = "";
     CLEANUP(session_close) struct session session = {0};
     CLEANUP(listing_deinit)
-    struct listing listing = {.list = {&session, .subject = job},
+    struct listing listing = {.list = {&session, .subject = job, .is_by_arrival = true},
                               .by = command_line_find(line, "by"),
                               .limit = command_line_has(line, "since") ? UINT32_MAX : LIMIT_DEFAULT,
                               .rows = json_array(),

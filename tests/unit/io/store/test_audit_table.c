@@ -13,7 +13,9 @@
 #include "node/io/store/store.h"
 #include "node/io/store/transaction.h"
 #include "node/ledger/audit_entry.h"
+#include "proto/base/time_units.h"
 #include "proto/record/change_records.h"
+#include "proto/record/definition.h"
 #include "proto/record/secret_record.h"
 #include "tests/unit/support/support_dir.h"
 
@@ -54,11 +56,13 @@ static int64_t number_of(const char *sql)
 static void store(uint8_t signer, enum envelope_kind kind, struct buffer *body)
 {
     CLEANUP(buffer_deinit) struct buffer record = {0};
-    envelope_write(
-        &(struct envelope){
-            .kind = (uint8_t)kind, .version = 1, .signer = {{signer}}, .body = buffer_view(body)},
-        &record);
-    perform((struct effect_write){.kind = write_kind, .envelope = buffer_view(&record)});
+    envelope_write(&(struct envelope){.kind = (uint8_t)kind,
+                                      .version = 1,
+                                      .signer = {{signer}},
+                                      .signature = {{9}},
+                                      .body = buffer_view(body)},
+                   &record);
+    perform((struct effect_write){.kind = write_kind, .is_foreign = true, .envelope = buffer_view(&record)});
     buffer_deinit(body);
 }
 
@@ -81,19 +85,107 @@ static void label_node(int64_t at_ms)
     store(1, ENVELOPE_NODE, &body);
 }
 
-static void a_flood_displaces_only_its_own_share(void **state)
+static void heavy_use_displaces_only_its_own_old_entries(void **state)
 {
     (void)state;
     database.audit_bytes = 10000;
     pause_job(1, "kept", 1);
     pause_job(2, "kept", 2);
-    for (int64_t at_ms = 3; at_ms < 200; at_ms++)
-        pause_job(2, "exec.01234567.tmp000024", at_ms);
+    for (int64_t at_ms = 3; at_ms < 200; at_ms++) {
+        database.wall_ms = at_ms * 2 * DAY_MS;
+        pause_job(2, "exec.01234567.tmp000024", database.wall_ms);
+    }
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE});
     assert_int_equal(number_of("SELECT count(*) FROM audit WHERE subject = 'main/kept'"), 2);
-    assert_in_range(number_of("SELECT sum(length(envelope) + 200) FROM audit"), 9000, 10000);
+    assert_in_range(number_of("SELECT sum(length(envelope) + 200) FROM audit WHERE share > x'02'"), 9000,
+                    10000);
     assert_int_equal(number_of("SELECT count(*) FROM audit_gap"), 1);
     assert_int_equal(
         number_of("SELECT count(*) FROM audit a JOIN audit_gap g USING (share) WHERE a.key <= g.key"), 0);
+}
+
+static struct event_store_space report(void)
+{
+    struct event_store_space space = {0};
+    assert_int_equal(audit_table_report(&database, &space), 0);
+    return space;
+}
+
+static void a_flood_displaces_nothing_and_fills_its_share_for_30_days(void **state)
+{
+    (void)state;
+    database.audit_bytes = 2000;
+    database.wall_ms = 100 * DAY_MS;
+    int64_t count = 0;
+    for (unsigned urgency = AUDIT_STOP; urgency <= AUDIT_REVOCATION; urgency++) {
+        while (count < 100 && report().full_keys[0].urgency_min != urgency)
+            pause_job(2, "backdated", ++count);
+        assert_int_equal(report().full_keys[0].key.b[0], 2);
+        assert_int_equal(number_of("SELECT count(*) FROM audit"), count);
+        assert_false(report().has_audit_gaps);
+    }
+    while (count < 100)
+        pause_job(2, "backdated", ++count);
+    assert_true(report().has_audit_gaps);
+    assert_in_range(number_of("SELECT sum(size) FROM audit_share"), 12000, 12500);
+    pause_job(1, "kept", 1);
+    database.wall_ms += 30 * DAY_MS;
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE});
+    assert_int_equal(number_of("SELECT min(row) FROM audit"), 1);
+    database.wall_ms++;
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE});
+    assert_int_equal(report().full_keys[0].urgency_min, AUDIT_WORK);
+    assert_int_equal(number_of("SELECT count(*) FROM audit WHERE subject = 'main/kept'"), 1);
+}
+
+static void encode_command(const char *shell, const char *input, struct buffer *out)
+{
+    definition_encode(&(struct definition){.namespace_name = "main",
+                                           .name = "exec.01234567.tmp000024",
+                                           .incarnation = 1,
+                                           .version = 1,
+                                           .stamp = 1,
+                                           .zone = "UTC",
+                                           .user = "root",
+                                           .shell = shell,
+                                           .standard_input = input},
+                      out);
+}
+
+static void each_command_leaves_an_entry_whatever_its_size_and_input(void **state)
+{
+    (void)state;
+    static char shell[LIMIT_DEFINITION_SIZE_MAX];
+    int64_t count = 0;
+    for (size_t size = sizeof shell - 200; size < sizeof shell; size++)
+        for (int i = 0; i < 2; i++) {
+            CLEANUP(buffer_deinit) struct buffer body = {0};
+            encode_command(memset(shell, ':', size), i ? "a" : "b", &body);
+            count += body.size <= LIMIT_DEFINITION_SIZE_MAX;
+            store(1, ENVELOPE_DEFINITION, &body);
+        }
+    assert_in_range(count, 240, 398);
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), count);
+}
+
+static void a_redacted_entry_is_signed_and_lacks_its_salt(void **state)
+{
+    (void)state;
+    CLEANUP(buffer_deinit) struct buffer body = {0}, record = {0}, scratch = {0};
+    struct envelope_signer signer = {0};
+    struct audit_entry entry;
+    envelope_keypair((const uint8_t[32]){1}, &signer.key, &signer.secret);
+    encode_command("cat", "hidden", &body);
+    audit_entry_add_trailer(&signer, ENVELOPE_DEFINITION, &(struct hash){"hidden salt"}, &body);
+    envelope_sign(&signer, ENVELOPE_DEFINITION, buffer_view(&body), &record);
+    assert_true(audit_entry_read(buffer_view(&record), &scratch, &entry));
+    assert_null(memmem(scratch.data, scratch.size, "hidden", 6));
+    assert_true(audit_entry_is_signed(&entry, &signer.fleet, &signer.key, NULL));
+    for (size_t i = ENVELOPE_HEADER_SIZE; i < scratch.size; i++) {
+        scratch.data[i] ^= 1;
+        assert_false(audit_entry_is_signed(&entry, &signer.fleet, &signer.key, NULL));
+        scratch.data[i] ^= 1;
+    }
 }
 
 static bool keep_list(void *out, const struct event_row *row, struct decoded_record *record)
@@ -114,8 +206,12 @@ static void a_gap_keeps_only_its_own_share_from_being_fetched(void **state)
 {
     CLEANUP(buffer_deinit) struct buffer want = {0}, reply = {0};
     database.audit_bytes = 2000;
+    database.wall_ms = 20;
     for (int64_t at_ms = 2; at_ms < 20; at_ms++)
         pause_job(2, "flood", at_ms);
+    database.wall_ms = 31 * DAY_MS;
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE});
+    assert_true(report().has_audit_gaps);
     ask(EFFECT_QUERY_AUDIT_KEYS, bytes_of(&(struct audit_key){{0}}, sizeof(struct audit_key)), &want);
     tear_down(state);
     set_up(state); // the other peer
@@ -141,7 +237,7 @@ static void a_version_ages_from_its_replacement(void **state)
     assert_int_equal(number_of("SELECT count(*) FROM audit"), 1);
 }
 
-static void the_pages_of_a_secret_leave_one_entry_without_the_value(void **state)
+static void each_page_of_a_secret_leaves_an_entry_without_the_value(void **state)
 {
     (void)state;
     static const char SEALED[SECRET_PADDING_SIZE + SECRET_TAG_SIZE] = "sealed";
@@ -160,8 +256,8 @@ static void the_pages_of_a_secret_leave_one_entry_without_the_value(void **state
                       &body);
         store(1, ENVELOPE_SECRET, &body);
     }
-    assert_int_equal(number_of("SELECT count(*) FROM audit"), 1);
-    assert_int_equal(number_of("SELECT instr(envelope, CAST('sealed' AS BLOB)) FROM audit"), 0);
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 2);
+    assert_int_equal(number_of("SELECT max(instr(envelope, CAST('sealed' AS BLOB))) FROM audit"), 0);
 }
 
 static void a_backdated_entry_ages_from_its_arrival(void **state)
@@ -211,7 +307,7 @@ static void invented_entries_displace_no_witnessed_one(void **state)
     (void)state;
     static const char SEALED[SECRET_PADDING_SIZE + SECRET_TAG_SIZE];
     database.audit_bytes = 10000;
-    for (uint64_t stamp = 1; stamp < 100; stamp++) {
+    for (uint64_t stamp = 1; stamp < 200; stamp++) {
         struct buffer body = {0};
         secret_encode(&(struct secret){.namespace_name = "main",
                                        .name = "token",
@@ -227,6 +323,7 @@ static void invented_entries_displace_no_witnessed_one(void **state)
         write_kind = EFFECT_WRITE_AUDIT;
     }
     assert_int_equal(number_of("SELECT count(*) FROM audit_gap"), 1);
+    assert_int_equal(report().full_keys[0].urgency_min, AUDIT_WORK);
     assert_int_equal(number_of("SELECT min(row) FROM audit"), 1);
 }
 
@@ -270,15 +367,20 @@ static void a_new_log_gets_all_stored_records_in_steps(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_redacted_entry_is_signed_and_lacks_its_salt),
+        cmocka_unit_test_setup_teardown(a_flood_displaces_nothing_and_fills_its_share_for_30_days, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(each_command_leaves_an_entry_whatever_its_size_and_input, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_new_log_gets_all_stored_records_in_steps, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_backdated_entry_ages_from_its_arrival, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_backdated_entry_from_the_redo_log_ages_from_the_restart, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(invented_entries_displace_no_witnessed_one, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_flood_displaces_only_its_own_share, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(heavy_use_displaces_only_its_own_old_entries, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_gap_keeps_only_its_own_share_from_being_fetched, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_version_ages_from_its_replacement, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_pages_of_a_secret_leave_one_entry_without_the_value, set_up,
+        cmocka_unit_test_setup_teardown(each_page_of_a_secret_leaves_an_entry_without_the_value, set_up,
                                         tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
