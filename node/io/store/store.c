@@ -126,6 +126,7 @@ static int write_once(struct store *store, const struct effect_write *writes, si
 {
     struct transaction *transaction = &store->commit.transaction;
     int outcome = transaction_begin(transaction);
+    store->database.wall_ms = clock_wall_ms();
     for (size_t i = 0; i < count && !outcome; i++)
         outcome = commit_write(&store->commit, &writes[i]);
     return mirror_end(&store->commit.mirror, &store->database, transaction_end(transaction, outcome, false));

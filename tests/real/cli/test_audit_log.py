@@ -101,6 +101,8 @@ class History(fleet_case.FleetCase):
         one = self.fleet.first_node(binary=released.binary("1.1.0"))
         one.add("old", "--", "true")
         one.run("rm", "old")
+        one.run("secret", "set", "gone", "--node", "one", stdin="value")
+        one.run("secret", "rm", "gone")
         two = self.fleet.join("two", one, binary=released.binary("1.1.0"))
         fleet.wait_until(lambda: len(changes(two, "old")) == 2, 60, "two has a copy")
         two.stop()
@@ -112,9 +114,11 @@ class History(fleet_case.FleetCase):
             node.run("secret", "set", node.name, "--node", "one", stdin="value")
 
         def verified(node):
-            return sorted(change["verified"] for change in changes(node) if change["action"] in ("exec", "secret set"))
+            return sorted(change["verified"] for change in changes(node)
+                          if change["action"] in ("exec", "secret set") and change["subject"] != "gone")
         for _ in range(2):
             fleet.wait_until(lambda: verified(one) == [False] * 4 and verified(two) == [False, False, True, True], 60, "both list all")
+        self.assertEqual([change["subject"] for change in changes(two) if change["second_hand"]], ["gone"])
 
     def test_status_mentions_a_gap_and_a_backup_keeps_the_rest(self):
         one, new = self.fleet.node("one"), self.fleet.node("new")
