@@ -27,7 +27,10 @@ class Shares(fleet_case.FleetCase):
         self.start("--store-size", "256K")
         self.node.add("audit", "--", "true")
         self.node.run("run", "audit", "--wait")
-        self.apply([f"note: x, env: {{A: x{os.urandom(10000).hex()}}}" for _ in range(20)])
+        jobs = [f"note: x, env: {{A: x{os.urandom(10000).hex()}}}" for _ in range(20)]
+        for count in range(3, 22, 3):  # one key's share of the history of changes holds three of these
+            self.guest = ("--operator", self.node.operator(f"guest{count}", "--namespace", "lab", *fleet.USER))
+            self.apply(jobs[:count])
         flooded, = self.node.run("hook", "add", "lab/j0", *self.guest).stdout.split()
         calm, = self.node.run("hook", "add", "audit").stdout.split()
         self.node.run("pause", "lab/j0")  # a request takes space only until its run has ended
