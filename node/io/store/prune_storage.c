@@ -455,14 +455,16 @@ static int drop_largest(struct database *database, const struct prune_progress *
 
 // Estimates the space of the records that are not history, and that no pruning frees. Their pages may be half
 // empty. What exceeds the spare space is left out, so that the history gives way before the disk is full.
+// The audit log beyond its first part counts too, so that a key that fills its share pushes out no runs.
 static int measure_shared(struct database *database, const struct prune_progress *progress,
                           uint64_t *ret_bytes)
 {
     int64_t bytes = 0;
     const int outcome = database_number(database,
                                         "SELECT TOTAL(2 * length(envelope) + 128) + " DELIVERY_TABLE_SIZE
-                                        " + " CONTENT_TABLE_SIZE " FROM record",
-                                        NULL, &bytes);
+                                        " + " CONTENT_TABLE_SIZE
+                                        " + (SELECT max(TOTAL(size) - ?1, 0) FROM audit_share) FROM record",
+                                        SQL_VALUES(SQL_NUMBER(database->audit_bytes)), &bytes);
     *ret_bytes = MIN_OF((uint64_t)bytes, progress->spare_bytes);
     return outcome;
 }
