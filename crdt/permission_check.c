@@ -2,6 +2,7 @@
 
 #include "crdt/hlc_stamp.h"
 #include "crdt/scope_match.h"
+#include "proto/record/change_records.h"
 #include "proto/record/definition.h"
 #include "proto/record/secret_record.h"
 
@@ -47,6 +48,22 @@ struct permission_request permission_for_secret(const struct secret *secret)
                                        .namespace_name = secret->namespace_name,
                                        .stamp = secret->stamp,
                                        .authority_number = secret->authority_number};
+}
+
+struct permission_request permission_for_pause(const struct pause *pause)
+{
+    return (struct permission_request){.action = SCOPE_PAUSE,
+                                       .namespace_name = pause->namespace_name,
+                                       .stamp = pause->stamp,
+                                       .authority_number = pause->authority_number};
+}
+
+struct permission_request permission_for_removal(const struct removal *removal)
+{
+    return (struct permission_request){.action = SCOPE_DEFINE,
+                                       .namespace_name = removal->namespace_name,
+                                       .stamp = removal->stamp,
+                                       .authority_number = removal->authority_number};
 }
 
 // Returns true if the operator has lost the permission for a record, and the grant that withdrew it does not

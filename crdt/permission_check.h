@@ -1,5 +1,5 @@
-// permission_check.h - authorization of signed records, shared by the job table, the directory and the
-// runner.
+// permission_check.h - authorization of signed records, shared by the job table, the directory, the
+// runner and the command line. What a record of the job table needs is stated only in permission_for_*().
 //
 // Each record carries the authority log position at which it was signed (`authority_number`). Whether the
 // record is accepted depends on the signer's scope at that position, and so not on arrival order. If the
@@ -42,6 +42,8 @@ struct permission_request {
 };
 
 struct definition;
+struct pause;
+struct removal;
 struct secret;
 
 // Returns the permissions needed to sign a definition; the result points into it. The job's own selector must
@@ -49,6 +51,9 @@ struct secret;
 struct permission_request permission_for_definition(const struct definition *definition);
 // Returns the permissions needed to sign a secret: `define` in its namespace. The result points into it.
 struct permission_request permission_for_secret(const struct secret *secret);
+// The same for a pause or resume, which needs `pause`, and for a deletion, which needs `define`.
+struct permission_request permission_for_pause(const struct pause *pause);
+struct permission_request permission_for_removal(const struct removal *removal);
 // Returns the permissions needed to sign a run request. A request that overrides the command (`user` is not
 // empty) can run anything, so it also needs permission to define jobs as that user.
 struct permission_request permission_for_run_request(const char *namespace_name, const char *user,

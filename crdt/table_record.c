@@ -1,7 +1,6 @@
 #include "crdt/table_record.h"
 
 #include "crdt/hlc_stamp.h"
-#include "crdt/scope_match.h"
 #include "proto/base/time_units.h"
 #include "proto/record/job_outline.h"
 #include "proto/record/secret_record.h"
@@ -60,12 +59,10 @@ static int read_definition(const struct envelope *envelope, struct arena *arena,
     fields->kind = envelope->kind == ENVELOPE_OUTLINE ? TABLE_RECORD_OUTLINE : TABLE_RECORD_DEFINITION;
     memcpy(fields->namespace_name, definition.namespace_name, NAME_SIZE);
     memcpy(fields->name, definition.name, NAME_SIZE);
-    memcpy(fields->user, definition.user, NAME_SIZE);
+    fields->body.definition = definition;
     fields->incarnation = definition.incarnation;
     fields->version = definition.version;
     fields->schedule_tag = schedule_tag_of(&definition);
-    fields->where = definition.where;
-    fields->priority = definition_priority(&definition);
     fields->stamp = definition.stamp;
     fields->authority_number = definition.authority_number;
     return read_seen(&definition, arena, fields);
@@ -80,6 +77,7 @@ static int read_secret(struct bytes body, struct arena *arena, struct table_reco
     fields->is_secret = true;
     memcpy(fields->namespace_name, secret.namespace_name, NAME_SIZE);
     memcpy(fields->name, secret.name, NAME_SIZE);
+    fields->body.secret = secret;
     fields->incarnation = secret.incarnation;
     fields->version = secret.version;
     fields->page = secret.page;
@@ -96,6 +94,7 @@ static int read_pause(struct bytes body, struct arena *arena, struct table_recor
     fields->kind = pause.lift_count ? TABLE_RECORD_RESUME : TABLE_RECORD_PAUSE;
     memcpy(fields->namespace_name, pause.namespace_name, NAME_SIZE);
     memcpy(fields->name, pause.name, NAME_SIZE);
+    fields->body.pause = pause;
     fields->incarnation = pause.incarnation;
     fields->stamp = pause.stamp;
     fields->authority_number = pause.authority_number;
@@ -118,6 +117,7 @@ static int read_delete(struct bytes body, struct arena *arena, struct table_reco
     fields->is_secret = removal.is_secret;
     memcpy(fields->namespace_name, removal.namespace_name, NAME_SIZE);
     memcpy(fields->name, removal.name, NAME_SIZE);
+    fields->body.removal = removal;
     fields->incarnation = removal.incarnation;
     fields->stamp = removal.stamp;
     fields->authority_number = removal.authority_number;
@@ -132,7 +132,7 @@ static int read_request(struct bytes body, struct arena *arena, struct table_rec
     fields->kind = TABLE_RECORD_RUN_REQUEST;
     memcpy(fields->namespace_name, request.namespace_name, NAME_SIZE);
     memcpy(fields->name, request.name, NAME_SIZE);
-    memcpy(fields->user, request.user, NAME_SIZE);
+    fields->body.request = request;
     fields->incarnation = request.incarnation;
     fields->stamp = request.stamp;
     fields->authority_number = request.authority_number;
@@ -177,24 +177,22 @@ int table_record_read(const struct envelope *envelope, struct arena *arena,
 
 struct permission_request table_record_request(const struct table_record_fields *fields)
 {
-    static const char *const actions[] = {
-        [TABLE_RECORD_DEFINITION] = SCOPE_DEFINE, [TABLE_RECORD_PAUSE] = SCOPE_PAUSE,
-        [TABLE_RECORD_RESUME] = SCOPE_PAUSE,      [TABLE_RECORD_DELETE] = SCOPE_DEFINE,
-        [TABLE_RECORD_SECRET] = SCOPE_DEFINE,     [TABLE_RECORD_OUTLINE] = SCOPE_DEFINE,
-    };
-    const bool places_job = fields->kind == TABLE_RECORD_DEFINITION || fields->kind == TABLE_RECORD_OUTLINE;
-    if (fields->kind == TABLE_RECORD_RUN_REQUEST)
-        return permission_for_run_request(fields->namespace_name, fields->user, fields->stamp,
-                                          fields->authority_number);
-    return (struct permission_request){
-        .action = actions[fields->kind],
-        .namespace_name = fields->namespace_name,
-        .user = places_job ? fields->user : NULL,
-        .labels = places_job ? &fields->where : NULL,
-        .priority = fields->priority,
-        .stamp = fields->stamp,
-        .authority_number = fields->authority_number,
-    };
+    switch (fields->kind) {
+    case TABLE_RECORD_DEFINITION:
+    case TABLE_RECORD_OUTLINE:
+        return permission_for_definition(&fields->body.definition);
+    case TABLE_RECORD_SECRET:
+        return permission_for_secret(&fields->body.secret);
+    case TABLE_RECORD_PAUSE:
+    case TABLE_RECORD_RESUME:
+        return permission_for_pause(&fields->body.pause);
+    case TABLE_RECORD_DELETE:
+        return permission_for_removal(&fields->body.removal);
+    case TABLE_RECORD_RUN_REQUEST:
+        break;
+    }
+    return permission_for_run_request(fields->namespace_name, fields->body.request.user, fields->stamp,
+                                      fields->authority_number);
 }
 
 struct table_record *table_record_new(const struct record_id *id, const struct table_record_fields *fields,

@@ -59,10 +59,7 @@ struct table_record_fields {
     char name[NAME_SIZE]; // job name, or event name for a request that emits an event
     bool is_secret;       // the record sets or deletes a secret
     struct secret_page page;
-    bool is_cancel;       // the record is a request to cancel
-    char user[NAME_SIZE]; // Unix user that runs the job or the overriding command; "" in other records
-    struct labels where;  // label selector of a definition
-    uint32_t priority;    // priority of a definition
+    bool is_cancel; // the record is a request to cancel
     uint64_t incarnation;
     uint64_t version;
     uint64_t schedule_tag;
@@ -72,6 +69,13 @@ struct table_record_fields {
     int64_t expires_ms;
     const struct hash *lifts;
     size_t lift_count;
+    union { // the whole body, by `kind`
+        struct definition definition;
+        struct secret secret;
+        struct pause pause;
+        struct removal removal;
+        struct run_request request;
+    } body;
 };
 
 enum {

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "crdt/scope_match.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/remote_agent.h"
 #include "node/cli/keys/keystore.h"
@@ -258,13 +257,8 @@ int trust_open_pause(const struct trust *trust, const char *job, struct bytes en
         arena_deinit(&ret->arena);
         return print_failure("a pause record for %s cannot be read by this version", job);
     }
-    struct permission_request request = {
-        .record = &record.id.hash,
-        .action = SCOPE_PAUSE,
-        .namespace_name = ret->pause.namespace_name,
-        .stamp = ret->pause.stamp,
-        .authority_number = ret->pause.authority_number,
-    };
+    struct permission_request request = permission_for_pause(&ret->pause);
+    request.record = &record.id.hash;
     int status = check_permission(trust, &record, ret->pause.name, &request, &permission);
     ret->signer = signer_name(trust, &record.envelope.signer);
     if (status != COMMAND_DONE)

@@ -2,7 +2,6 @@
 // it.
 #include <string.h>
 
-#include "crdt/scope_match.h"
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
@@ -206,11 +205,7 @@ static int feed_pause(struct input *input, const struct rollback_signed *by)
     struct pause pause;
     if (pause_decode(input->envelope.body, &input->arena, &pause) != 0)
         return refuse(input, "the pause record is malformed");
-    const struct permission_request request = {.action = SCOPE_PAUSE,
-                                               .namespace_name = pause.namespace_name,
-                                               .stamp = pause.stamp,
-                                               .authority_number = pause.authority_number};
-    if (!is_permitted(input, request))
+    if (!is_permitted(input, permission_for_pause(&pause)))
         return 0;
     return handle_outcome(input, rollback_pause(&input->verified->rollback, &pause, by));
 }
@@ -220,11 +215,7 @@ static int feed_delete(struct input *input, const struct rollback_signed *by)
     struct removal removal;
     if (removal_decode(input->envelope.body, &input->arena, &removal) != 0)
         return refuse(input, "the delete record is malformed");
-    const struct permission_request request = {.action = SCOPE_DEFINE,
-                                               .namespace_name = removal.namespace_name,
-                                               .stamp = removal.stamp,
-                                               .authority_number = removal.authority_number};
-    if (!is_permitted(input, request))
+    if (!is_permitted(input, permission_for_removal(&removal)))
         return 0;
     return handle_outcome(input, rollback_delete(&input->verified->rollback, &removal, by));
 }
