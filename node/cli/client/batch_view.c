@@ -95,9 +95,11 @@ int batch_view_add_chunks(struct session *session, const struct batch_ref *ref, 
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_JOB, &reply);) {
         struct trust_definition *chunk = APPEND(view->chunks, view->chunk_count, view->chunk_capacity);
         char name[NAME_JOB_SIZE];
-        *chunk = (struct trust_definition){0};
-        RETURN_IF_ERROR(
-            trust_open_definition(&session->trust, reply.is.job.job, reply.is.job.definition, chunk));
+        if (trust_open_definition(&session->trust, reply.is.job.job, reply.is.job.definition, chunk)) {
+            job_view_skip(client, reply.is.job.job);
+            view->chunk_count--;
+            continue;
+        }
         chunk->body = (struct bytes){0}; // it points into the reply
         name_join_job(chunk->definition.namespace_name, chunk->definition.batch.name, name);
         if (strcmp(name, batch) != 0)

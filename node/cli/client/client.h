@@ -26,6 +26,8 @@ struct client {
     bool no_timeout;        // disables the reply timeout, for commands that stream output or wait for a run
     bool wants_health;      // looking up a job asks every node about its health, not only the owner
     bool folds_last;        // looking up a per-node job gives its last run as a whole
+    bool needs_only_names;  // a job that fails verification is still found (job_view.h)
+    size_t skipped_count;   // jobs that listings have named and left out
     uint32_t unasked_count; // the most workers that an answer has left out
     bool is_own_only;       // an answer came from a worker and covered only its own runs
     bool has_put_notice;    // the user has been told that no peer has a copy of the submitted records

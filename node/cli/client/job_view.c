@@ -19,8 +19,8 @@ int job_view_name(const char *typed, char ret_job[NAME_JOB_SIZE])
 }
 
 // Builds a view from one job reply and verifies its definition. Returns COMMAND_DONE or COMMAND_FAILED.
-static int verify_reply(const struct trust *trust, const struct control_reply *reply,
-                        struct job_view *ret_view)
+static int verify_reply(const struct client *client, const struct trust *trust,
+                        const struct control_reply *reply, struct job_view *ret_view)
 {
     *ret_view = (struct job_view){.reply = *reply};
     const struct control_job *row = &ret_view->reply.is.job;
@@ -29,7 +29,12 @@ static int verify_reply(const struct trust *trust, const struct control_reply *r
         ret_view->dead_incarnation = row->incarnation;
         return COMMAND_DONE;
     }
-    RETURN_IF_ERROR(trust_open_definition(trust, row->job, row->definition, &ret_view->signed_));
+    if (trust_open_definition(trust, row->job, row->definition, &ret_view->signed_) != COMMAND_DONE) {
+        struct definition *named = &ret_view->signed_.definition;
+        *named = (struct definition){.incarnation = row->incarnation};
+        if (!client->needs_only_names || !name_split_job(row->job, named->namespace_name, named->name))
+            return COMMAND_FAILED;
+    }
     ret_view->row = row;
     return COMMAND_DONE;
 }
@@ -48,7 +53,7 @@ int job_view_open_or_none(struct client *client, const struct trust *trust, cons
         return print_failure("the agent returned job %s instead of %s; do not trust it", reply.is.job.job,
                              job);
     if (is_found)
-        return verify_reply(trust, &reply, ret_view);
+        return verify_reply(client, trust, &reply, ret_view);
     if (client->end.exit_status == COMMAND_NOT_FOUND) {
         snprintf(ret_view->job, sizeof ret_view->job, "%s", job);
         return COMMAND_DONE;
@@ -132,12 +137,22 @@ static int skip_to(struct walk *walk, const char *job)
     return COMMAND_DONE;
 }
 
-static int visit_reply(struct walk *walk, const struct control_reply *reply)
+void job_view_skip(struct client *client, const char *job)
+{
+    print_notice("job %s is left out; `katydid rm %s` deletes it", name_short_job(job), name_short_job(job));
+    client->skipped_count++;
+}
+
+static int visit_reply(struct client *client, struct walk *walk, const struct control_reply *reply)
 {
     struct job_view view = {0};
     int status = walk->names ? skip_to(walk, reply->is.job.job) : COMMAND_DONE;
     if (status == COMMAND_DONE)
-        status = verify_reply(walk->trust, reply, &view);
+        status = verify_reply(client, walk->trust, reply, &view);
+    if (status != COMMAND_DONE && !walk->names) {
+        job_view_skip(client, view.job);
+        status = COMMAND_DONE;
+    }
     if (status == COMMAND_DONE && (view.row || walk->names))
         status = walk->visit(walk->context, &view);
     job_view_close(&view);
@@ -157,7 +172,7 @@ static int fetch_batch(struct client *client, struct walk *walk)
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_JOB, &reply))
         if (status == COMMAND_DONE)
-            status = visit_reply(walk, &reply);
+            status = visit_reply(client, walk, &reply);
     int end = client_end(client);
     if (status == COMMAND_DONE)
         status = end;

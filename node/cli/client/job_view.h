@@ -1,4 +1,8 @@
 // job_view.h - fetches jobs from the agent and verifies their signed definitions.
+//
+// A listing of all jobs names and skips one that fails verification, and counts it in client->skipped_count.
+// A lookup by name fails. With client->needs_only_names, both return such a job with a definition that has
+// nothing but its name and incarnation, which is enough to delete it.
 #ifndef NODE_CLI_CLIENT_JOB_VIEW_H
 #define NODE_CLI_CLIENT_JOB_VIEW_H
 
@@ -41,6 +45,9 @@ int job_view_each(struct client *client, const struct trust *trust, job_view_vis
 // Like job_view_each(), but the agent waits for no other node, so a job's health may be too good.
 int job_view_each_local(struct client *client, const struct trust *trust, job_view_visit *visit,
                         void *context);
+
+// Prints that the job is left out of a listing, after the cause has been printed, and counts it.
+void job_view_skip(struct client *client, const char *job);
 
 // Job names ("namespace/name") for job_view_each_of(), which visits them in this order with all the data that
 // an edit needs. A job that does not exist is visited with a NULL `row`.

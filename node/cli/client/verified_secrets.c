@@ -11,21 +11,29 @@
 
 enum { JOINED_COUNT_MAX = 20 };
 
+static void notice_skipped(struct bytes record, int outcome)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct table_record_fields fields;
+    const bool has_name =
+        !envelope_parse(record, &envelope) && !table_record_read(&envelope, &arena, &fields);
+    print_notice("a record of secret %s is left out (%s); if this repeats, do not trust the agent",
+                 has_name ? secrets_name(fields.namespace_name, fields.name).text : "(unreadable)",
+                 table_outcome_text(outcome));
+}
+
 static int load_records(struct session *session, struct table *table)
 {
     struct control_reply reply;
     struct record_id id;
-    int refusal = 0;
     client_send(&session->client, &(struct control_request){.kind = CONTROL_SECRETS});
     while (client_next(&session->client, CONTROL_REPLY_RECORD, &reply)) {
         const int outcome = table_add(table, &session->trust.log, reply.is.record, &id);
-        refusal = outcome > TABLE_SUPERSEDED ? outcome : refusal;
+        if (outcome > TABLE_SUPERSEDED)
+            notice_skipped(reply.is.record, outcome);
     }
-    RETURN_IF_ERROR(client_end(&session->client));
-    if (refusal)
-        return print_failure("the agent sent an invalid secret record (%s); if this repeats, do not trust it",
-                             table_outcome_text(refusal));
-    return COMMAND_DONE;
+    return client_end(&session->client);
 }
 
 static int load_members(struct client *client, struct verified_secrets *secrets)

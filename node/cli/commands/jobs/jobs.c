@@ -236,12 +236,12 @@ int commands_jobs(const struct command_line *line)
         status = job_selection_refuse(line->arguments[0]);
     if (status == COMMAND_DONE || status == COMMAND_PARTIAL || list.count)
         RESULT_SHOW(json_incref(list.documents), list.count ? print_rows(&list) : (void)0);
-    if (status == COMMAND_DONE && !list.count)
+    if (status == COMMAND_DONE && !list.count && !session.client.skipped_count)
         RESULT_HINT(print_notice("no jobs yet; `katydid help add` shows how to create one"));
     json_decref(list.indexes);
     json_decref(list.documents);
     queues_deinit(&list.queues);
     arena_deinit(&list.texts);
     free(list.rows);
-    return status;
+    return session.client.skipped_count ? COMMAND_FAILED : status;
 }

@@ -27,6 +27,7 @@ struct change { // one command on all the jobs that its arguments select
     struct session session;
     struct job_view_names names;
     const char *done;        // "paused", "resumed" or "removed"
+    bool needs_only_names;   // see job_view.h
     struct pause pause;      // the options of `pause`
     json_t *results;         // owned; one object per signed record
     struct dropped *dropped; // owned; for `rm`, one per name
@@ -47,6 +48,7 @@ static int sign_selected(struct change *change, const char *action, int (*sign)(
     struct session *session = &change->session;
     change->results = json_array();
     RETURN_IF_ERROR(session_open_signing(change->line, session));
+    session->client.needs_only_names = change->needs_only_names;
     RETURN_IF_ERROR(job_selection_list(change->line, session, &change->names));
     for (size_t i = 0; i < change->names.count; i++) {
         job_view_close(&session->view);
@@ -56,6 +58,7 @@ static int sign_selected(struct change *change, const char *action, int (*sign)(
             sign_check(&session->signer, action, session->view.signed_.definition.namespace_name, NULL));
         RETURN_IF_ERROR(sign(change));
     }
+    session->client.needs_only_names = false;
     return COMMAND_DONE;
 }
 
@@ -213,7 +216,7 @@ static int remove_job(struct change *change)
 
 int commands_rm(const struct command_line *line)
 {
-    CLEANUP(change_deinit) struct change change = {.line = line, .done = "removed"};
+    CLEANUP(change_deinit) struct change change = {.line = line, .done = "removed", .needs_only_names = true};
     CLEANUP(graph_deinit) struct graph graph = {0};
     RETURN_IF_ERROR(sign_selected(&change, SCOPE_DEFINE, remove_job));
     RETURN_IF_ERROR(put_and_print(&change));

@@ -205,12 +205,21 @@ int commands_show(const struct command_line *line)
 
 // ---- export: all jobs as YAML that `apply` reports as unchanged ----
 
-static int add_job(void *yaml, const struct job_view *view)
+struct exporting {
+    struct session *session;
+    struct buffer *yaml;
+};
+
+static int add_job(void *context, const struct job_view *view)
 {
+    const struct exporting *exporting = context;
     if (!view->row)
         return job_selection_refuse(view->job);
-    RETURN_IF_ERROR(job_view_check_supported(view));
-    job_yaml_print_brief(&view->signed_.definition, name_short_job(view->job), yaml);
+    if (job_view_check_supported(view) != COMMAND_DONE) {
+        job_view_skip(&exporting->session->client, view->job);
+        return COMMAND_DONE;
+    }
+    job_yaml_print_brief(&view->signed_.definition, name_short_job(view->job), exporting->yaml);
     return COMMAND_DONE;
 }
 
@@ -221,10 +230,12 @@ int commands_export(const struct command_line *line)
     RETURN_IF_ERROR(session_open(line, &session));
     CLEANUP(job_selection_deinit) struct job_view_names names = {0};
     RETURN_IF_ERROR(job_selection_list(line, &session, &names));
-    RETURN_IF_ERROR(names.count ? job_view_each_of(&session.client, &session.trust, &names, add_job, &yaml)
-                                : job_view_each(&session.client, &session.trust, add_job, &yaml));
+    struct exporting exporting = {&session, &yaml};
+    RETURN_IF_ERROR(names.count
+                        ? job_view_each_of(&session.client, &session.trust, &names, add_job, &exporting)
+                        : job_view_each(&session.client, &session.trust, add_job, &exporting));
     printf("katydid: 1\njobs:%s\n", yaml.size ? "" : " {}");
     if (yaml.size)
         fwrite(yaml.data, 1, yaml.size, stdout);
-    return COMMAND_DONE;
+    return session.client.skipped_count ? COMMAND_FAILED : COMMAND_DONE;
 }
