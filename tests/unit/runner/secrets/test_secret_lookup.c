@@ -340,12 +340,31 @@ static void a_worker_needs_one_page_and_keeps_it_until_the_next_arrives(void **s
     assert_null(secret_find(&worker, "main", "token"));
 }
 
+static void a_restricted_key_cannot_bring_back_the_value_of_another(void **state)
+{
+    (void)state;
+    struct scope scope = support_scope_all();
+    scope.namespaces = (const char *[]){"main"};
+    change_authority(support_operator(SUPPORT_CAROL, &scope));
+    const struct envelope_signer carol = support_signer(&world.fx.trust.fleet, SUPPORT_CAROL);
+    struct secret secret = secret_of(1, "old");
+    seal(&secret, (struct secret_reader[]){world.self, {node_id_of(&world.fx.bob.key), world.self.key}}, 2);
+    assert_true(take(sign(&world.fx.bob, secret)));
+    assert_true(take(sign_deletion()));
+    secret.incarnation = 3;
+    assert_true(take(sign(&carol, secret)));
+    assert_int_equal(look_up("main"), SECRET_LOOKUP_SIGNER_DENIED);
+    change_authority(support_revoke(SUPPORT_BOB, support_stamp(1))); // now it is an adoption
+    assert_value("old");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(an_old_or_deleted_value_cannot_be_replayed_even_after_a_restart),
         TEST(only_a_key_that_may_define_in_the_namespace_sets_a_value),
         TEST(a_revocation_voids_unlisted_values_and_disables_listed_ones),
+        TEST(a_restricted_key_cannot_bring_back_the_value_of_another),
         TEST(the_ciphertext_is_bound_to_its_record),
         TEST(the_runner_follows_its_own_page_alone),
         TEST(a_worker_needs_one_page_and_keeps_it_until_the_next_arrives),
