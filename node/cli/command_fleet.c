@@ -186,6 +186,7 @@ static const struct command_option KEY[] = {
     {"max-priority", "N", .help = "grant: highest priority of the key's jobs", .default_text = "100"},
     {"expires", "TIME", .help = "grant: when the permission expires", .default_text = "never"},
     {"adopt", NULL, .help = "revoke: re-sign the operator's jobs with your key so that they keep running"},
+    COMMAND_ACCEPT,
     {"root", "FILE", .help = "grant, revoke: the root key", .default_text = "root.key in your key directory"},
 };
 
@@ -198,6 +199,7 @@ static const struct command_option SECRET[] = {
     {"from-file", "FILE", .help = "set: read the value from this file",
      .default_text = "standard input, or a prompt"},
     {"yes", NULL, .help = "add the listed new nodes without asking; rm: delete a secret that jobs use"},
+    COMMAND_ACCEPT,
 };
 
 static const struct command_option BACKUP[] = {

@@ -25,6 +25,15 @@ struct command_group {
 extern const struct command_group command_fleet, command_jobs, command_batches, command_history,
     command_program;
 
+// The option of every command that can meet the gate (client/sign_gate.h).
+#define COMMAND_ACCEPT                                                                                       \
+    {                                                                                                        \
+        "accept", "RECORD|all",                                                                              \
+            .help =                                                                                          \
+                "sign what this record holds without asking, even if it is outdated or its key is revoked",  \
+            .is_repeatable = true                                                                            \
+    }
+
 #define COMMAND_PATTERNS                                                                                     \
     "JOB may be a pattern with * and ?, such as 'backup-*', 'lab/*' or '*/*'; quote it for the shell."
 

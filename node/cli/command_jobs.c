@@ -36,6 +36,7 @@ static const struct command_option APPLY[] = {
          "apply a single job only if nobody else has changed it: give the comma-separated ids of its current "
          "record and any conflicting records (see `show --json`), or `none` if the job must not exist yet"},
     PRINT_RECORDS,
+    COMMAND_ACCEPT,
 };
 
 static const struct command_option HISTORY[] = {
@@ -49,6 +50,7 @@ static const struct command_option REVERT[] = {
     {"dry-run", NULL, .help = "show what would change without changing anything"},
     {"print", NULL, .help = "only print that version as a job file"},
     {"replaces", "RECORDS", .help = "only if nobody else has changed the job; see `katydid help apply`"},
+    COMMAND_ACCEPT,
 };
 
 static const struct command_option CHECK[] = {
@@ -99,6 +101,7 @@ static const struct command_option RETRY[] = {
     {"chain", NULL, .help = "also wait for the jobs that the run triggers, as `run --chain` does"},
     {"on", "NODE", .help = "for a job with --spread all: repeat only the task of this node"},
     {"within", "DUR", .help = "give up if the run cannot start within this time", .default_text = "10m"},
+    COMMAND_ACCEPT,
 };
 
 static const struct command_option RUN[] = {
@@ -171,7 +174,10 @@ static const struct command_option SET[] = {
     OF_TASK,
     {"unset", "OPTION", .help = "remove an option, like time-limit or cron, or one entry, like env.NAME",
      .is_repeatable = true},
+    COMMAND_ACCEPT,
 };
+
+static const struct command_option EDIT[] = {COMMAND_ACCEPT};
 
 static const struct command_option EMIT[] = {
     {"data", "TEXT", .help = "data for the job, passed in KATYDID_EVENT_DATA; at most 4 KiB"},
@@ -210,6 +216,7 @@ static const struct command_option HOOK[] = {
      .default_text = "that of well-known senders", .is_repeatable = true},
     {"allow-get", NULL, .help = "also accept GET, with the query as the body"},
     {"unset", "OPTION", .help = "remove secret, filter, id or allow-get", .is_repeatable = true},
+    COMMAND_ACCEPT,
 };
 
 #define COMMON_JOB_OPTIONS                                                                                   \
@@ -251,7 +258,8 @@ static const struct command COMMANDS[] = {
                 "and --at replaces all time triggers of the job; --env, --where, --when and --demand add to "
                 "the existing entries. The changes are printed. `set BATCH --priority N` reorders waiting "
                 "tasks."),
-    COMMAND("edit", commands_edit, "JOB", 1, 1, "edit a job in $VISUAL or $EDITOR", .example = "edit backup"),
+    COMMAND("edit", commands_edit, "JOB", 1, 1, "edit a job in $VISUAL or $EDITOR", .example = "edit backup",
+            COMMAND_OPTIONS(EDIT)),
     COMMAND("jobs", commands_jobs, "[JOB]...", 0, SIZE_MAX, "list jobs, those that need attention first",
             .example = "jobs 'backup-*'", .details = COMMAND_PATTERNS),
     COMMAND("show", commands_show, "JOB", 1, 1, "show a job's definition, owner, pauses and conflicts",

@@ -6,6 +6,7 @@
 #include "node/cli/output/local_time.h"
 #include "node/cli/output/print.h"
 #include "proto/record/incarnation.h"
+#include "proto/record/transient_job.h"
 
 int job_view_name(const char *typed, char ret_job[NAME_JOB_SIZE])
 {
@@ -29,11 +30,13 @@ static int verify_reply(const struct client *client, const struct trust *trust,
         ret_view->dead_incarnation = row->incarnation;
         return COMMAND_DONE;
     }
+    struct definition *job = &ret_view->signed_.definition;
     if (trust_open_definition(trust, row->job, row->definition, &ret_view->signed_) != COMMAND_DONE) {
-        struct definition *named = &ret_view->signed_.definition;
-        *named = (struct definition){.incarnation = row->incarnation};
-        if (!client->needs_only_names || !name_split_job(row->job, named->namespace_name, named->name))
+        *job = (struct definition){.incarnation = row->incarnation};
+        if (!client->needs_only_names || !name_split_job(row->job, job->namespace_name, job->name))
             return COMMAND_FAILED;
+    } else if (!transient_is_job(job->name)) {
+        seen_raise(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name), job->stamp);
     }
     ret_view->row = row;
     return COMMAND_DONE;

@@ -80,7 +80,7 @@ int session_put(struct session *session)
     if (session->is_printing)
         sign_print(views, session->record_count);
     else
-        status = sign_put(&session->client, views, session->record_count);
+        status = sign_put(&session->client, &session->trust, views, session->record_count);
     drop_records(session);
     return status;
 }

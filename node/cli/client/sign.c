@@ -129,6 +129,7 @@ int sign_open(const struct command_line *line, struct client *client, const stru
         sign_close(ret_signer);
     else
         choose_default_user(client, ret_signer);
+    ret_signer->line = line;
     return status;
 }
 
@@ -254,25 +255,93 @@ SIGN(sign_removal, removal, ENVELOPE_DELETE)
 SIGN(sign_run_request, run_request, ENVELOPE_RUN_REQUEST)
 SIGN(sign_event, event_record, ENVELOPE_EVENT)
 
-void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t count)
+static void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t count)
 {
     outline_sign_all(&signer->key, drafts, count);
     for (size_t i = 0; i < count; i++)
         signature_cache_add(signer->trust->cache, &drafts[i].id);
 }
 
-struct record_id sign_definition(const struct signer *signer, struct definition *definition,
-                                 struct buffer *out)
+static int draft_definition(const struct signer *signer, struct definition *definition,
+                            const struct gate_origin *origin, struct buffer *out)
 {
-    struct envelope_draft draft = {.kind = ENVELOPE_DEFINITION, .record = out};
     assert(!out->size);
+    RETURN_IF_ERROR(gate_pass_job(signer->line, origin, definition));
     definition->authority_number = signer->authority_number;
     definition_encode(definition, out);
-    sign_all(signer, &draft, 1);
-    return draft.id;
+    return COMMAND_DONE;
 }
 
-static int put_batch(struct client *client, const struct bytes *records, size_t count, bool follow)
+int sign_definition(const struct signer *signer, struct definition *definition,
+                    const struct gate_origin *origin, struct buffer *out, struct record_id *ret_id)
+{
+    struct envelope_draft draft = {.kind = ENVELOPE_DEFINITION, .record = out};
+    RETURN_IF_ERROR(draft_definition(signer, definition, origin, out));
+    sign_all(signer, &draft, 1);
+    if (ret_id)
+        *ret_id = draft.id;
+    return COMMAND_DONE;
+}
+
+struct sign_batch {
+    const struct signer *signer;
+    struct envelope_draft *drafts; // owned, with their records
+    size_t count, capacity;
+};
+
+struct sign_batch *sign_batch_new(const struct signer *signer)
+{
+    return base_copy(&(struct sign_batch){.signer = signer}, sizeof(struct sign_batch));
+}
+
+void sign_batch_free(struct sign_batch *batch)
+{
+    if (!batch)
+        return;
+    for (size_t i = 0; i < batch->count; i++) {
+        buffer_deinit(batch->drafts[i].record);
+        free(batch->drafts[i].record);
+    }
+    free(batch->drafts);
+    free(batch);
+}
+
+// Takes ownership of `body`.
+static void add_draft(struct sign_batch *batch, enum envelope_kind kind, struct buffer body)
+{
+    *APPEND(batch->drafts, batch->count, batch->capacity) =
+        (struct envelope_draft){.kind = kind, .record = base_copy(&body, sizeof body)};
+}
+
+int sign_batch_add_definition(struct sign_batch *batch, struct definition *definition,
+                              const struct gate_origin *origin)
+{
+    struct buffer body = {0};
+    RETURN_IF_ERROR(draft_definition(batch->signer, definition, origin, &body));
+    add_draft(batch, ENVELOPE_DEFINITION, body);
+    return COMMAND_DONE;
+}
+
+void sign_batch_add_removal(struct sign_batch *batch, struct removal *removal)
+{
+    struct buffer body = {0};
+    removal->authority_number = batch->signer->authority_number;
+    removal_encode(removal, &body);
+    add_draft(batch, ENVELOPE_DELETE, body);
+}
+
+struct bytes *sign_batch_finish(struct sign_batch *batch, size_t *ret_count)
+{
+    struct bytes *records = base_alloc(batch->count + 1, sizeof *records);
+    sign_all(batch->signer, batch->drafts, batch->count);
+    for (size_t i = 0; i < batch->count; i++)
+        records[i] = buffer_view(batch->drafts[i].record);
+    *ret_count = batch->count;
+    return records;
+}
+
+static int put_batch(struct client *client, const struct trust *trust, const struct bytes *records,
+                     size_t count, bool follow)
 {
     struct control_reply reply;
     int status = COMMAND_DONE;
@@ -284,6 +353,8 @@ static int put_batch(struct client *client, const struct bytes *records, size_t 
         reply_count++;
         if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
             status = print_failure("refused: %s", reply.is.put.text);
+        else if (reply_count <= count)
+            seen_add_record(trust->seen, records[reply_count - 1]);
     }
     const bool has_notice = client->end.exit_status == COMMAND_DONE && client->end.text[0];
     const int end = has_notice && client->has_put_notice ? COMMAND_DONE : client_end(client);
@@ -303,13 +374,13 @@ static size_t batch_length(const struct bytes *records, size_t count)
     return length;
 }
 
-int sign_put(struct client *client, const struct bytes *records, size_t count)
+int sign_put(struct client *client, const struct trust *trust, const struct bytes *records, size_t count)
 {
     int status = COMMAND_DONE;
     for (size_t at = 0, batch = 1; at < count && status == COMMAND_DONE; batch++) {
         size_t end = at + batch_length(records + at, count - at);
         // A remote client would not notice a restart of the agent, so each of its batches must be durable.
-        status = put_batch(client, records + at, end - at,
+        status = put_batch(client, trust, records + at, end - at,
                            !client->remote && end < count && batch % BATCH_DURABLE_COUNT);
         // After a reconnect, start again from the first record, because the restarted agent may have lost
         // batches that were not yet durable.

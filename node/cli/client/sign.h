@@ -7,14 +7,15 @@
 #define NODE_CLI_CLIENT_SIGN_H
 
 #include "crdt/hlc_stamp.h"
-#include "node/cli/client/trust_verification.h"
+#include "node/cli/client/sign_gate.h"
 
 struct keystore_key;
 struct secret;
 
 struct signer {
-    const struct trust *trust;  // borrowed
-    struct envelope_signer key; // wiped by sign_close
+    const struct trust *trust;       // borrowed
+    const struct command_line *line; // borrowed; NULL after sign_open_with()
+    struct envelope_signer key;      // wiped by sign_close
     struct stamp_clock stamps;
     uint64_t authority_number;
     const struct authority_log_operator *operator_;
@@ -49,8 +50,6 @@ uint64_t sign_stamp(struct signer *signer);
 
 // Each function stores in the record the number of the newest authority log entry, signs the record and
 // appends the result to `out`. The caller sets the timestamp and the names.
-struct record_id sign_definition(const struct signer *signer, struct definition *definition,
-                                 struct buffer *out);
 struct record_id sign_secret(const struct signer *signer, struct secret *secret, struct buffer *out);
 struct record_id sign_pause(const struct signer *signer, struct pause *pause, struct buffer *out);
 struct record_id sign_removal(const struct signer *signer, struct removal *removal, struct buffer *out);
@@ -60,13 +59,27 @@ struct record_id sign_event(const struct signer *signer, struct event_record *ev
 // Returns how many nodes one run request can name. In test builds, KATYDID_FEW_TARGETS lowers that to 2.
 size_t sign_target_count_max(void);
 
-// Signs many records in one batch. The caller must already have set `authority_number` in each draft's body
-// to the signer's value.
-void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t count);
+// The same for a definition, which must first pass the gate (sign_gate.h) with the `origin` of its content.
+// Returns a command_status. `out` must be empty, and `ret_id` may be NULL.
+int sign_definition(const struct signer *signer, struct definition *definition,
+                    const struct gate_origin *origin, struct buffer *out,
+                    struct record_id *ret_id) WARN_UNUSED;
+
+// Records that are signed together, which is faster. The type is opaque, so that no definition gets in
+// without passing the gate.
+struct sign_batch;
+struct sign_batch *sign_batch_new(const struct signer *signer); // borrows `signer`
+void sign_batch_free(struct sign_batch *batch);                 // accepts NULL
+int sign_batch_add_definition(struct sign_batch *batch, struct definition *definition,
+                              const struct gate_origin *origin) WARN_UNUSED;
+void sign_batch_add_removal(struct sign_batch *batch, struct removal *removal);
+// Signs the records; call it once. The caller frees the returned array, whose items point into `batch`.
+struct bytes *sign_batch_finish(struct sign_batch *batch, size_t *ret_count);
 
 // Submits the records to the agent and waits until they are durable. Prints one line to stderr for each
-// rejected record.
-int sign_put(struct client *client, const struct bytes *records, size_t count) WARN_UNUSED;
+// rejected record, and remembers the others as seen.
+int sign_put(struct client *client, const struct trust *trust, const struct bytes *records,
+             size_t count) WARN_UNUSED;
 // Prints the records to stdout as {"records":[BASE64,...]}, the request body of POST /v1/records.
 void sign_print(const struct bytes *records, size_t count);
 

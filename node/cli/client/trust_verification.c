@@ -112,6 +112,7 @@ int trust_open(const struct command_line *line, struct client *client, struct tr
     ret_trust->node = node_id_of(&pin.node_key);
     ret_trust->keys = location_keys(line, &pin.fleet);
     ret_trust->cache = signature_cache_open(ret_trust->keys);
+    ret_trust->seen = seen_open(ret_trust->keys);
     RETURN_IF_ERROR(fetch_log(client, &pin, ret_trust));
     if (ret_trust->log.has_fork)
         print_notice("the root key signed two different authority log entries with the same number; the key "
@@ -124,6 +125,7 @@ void trust_close(struct trust *trust)
     authority_log_deinit(&trust->log);
     free(trust->keys);
     signature_cache_close(trust->cache);
+    seen_close(trust->seen);
     *trust = (struct trust){0};
 }
 
@@ -228,17 +230,20 @@ void trust_close_definition(struct trust_definition *definition)
 }
 
 int trust_open_run_request(const struct trust *trust, const char *job, struct bytes envelope,
-                           struct arena *arena, struct run_request *ret)
+                           struct arena *arena, struct trust_request *ret)
 {
+    struct run_request *run = &ret->request;
     struct verified record;
     enum permission permission;
     RETURN_IF_ERROR(verify(trust, job, envelope, ENVELOPE_RUN_REQUEST, &record));
-    if (run_request_decode(record.envelope.body, arena, ret))
+    if (run_request_decode(record.envelope.body, arena, run))
         return print_failure("a run request for %s cannot be read by this version", job);
     struct permission_request request =
-        permission_for_run_request(ret->namespace_name, ret->user, ret->stamp, ret->authority_number);
+        permission_for_run_request(run->namespace_name, run->user, run->stamp, run->authority_number);
     request.record = &record.id.hash;
-    RETURN_IF_ERROR(check_permission(trust, &record, ret->name, &request, &permission));
+    RETURN_IF_ERROR(check_permission(trust, &record, run->name, &request, &permission));
+    ret->id = record.id;
+    ret->signer_id = record.envelope.signer;
     return permission == PERMISSION_GRANTED
                ? COMMAND_DONE
                : print_failure("the operator who requested that run of %s is no longer authorized (%s)", job,

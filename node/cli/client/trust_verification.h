@@ -3,13 +3,14 @@
 // The fleet id comes from DIR/runner/pin, which the network process cannot write. The genesis record and
 // authority log come from the agent and are verified entry by entry. The log must contain the newest entry
 // that this user has seen before (keystore.h), so an agent cannot roll it back or substitute another.
-// Definitions and pauses are verified before they are shown, edited or lifted. If verification fails, the
-// command stops with a one-line error.
+// Definitions and pauses are verified before they are shown, edited or lifted. A failure prints a one-line
+// error.
 #ifndef NODE_CLI_CLIENT_TRUST_VERIFICATION_H
 #define NODE_CLI_CLIENT_TRUST_VERIFICATION_H
 
 #include "crdt/permission_check.h"
 #include "node/cli/client/client.h"
+#include "node/cli/client/seen_versions.h"
 #include "node/cli/client/signature_cache.h"
 #include "node/runner/trust/fleet_pin.h"
 #include "proto/record/change_records.h"
@@ -20,6 +21,7 @@ struct trust {
     struct node_id node;           // id of the node in the data directory, as recorded by `init` or `join`
     char *keys;                    // owned; path of the user's key directory, which may not exist
     struct signature_cache *cache; // owned; records whose signatures are already verified
+    struct seen_versions *seen;    // owned
 };
 
 // Fetches the agent's authority log and verifies it. Returns a command_status and prints errors to stderr.
@@ -50,9 +52,14 @@ int trust_open_definition(const struct trust *trust, const char *job, struct byt
                           struct trust_definition *ret) WARN_UNUSED;
 void trust_close_definition(struct trust_definition *definition);
 
+struct trust_request {
+    struct run_request request;
+    struct record_id id;
+    struct node_id signer_id;
+};
 // Verifies a run request for `job` and decodes it into `arena`. Returns a command_status.
 int trust_open_run_request(const struct trust *trust, const char *job, struct bytes envelope,
-                           struct arena *arena, struct run_request *ret) WARN_UNUSED;
+                           struct arena *arena, struct trust_request *ret) WARN_UNUSED;
 
 struct trust_pause {
     struct arena arena;

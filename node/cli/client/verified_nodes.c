@@ -81,6 +81,8 @@ int nodes_load(struct session *session)
     if (!nodes_fill(buffer_view(&records), log, &session->directory))
         return print_failure("the agent sent forged or malformed node records; do not trust it");
     directory_resolve_names(&session->directory);
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
+        seen_raise(session->trust.seen, seen_key_of_id(SEEN_NODE, &node->id), node->serial);
     return COMMAND_DONE;
 }
 

@@ -32,6 +32,8 @@ static int load_records(struct session *session, struct table *table)
         const int outcome = table_add(table, &session->trust.log, reply.is.record, &id);
         if (outcome > TABLE_SUPERSEDED)
             notice_skipped(reply.is.record, outcome);
+        else
+            seen_add_record(session->trust.seen, reply.is.record);
     }
     return client_end(&session->client);
 }
@@ -99,6 +101,26 @@ bool secrets_can_sync(const struct session *session, struct table_job *entry)
     const struct authority_log_operator *user = session->signer.operator_;
     return table_job_is_runnable(entry) && secret_find_recipient(table_job_secret(entry), &signer) &&
            (!user || node_id_equal(&user->id, &signer));
+}
+
+bool secrets_is_outdated(const struct session *session, const char *namespace_name, const char *name,
+                         const struct table_job *entry)
+{
+    const struct table_record *newest = entry ? table_job_next_record(entry, NULL) : NULL;
+    return (newest ? newest->stamp : 0) <
+           seen_get(session->trust.seen, seen_key(SEEN_SECRET, namespace_name, name));
+}
+
+struct gate_origin secrets_origin(const struct session *session, const struct table_job *entry)
+{
+    const struct table_job_key key = table_job_get_key(entry);
+    const struct node_id signer = table_record_signer(entry->active);
+    struct gate_origin origin =
+        gate_origin_of(&session->trust, &signer, &entry->active->id, table_job_permission(entry));
+    snprintf(origin.subject, sizeof origin.subject, "version %llu of secret %s",
+             (unsigned long long)entry->active->version, secrets_name(key.namespace_name, key.name).text);
+    origin.is_outdated = secrets_is_outdated(session, key.namespace_name, key.name, entry);
+    return origin;
 }
 
 static bool could_define(const struct authority_log_operator *operator_, const char *namespace_name)

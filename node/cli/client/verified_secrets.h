@@ -38,6 +38,12 @@ struct secret_name secrets_name(const char *namespace_name, const char *name);
 // Returns true if `secret sync` can work: the signer is authorized and can decrypt the value, which the
 // signer of an adopted secret cannot. If the session has a key, that key must be the signer.
 bool secrets_can_sync(const struct session *session, struct table_job *entry);
+// Returns true if the user has seen a later change of the secret than `entry`, which is NULL if the agent
+// shows none.
+bool secrets_is_outdated(const struct session *session, const char *namespace_name, const char *name,
+                         const struct table_job *entry);
+// Returns the origin (sign_gate.h) of the value of a secret that exists.
+struct gate_origin secrets_origin(const struct session *session, const struct table_job *entry);
 // Returns a new JSON array with the names of the secrets whose value a node or an operator may know: those
 // sealed to it, and those of the namespaces in which the operator was ever allowed to define jobs.
 json_t *secrets_list_exposed(const struct verified_secrets *secrets, const struct authority_log *log,

@@ -6,6 +6,7 @@
 //   operator.key    signs jobs
 //   seen            the newest authority log entry that this user's commands have verified, so that
 //                   an agent cannot later present an older or a different log
+//   versions        the newest version seen of each job and secret (seen_versions.h)
 //   proven          cache of verified signatures (signature_cache.h); may be removed at any time
 //   noted           exists once `add` has explained what a partition does to jobs
 // A key file is text with `name value` lines. With a passphrase, the seed is encrypted with

@@ -46,7 +46,8 @@ int attacker_put(int argc, char **argv)
         struct buffer envelope = {0};
         attacker_read(argv[i], &envelope);
         struct bytes record = buffer_view(&envelope);
-        int outcome = sign_put(&client, &record, 1);
+        CLEANUP(trust_close) struct trust trust = {.seen = seen_open("/nonexistent")};
+        int outcome = sign_put(&client, &trust, &record, 1);
         status = outcome ? outcome : status;
         buffer_deinit(&envelope);
     }

@@ -59,6 +59,7 @@ static struct definition definition_of(char **words)
     static struct label where;
     if (sscanf(slash + 1, "%63[^,],%63[^=]=%63s", definition.name, where.key, where.value) == 3)
         definition.where = (struct labels){&where, 1};
+    definition.is_upgrade = getenv("ATTACKER_UPGRADE_FLAG") != NULL;
     snprintf(definition.user, sizeof definition.user, "%s", words[2]);
     return definition;
 }

@@ -130,7 +130,7 @@ class History(fleet_case.FleetCase):
         one.run("set", "job", "--note", "winner")
         one.stop()
         two.start()
-        two.run("set", "job", "--note", "loser")
+        two.run("set", "job", "--note", "loser", "--accept", "all")
         one.start()
         fleet.wait_until(lambda: "winner" in two.run("export").stdout, 60, "the edits have merged")
         two.run("rm", "job")

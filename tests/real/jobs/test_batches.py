@@ -192,7 +192,7 @@ class Batches(fleet_case.FleetCase):
         self.await_seen(3)
         node.run("cancel", "x:5", "--operator", leaver)
         node.run("wait", "x:5", status=fleet.FAILED)
-        for options in ((), ("--adopt",)):
+        for options in ((), ("--adopt", "--accept", "all")):
             answer = node.ask("key", "revoke", "leaver", *options)
             self.assertEqual((answer["batches"], answer["execs"]), (["x"], [name]))
         os.mkdir(self.gate)

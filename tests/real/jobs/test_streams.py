@@ -168,7 +168,7 @@ class Streams(fleet_case.FleetCase):
         node.run("key", "revoke", "thief")
         self.wait_commands(False)
         job = f"{{node: one, user: {USER}, stream: echo repaired; sleep 999, shell: '{self.record}'}}"
-        node.run("apply", "-", stdin=f"katydid: 1\njobs:\n  job: {job}\n")
+        node.run("apply", "-", "--accept", "all", stdin=f"katydid: 1\njobs:\n  job: {job}\n")
         self.expect([USER, "repaired"])
         self.assertEqual(self.count("job", "denied"), 5)
         self.assertEqual(node.ended("job", "denied")[0]["reason_code"], "stream_line_revoked")

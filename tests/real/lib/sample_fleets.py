@@ -71,7 +71,7 @@ class Home:
         pi.start("--no-beacon", port=network.PORT + 2)
         cut_until = time.monotonic() + CUT_S
         nas.run("set", "report", "--every", "10m")
-        pi.run("set", "report", "--every", "20m")
+        pi.run("set", "report", "--every", "20m", "--accept", "all")
         fleet.wait_until(lambda: time.monotonic() > cut_until and self.dues(nas) & self.dues(pi), 90, "both run the same due time")
         nas.run("rejoin", f"{pi.address}:{network.PORT + 2}")
         fleet.wait_until(lambda: self.states(nas)["pi"] == "alive", 60, "the nodes are connected")

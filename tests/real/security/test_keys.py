@@ -75,7 +75,7 @@ class Procedures(fleet_case.FleetCase):
         self.wait_outcome("report", "denied")
         self.assertIn("--adopt", self.one.ask("show", "report")["problem"])
         for command in commands[1:]:
-            self.type(command.replace("JOB", "report"))
+            self.type(command.replace("JOB", "report").replace("--adopt", "--adopt --accept all"))
         self.wait_outcome("report", "ok")
 
     def test_leaked_token_is_revoked(self):

@@ -148,7 +148,7 @@ class OneNode(Secrets):
         self.assertEqual((revoked["secrets"], revoked["rotate"]), (["lab/TOKEN"], ["lab/MINE", "lab/TOKEN"]))
         self.wait_for_finding("the key that set secret lab/TOKEN is no longer authorized")
         self.assert_denied(self.nas, "lab/job", "secret_signer_denied")
-        self.assertIn("cannot be synced", self.nas.run("key", "revoke", "bob", "--adopt").stdout)
+        self.assertIn("cannot be synced", self.nas.run("key", "revoke", "bob", "--adopt", "--accept", "all").stdout)
         self.assert_reads(self.nas, "lab/job", "of bob")
         self.assertIn("choose them yourself", self.set("lab/TOKEN", "new", status=fleet.FAILED).stderr)
 

@@ -264,7 +264,7 @@ class Webhooks(fleet_case.FleetCase):
         text = self.node.run("export").stdout
         self.node.run("key", "revoke", "thief")
         fleet.wait_until(lambda: post(url) == (0, None), 30, "the port of the revoked key closes")
-        self.assertIn("loses its webhook", self.node.run("apply", "-", stdin=text).stderr)
+        self.assertIn("loses its webhook", self.node.run("apply", "-", "--accept", "all", stdin=text).stderr)
         self.assertEqual(self.node.ask("hook", "list")["items"], [])
 
 

@@ -5,6 +5,7 @@
 
 #include "node/cli/commands.h"
 #include "node/cli/commands/audit/change_list.h"
+#include "node/cli/commands/jobs/apply.h"
 #include "node/cli/jobfile/job_yaml_export.h"
 #include "node/cli/output/print.h"
 #include "node/os/clock.h"
@@ -20,6 +21,7 @@ static bool is_meant(const struct job_view *present, const struct change *change
     const struct definition *now = &present->signed_.definition;
     struct definition job;
     if (change->entry.role != AUDIT_VERSION || change->entry.envelope.kind != ENVELOPE_DEFINITION ||
+        !audit_entry_is_signed(&change->entry) ||
         definition_decode(change->entry.envelope.body, &arena, &job))
         return false;
     if (wanted && strlen(wanted) >= RECORD_DIGIT_COUNT_MIN)
@@ -40,32 +42,64 @@ static bool outranks(const struct change *change, const struct change *other)
     return a.incarnation == b.incarnation && a.version > b.version;
 }
 
-// Prints the version as a job file. If its signer may no longer define it, the user must have named its
-// record, and is still warned, because the page names records for them.
-static int print_version(const struct session *session, const struct change *change, bool is_named,
-                         struct buffer *out)
+static const struct change *find_change(const struct change_list *list, const char *wanted)
 {
-    CLEANUP(job_view_close) struct job_view old = {0};
+    const struct change *change = NULL;
+    for (size_t i = 0; i < list->count; i++)
+        if (strcmp(list->items[i]->entry.subject, list->subject) == 0 &&
+            is_meant(&list->session->view, list->items[i], wanted) &&
+            (!change || outranks(list->items[i], change)))
+            change = list->items[i];
+    return change;
+}
+
+// Returns the job's last incarnation, or 0 if the agent may be hiding a later version. A deletion names no
+// version, so only the user's own one proves which was the last.
+static uint64_t proven_incarnation(const struct change_list *list)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    const struct trust *trust = &list->session->trust;
+    const struct job_view *present = &list->session->view;
+    struct definition last;
+    if (present->row)
+        return gate_origin_of_job(trust, &present->signed_).is_outdated
+                   ? 0
+                   : present->signed_.definition.incarnation;
+    if (definition_decode(find_change(list, NULL)->entry.envelope.body, &arena, &last))
+        return 0;
+    const bool is_last =
+        last.stamp >= seen_get(trust->seen, seen_key(SEEN_DEFINITION, last.namespace_name, last.name)) &&
+        last.stamp < seen_get(trust->seen, seen_key(SEEN_DELETION, last.namespace_name, last.name));
+    return is_last ? last.incarnation : 0;
+}
+
+// Prints the version as a job file, and finds the doubts about it.
+static int print_version(const struct change_list *list, const struct change *change, const char *wanted,
+                         struct buffer *out, struct gate_origin *ret_origin)
+{
+    const struct session *session = list->session;
+    CLEANUP(job_view_close)
+    struct job_view old = {.signed_ = {.id = change->id, .signer_id = change->entry.envelope.signer}};
     struct definition *job = &old.signed_.definition;
-    const struct node_id *signer = &change->entry.envelope.signer;
-    const char *name = name_short_job(change->entry.subject),
-               *by = change_signer_name(&session->trust, signer);
+    const char *name = name_short_job(change->entry.subject);
+    old.row = &old.reply.is.job;
     memcpy(old.job, change->entry.subject, sizeof old.job);
     (void)!definition_decode(change->entry.envelope.body, &old.signed_.arena, job); // as in is_meant()
     RETURN_IF_ERROR(job_view_check_supported(&old));
     struct permission_request request = permission_for_definition(job);
     request.record = &change->id.hash;
-    const bool is_permitted =
-        permission_check_at(&session->trust.log, signer, &request, clock_wall_ms()) == PERMISSION_GRANTED;
-    if (!is_permitted && !is_named)
-        return print_failure("%s: version %llu is by %s, who may no longer define it; check it with `katydid "
-                             "history %s --diff`, then run `katydid revert %s %s`",
-                             name, (unsigned long long)job->version, by, name, name,
-                             print_hex(&change->id, 8).text);
-    print_notice("%s: taking version %llu, by %s", name, (unsigned long long)job->version, by);
-    if (!is_permitted)
-        print_notice("%s: warning: %s may no longer define this version; a revert signs it with your key",
-                     name, by);
+    old.signed_.permission =
+        permission_check_at(&session->trust.log, &old.signed_.signer_id, &request, clock_wall_ms());
+    *ret_origin = gate_origin_of_job(&session->trust, &old.signed_);
+    ret_origin->is_outdated = false; // the user has asked for an earlier version
+    ret_origin->is_named = wanted && strlen(wanted) >= GATE_DIGIT_COUNT_MIN;
+    // The signer of the present version, who may be a thief, can name any version as the one before.
+    const bool skips =
+        !wanted && session->view.row && job->version + 1 != session->view.signed_.definition.version;
+    ret_origin->is_unproven =
+        !ret_origin->is_named && (skips || job->incarnation != proven_incarnation(list));
+    print_notice("%s: taking version %llu, by %s", name, (unsigned long long)job->version,
+                 ret_origin->author);
     if (job->webhook.gateways && !session->view.signed_.definition.webhook.gateways)
         print_notice("%s: its webhook stays off; `katydid hook add` makes a new URL", name);
     buffer_add_format(out, "katydid: 1\njobs:\n");
@@ -91,17 +125,18 @@ int commands_revert(const struct command_line *line)
     // Later requests free the view's memory, so the job is fetched after the list.
     RETURN_IF_ERROR(change_list_get(&list, SIZE_MAX, &change));
     RETURN_IF_ERROR(session_find_job(&session, job));
-    for (size_t i = 0; i < list.count; i++)
-        if (strcmp(list.items[i]->entry.subject, job) == 0 &&
-            is_meant(&session.view, list.items[i], wanted) && (!change || outranks(list.items[i], change)))
-            change = list.items[i];
+    change = find_change(&list, wanted);
     if (!change)
         return print_status(COMMAND_NOT_FOUND, "%s has no %s%s; `katydid history %s` lists its versions",
                             name_short_job(job), wanted ? "version " : "earlier version",
                             wanted ? wanted : "", name_short_job(job));
-    RETURN_IF_ERROR(
-        print_version(&session, change, wanted && strlen(wanted) >= RECORD_DIGIT_COUNT_MIN, &text));
-    if (command_line_has(line, "print")) {
+    struct apply_revert revert = {.present = session.view.signed_.id.hash};
+    RETURN_IF_ERROR(print_version(&list, change, wanted, &text, &revert.origin));
+    if (command_line_has(line, "print")) { // the page shows the text and the warnings, and signs on a click
+        if (revert.origin.is_denied)
+            RETURN_IF_ERROR(gate_pass(line, &revert.origin, buffer_view(&text)));
+        else
+            gate_warn(&revert.origin);
         print_lines(buffer_view(&text));
         return COMMAND_DONE;
     }
@@ -112,5 +147,5 @@ int commands_revert(const struct command_line *line)
     struct command_line apply = *line;
     apply.arguments = (const char *[]){"-"};
     apply.argument_count = 1;
-    return commands_apply(&apply);
+    return apply_run(&apply, &revert);
 }

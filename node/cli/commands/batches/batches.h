@@ -14,6 +14,7 @@ int batches_change(const struct command_line *line, enum task_change_kind kind, 
 struct batches_orphans { // the tasks of a batch that the revocation of their key has left undone
     struct node_id key;
     bool adopts;       // submit them again, with the caller's key
+    bool was_revoked;  // the key was revoked before this command, so its tasks are doubted (sign_gate.h)
     uint64_t until_ms; // monotonic time up to which an adoption waits for running tasks to stop
     size_t count;      // set by batches_adopt()
 };

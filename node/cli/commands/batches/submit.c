@@ -45,6 +45,7 @@ struct submission {
     struct batch_ref ref;
     uint64_t within_ms;
     int64_t submitted_ms;
+    bool trusts_author; // the tasks are adopted by the command that revokes their key
 };
 
 static void submission_deinit(struct submission *submission)
@@ -82,7 +83,7 @@ static int check_nodes(struct submission *submission, const struct definition *c
 
 // Checks and signs a chunk whose task list is set. It will not expire before `expires_ms`.
 static int sign_chunk(struct submission *submission, struct definition *chunk, int64_t expires_ms,
-                      struct attachments_origin origin)
+                      struct attachments_origin origin, const struct gate_origin *source)
 {
     char job[NAME_JOB_SIZE];
     uint32_t priority = 0;
@@ -100,8 +101,8 @@ static int sign_chunk(struct submission *submission, struct definition *chunk, i
     // The expiry is rounded up to a full hour, so any time in the hour before `expires_ms` will do.
     const int64_t needed_ms = expires_ms - 1800 * INT64_C(1000) - TRANSIENT_KEEP_MS - clock_wall_ms() -
                               (int64_t)submission->within_ms;
-    transient_run_define(&submission->session, chunk, chunk->batch.name,
-                         (struct transient_span){submission->within_ms, (uint64_t)MAX_OF(run_ms, needed_ms)});
+    const struct transient_span span = {submission->within_ms, (uint64_t)MAX_OF(run_ms, needed_ms)};
+    RETURN_IF_ERROR(transient_run_define(&submission->session, chunk, chunk->batch.name, span, source));
     RETURN_IF_ERROR(attachments_upload(&submission->attachments, &submission->session, chunk, origin));
     name_join_job(chunk->namespace_name, chunk->name, job);
     transient_run_request(&submission->session, job, (struct run_request){.action = RUN_REQUEST_RUN},
@@ -212,7 +213,8 @@ static int sign_part(struct submission *submission, const struct definition *com
                 "batch %s would have more than %d chunks, one for each submission and each different demand; "
                 "use --each-line, or round the demands",
                 common->batch.name, TASK_LIST_CHUNK_COUNT_MAX);
-        RETURN_IF_ERROR(sign_chunk(submission, &chunk, 0, (struct attachments_origin){.prefix = ""}));
+        RETURN_IF_ERROR(
+            sign_chunk(submission, &chunk, 0, (struct attachments_origin){.prefix = ""}, GATE_TYPED));
         rest = (struct input_tasks){rest.items + chunk.batch.count, rest.count - chunk.batch.count};
     }
     return COMMAND_DONE;
@@ -437,7 +439,9 @@ static int retry_submission(struct submission *submission, struct trust_definiti
         name_join_job(chunk->namespace_name, chunk->name, old);
         const struct attachments_origin origin = {
             .job = old, .is_foreign = !node_id_equal(author, &submission->session.signer.operator_->id)};
-        RETURN_IF_ERROR(sign_chunk(submission, chunk, expires_ms, origin));
+        struct gate_origin source = gate_origin_of_job(&submission->session.trust, &chunks[i]);
+        source.is_denied &= !submission->trusts_author;
+        RETURN_IF_ERROR(sign_chunk(submission, chunk, expires_ms, origin, &source));
     }
     return COMMAND_DONE;
 }
@@ -560,6 +564,7 @@ int batches_adopt(const struct command_line *line, const char *batch, struct bat
             return print_failure("batch %s is not adopted: the key's reduced permissions had stopped it",
                                  name_short_job(batch));
     }
+    submission.trusts_author = !orphans->was_revoked;
     RETURN_IF_ERROR(resubmit(&submission, &orphans->key));
     return attachments_replicate(&submission.attachments, &submission.session.client);
 }

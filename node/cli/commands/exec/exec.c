@@ -299,11 +299,8 @@ int exec_run(const struct command_line *line, const struct exec_upgrade *upgrade
     }
     if (exec_nodes_count(&nodes, EXEC_LEFT_ALONE) == nodes.count)
         return report_nothing(&report);
-    transient_run_define(&session, &definition,
-                         nodes.is_listed ? TRANSIENT_EXEC_LISTED
-                         : upgrade       ? "upgrade"
-                                         : TRANSIENT_EXEC,
-                         span);
+    const char *prefix = nodes.is_listed ? TRANSIENT_EXEC_LISTED : upgrade ? "upgrade" : TRANSIENT_EXEC;
+    RETURN_IF_ERROR(transient_run_define(&session, &definition, prefix, span, GATE_TYPED));
     name_join_job(definition.namespace_name, definition.name, nodes.job);
     RETURN_IF_ERROR(attachments_upload(&attachments, &session, &definition, origin));
     handle_signals(&nodes, on_signal);

@@ -117,13 +117,14 @@ struct revoking {
     bool is_root;    // the key is a root key, not an operator key
     bool is_revoked; // the key was already revoked
     bool adopts;
-    json_t *result;      // owned; owns the lists below, and the nodes of `revocation`
-    json_t *jobs;        // names of the jobs whose current definition this key signed
-    json_t *not_adopted; // names of the jobs that --adopt leaves stopped; they are not in `jobs`
-    json_t *secrets;     // names of the secrets whose current record this key signed
-    json_t *rotate;      // names of the secrets that the key could read
-    json_t *batches;     // names of the batches in which the key has unfinished tasks
-    json_t *execs;       // names of the key's `exec` commands that have not expired
+    bool has_unconfirmed; // the user has not accepted something that --adopt would have signed
+    json_t *result;       // owned; owns the lists below, and the nodes of `revocation`
+    json_t *jobs;         // names of the jobs whose current definition this key signed
+    json_t *not_adopted;  // names of the jobs that --adopt leaves stopped; they are not in `jobs`
+    json_t *secrets;      // names of the secrets whose current record this key signed
+    json_t *rotate;       // names of the secrets that the key could read
+    json_t *batches;      // names of the batches in which the key has unfinished tasks
+    json_t *execs;        // names of the key's `exec` commands that have not expired
     struct revocation revocation;
     struct adoption *adoptions; // owned; one for each record of the session
     size_t adoption_count, adoption_capacity;
@@ -187,6 +188,13 @@ static struct buffer *add_adoption(struct revoking *revoking, json_t *names, siz
     return session_add(&revoking->session);
 }
 
+// `--adopt` vouches for a key that this command revokes. One that was revoked before may have been stolen.
+static bool was_revoked(const struct revoking *revoking)
+{
+    return revoking->is_revoked ||
+           seen_get(revoking->session.trust.seen, seen_key_of_id(SEEN_REVOCATION, &revoking->id));
+}
+
 static int adopt(struct revoking *revoking, const struct job_view *view)
 {
     struct signer *signer = &revoking->session.signer;
@@ -206,8 +214,14 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
                      "a new one",
                      name_short_job(view->job));
     definition.webhook = (struct definition_webhook){0};
-    sign_definition(signer, &definition,
-                    add_adoption(revoking, revoking->jobs, json_array_size(revoking->jobs)));
+    struct gate_origin origin = gate_origin_of_job(signer->trust, &view->signed_);
+    origin.is_denied = was_revoked(revoking);
+    struct buffer record = {0};
+    if (sign_definition(signer, &definition, &origin, &record, NULL) != COMMAND_DONE) {
+        revoking->has_unconfirmed = true;
+        return COMMAND_FAILED;
+    }
+    *add_adoption(revoking, revoking->jobs, json_array_size(revoking->jobs)) = record;
     return COMMAND_DONE;
 }
 
@@ -280,6 +294,12 @@ static int collect_secrets(struct revoking *revoking)
             print_notice("secret %s is not adopted", name.text);
             continue;
         }
+        struct gate_origin origin = secrets_origin(session, entry);
+        origin.is_denied = was_revoked(revoking);
+        if (revoking->adopts && gate_pass(session->signer.line, &origin, (struct bytes){0})) {
+            revoking->has_unconfirmed = true;
+            continue;
+        }
         json_array_append_new(revoking->secrets, document_text(name.text));
         if (revoking->adopts)
             adopt_secret(revoking, entry);
@@ -303,7 +323,7 @@ static int put_records(struct session *session, size_t first, size_t count)
     AUTO_FREE struct bytes *records = base_alloc(count, sizeof *records);
     for (size_t i = 0; i < count; i++)
         records[i] = buffer_view(&session->records[first + i]);
-    return sign_put(&session->client, records, count);
+    return sign_put(&session->client, &session->trust, records, count);
 }
 
 // Submits the adopting records that the agent has not confirmed. If it refuses any, submits them one by one,
@@ -398,11 +418,14 @@ static bool collect_one_off(const struct command_line *line, struct revoking *re
     client_send(client, &(struct control_request){.kind = CONTROL_SIGNED, .run = id.text, .chunks = true});
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_RECORD, &reply);)
         list_one_off(revoking, reply.is.record, batches);
-    struct batches_orphans orphans = {
-        .key = revoking->id, .adopts = revoking->adopts, .until_ms = clock_now_ms() + TASK_STOP_MS};
+    struct batches_orphans orphans = {.key = revoking->id,
+                                      .adopts = revoking->adopts,
+                                      .was_revoked = was_revoked(revoking),
+                                      .until_ms = clock_now_ms() + TASK_STOP_MS};
     for (void *at = json_object_iter(batches); at; at = json_object_iter_next(batches, at)) {
         const char *batch = json_object_iter_key(at);
         const bool has_failed = batches_adopt(line, batch, &orphans) != COMMAND_DONE;
+        revoking->has_unconfirmed |= has_failed && orphans.adopts && orphans.was_revoked;
         if (has_failed || orphans.count)
             json_array_append_new(has_failed && revoking->adopts ? revoking->not_adopted : revoking->batches,
                                   document_text(name_short_job(batch)));
@@ -439,7 +462,7 @@ static void print_revoked(const struct revoking *revoking)
         print_names("stopped", revoking->jobs, ": no new run starts");
     if (!revoking->adopts && json_array_size(revoking->jobs))
         print_line("          review each job with `katydid show JOB`; `katydid key revoke %.8s --adopt` "
-                   "re-signs them all with your key, so they run again",
+                   "shows each, and re-signs it with your key if you agree",
                    id.text);
     print_names("batches", revoking->batches,
                 revoking->adopts
@@ -495,7 +518,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
         print_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "
                      "authorize it with `katydid key grant`, and sign with `--operator FILE`");
     if (is_complete)
-        return COMMAND_DONE;
+        return revoking->has_unconfirmed ? COMMAND_FAILED : COMMAND_DONE;
     print_notice("the key is revoked, but not all of its jobs and secrets could be listed%s",
                  revoking->adopts ? "; repeat this command to adopt the rest" : "");
     return revoking->adopts ? COMMAND_FAILED : COMMAND_DONE;

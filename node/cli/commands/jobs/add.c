@@ -186,7 +186,9 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
         session.view.dead_incarnation ? active_runs_fetch(&session.client, name) : (struct active_runs){0};
     job_change_set_first(&job->definition, session.view.dead_incarnation + 1, sign_stamp(&session.signer));
     add_options_keep_due(line, &job->definition, arena);
-    const struct record_id id = sign_definition(&session.signer, &job->definition, session_add(&session));
+    struct record_id id;
+    RETURN_IF_ERROR(
+        sign_definition(&session.signer, &job->definition, GATE_TYPED, session_add(&session), &id));
     RETURN_IF_ERROR(session_put(&session));
     const int status = attachments_replicate(&attachments, &session.client);
     RESULT_SHOW(json_pack("{s:s, s:o, s:o, s:o}", "name", name_short_job(name), "incarnation",

@@ -1,5 +1,7 @@
 // the `apply` command: makes the job table match a set of job files. All files are read and checked before
 // anything is signed.
+#include "node/cli/commands/jobs/apply.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,9 +50,7 @@ struct step { // the planned change to one job
     char job[NAME_JOB_SIZE];
     struct job_schema_job *wanted; // the job as defined in the files, or NULL if it is to be deleted
     struct buffer before, after;   // owned: old and new YAML, for the diff of a changed job
-    // owned: the record to sign, later replaced by the signed record; empty if the job is unchanged
-    struct buffer record;
-    bool was_service; // the change stops its run
+    bool was_service;              // the change stops its run
     struct active_runs active;
     struct active_join join;
     struct content_ref attached; // to the present version
@@ -63,10 +63,12 @@ struct work { // hash of an added job's command and schedule, used to detect ren
 
 struct plan {
     struct job_set set;
-    const char *replaces; // value of --replaces, or NULL to replace any version
-    const char *source;   // marks the jobs for a later --prune, or NULL
-    bool has_taken_over;  // a job had another source
+    const char *replaces;              // value of --replaces, or NULL to replace any version
+    const char *source;                // marks the jobs for a later --prune, or NULL
+    bool has_taken_over;               // a job had another source
+    const struct apply_revert *revert; // NULL for the user's own files
     struct session session;
+    struct sign_batch *batch; // owned; one record for each step that changes a job
     struct attachments attachments;
     struct step *steps; // owned; one step per job in `set`, in order, then one per job to be deleted
     size_t count, capacity;
@@ -82,8 +84,8 @@ static void plan_deinit(struct plan *plan)
     for (size_t i = 0; i < plan->count; i++) {
         buffer_deinit(&plan->steps[i].before);
         buffer_deinit(&plan->steps[i].after);
-        buffer_deinit(&plan->steps[i].record);
     }
+    sign_batch_free(plan->batch);
     free(plan->steps);
     free(plan->works);
     attachments_deinit(&plan->attachments);
@@ -108,11 +110,40 @@ static bool has_source(const struct definition *definition, const char *source)
                                         : definition->source == source;
 }
 
-static void draft_step(struct session *session, struct step *step, const struct job_view *view)
+static struct hash hash_command(const struct definition *job)
 {
+    return definition_content(&(struct definition){.argv = job->argv,
+                                                   .argument_count = job->argument_count,
+                                                   .script = job->script,
+                                                   .shell = job->shell});
+}
+
+// Returns the origin of what `wanted` takes from the job's present version. A file is the user's own, but it
+// inherits the webhook, and may be a copy: from the page, or an export of a command that had been stopped.
+static struct gate_origin find_inherited(const struct plan *plan, const struct definition *wanted,
+                                         const struct job_view *view)
+{
+    if (!view->row)
+        return *GATE_TYPED;
+    const struct gate_origin origin = gate_origin_of_job(&plan->session.trust, &view->signed_);
+    const struct hash command = hash_command(wanted), before = hash_command(&view->signed_.definition);
+    const bool is_copy =
+        (origin.is_outdated && plan->replaces) || (origin.is_denied && hash_equal(&command, &before));
+    if (wanted->webhook.gateways || (is_copy && !plan->revert))
+        return origin;
+    gate_warn(&origin);
+    return *GATE_TYPED;
+}
+
+static int draft_step(struct plan *plan, struct step *step, const struct job_view *view)
+{
+    struct session *session = &plan->session;
     struct definition *definition = &step->wanted->definition;
     const char *name = name_short_job(step->job);
     const char *source = definition->source;
+    const struct gate_origin inherited = find_inherited(plan, definition, view);
+    if (plan->revert) // it has two origins
+        RETURN_IF_ERROR(gate_pass_job(session->signer.line, &inherited, definition));
     uint64_t stamp = sign_stamp(&session->signer);
     struct job_change_base base;
     if (view->row) {
@@ -125,11 +156,12 @@ static void draft_step(struct session *session, struct step *step, const struct 
     } else {
         job_change_set_first(definition, view->dead_incarnation + 1, stamp);
     }
-    definition->authority_number = session->signer.authority_number;
-    definition_encode(definition, &step->record);
+    const int status =
+        sign_batch_add_definition(plan->batch, definition, plan->revert ? &plan->revert->origin : &inherited);
     // Drop what points into `base`, which goes out of scope.
     definition->source = source;
     definition->settle_count = definition->replaced_count = 0;
+    return status;
 }
 
 static int check_conflicts(const struct plan *plan, const struct job_view *view)
@@ -149,6 +181,9 @@ static int check_conflicts(const struct plan *plan, const struct job_view *view)
 static int check_replaced(const struct plan *plan, const struct job_view *view)
 {
     const char *name = name_short_job(view->job);
+    if (plan->revert && !hash_equal(&plan->revert->present, &view->signed_.id.hash))
+        return print_failure("%s changed during this command; nothing was signed: see `katydid history %s`",
+                             name, name);
     if (!plan->replaces || (!view->row && strcmp(plan->replaces, "none") == 0))
         return COMMAND_DONE;
     if (view->row &&
@@ -234,9 +269,7 @@ static int plan_job(void *context, const struct job_view *view)
     if (kind == STEP_CHANGED)
         step->join = active_runs_find_join(&plan->session.client, base, definition);
     step->was_service = base && definition_is_service(base);
-    if (!is_same)
-        draft_step(&plan->session, step, view);
-    return COMMAND_DONE;
+    return is_same ? COMMAND_DONE : draft_step(plan, step, view);
 }
 
 static int plan_jobs(struct plan *plan)
@@ -258,15 +291,14 @@ static int plan_jobs(struct plan *plan)
     return status;
 }
 
-static void draft_removal(struct session *session, struct step *step, const struct definition *definition)
+static void draft_removal(struct plan *plan, const struct definition *definition)
 {
     struct removal removal = {.incarnation = definition->incarnation + 1,
                               .schedule_version = definition->schedule_version,
-                              .stamp = sign_stamp(&session->signer),
-                              .authority_number = session->signer.authority_number};
+                              .stamp = sign_stamp(&plan->session.signer)};
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(removal.name, definition->name, NAME_SIZE);
-    removal_encode(&removal, &step->record);
+    sign_batch_add_removal(plan->batch, &removal);
 }
 
 // Plans to delete a job that the files lack and that has their source. Files without a source stand for the
@@ -289,7 +321,7 @@ static int plan_removal(void *context, const struct job_view *view)
     struct step *step = add_step(plan, STEP_PRUNED, view->job);
     step->join = active_runs_find_join(&plan->session.client, definition, NULL);
     step->was_service = definition_is_service(definition);
-    draft_removal(&plan->session, step, definition);
+    draft_removal(plan, definition);
     return COMMAND_DONE;
 }
 
@@ -398,6 +430,7 @@ static int check_nodes(struct plan *plan)
 static int make_plan(const struct command_line *line, struct plan *plan)
 {
     struct session *session = &plan->session;
+    plan->batch = sign_batch_new(&session->signer);
     RETURN_IF_ERROR(plan_jobs(plan));
     if (command_line_has(line, "prune"))
         RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, plan_removal, plan));
@@ -474,7 +507,7 @@ static void warn_never_due(const struct plan *plan)
         const struct step *step = &plan->steps[i];
         struct preview preview;
         struct preview_error error;
-        if (!step->record.size || !step->wanted ||
+        if (step->kind == STEP_UNCHANGED || !step->wanted ||
             preview_open_definition(&step->wanted->definition, NULL, &preview, &error))
             continue;
         char buffer[PREVIEW_WHY_SIZE];
@@ -491,26 +524,12 @@ static int put_plan(struct plan *plan)
         RETURN_IF_ERROR(attachments_upload(
             &plan->attachments, &plan->session, &step->wanted->definition,
             (struct attachments_origin){.prefix = step->wanted->attach_prefix, .present = step->attached}));
-    struct envelope_draft *drafts = base_alloc(plan->count + 1, sizeof *drafts);
-    struct bytes *records = base_alloc(plan->count + 1, sizeof *records);
-    size_t count = 0;
-    for (size_t i = 0; i < plan->count; i++) {
-        struct step *step = &plan->steps[i];
-        enum envelope_kind kind = step->kind == STEP_PRUNED ? ENVELOPE_DELETE : ENVELOPE_DEFINITION;
-        if (step->record.size)
-            drafts[count++] = (struct envelope_draft){.kind = kind, .record = &step->record};
-    }
-    sign_all(&plan->session.signer, drafts, count);
-    for (size_t i = 0; i < count; i++)
-        records[i] = buffer_view(drafts[i].record);
-    int status = COMMAND_DONE;
-    if (plan->session.is_printing)
-        sign_print(records, count);
-    else
-        status = sign_put(&plan->session.client, records, count);
-    free(drafts);
-    free(records);
-    return status;
+    size_t count;
+    AUTO_FREE struct bytes *records = sign_batch_finish(plan->batch, &count);
+    if (!plan->session.is_printing)
+        return sign_put(&plan->session.client, &plan->session.trust, records, count);
+    sign_print(records, count);
+    return COMMAND_DONE;
 }
 
 static void warn_other_nodes(struct plan *plan)
@@ -614,7 +633,13 @@ static int read_source(const struct command_line *line, struct plan *plan)
 
 int commands_apply(const struct command_line *line)
 {
-    CLEANUP(plan_deinit) struct plan plan = {.replaces = command_line_find(line, "replaces")};
+    return apply_run(line, NULL);
+}
+
+int apply_run(const struct command_line *line, const struct apply_revert *revert)
+{
+    CLEANUP(plan_deinit)
+    struct plan plan = {.replaces = command_line_find(line, "replaces"), .revert = revert};
     if (command_line_has(line, "print-records") && command_line_has(line, "dry-run"))
         return print_usage("--print-records cannot be combined with --dry-run");
     if (command_line_has(line, "yes") && !command_line_has(line, "prune"))

@@ -156,7 +156,8 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
         active_runs_find_join(&editing->session->client, &editing->view->signed_.definition, definition);
     job_change_set_next(definition, &editing->base, sign_stamp(signer));
     add_options_keep_due(editing->line, definition, &editing->set.arena);
-    sign_definition(signer, definition, session_add(editing->session));
+    const struct gate_origin origin = gate_origin_of_job(signer->trust, &editing->view->signed_);
+    RETURN_IF_ERROR(sign_definition(signer, definition, &origin, session_add(editing->session), NULL));
     RETURN_IF_ERROR(session_put(editing->session));
     print_result(editing, definition, true);
     if (!definition->trigger_count && editing->base.definition->trigger_count)
@@ -217,9 +218,11 @@ static int apply_edits(struct editing *editing)
         return COMMAND_DONE;
     RETURN_IF_ERROR(check_base(editing));
     status = check_fleet(editing, &job->definition);
+    if (status == COMMAND_DONE)
+        status = sign_and_put(editing, &job->definition);
     if (status != COMMAND_DONE)
         print_notice("your text is in %s", editing->path);
-    return status == COMMAND_DONE ? sign_and_put(editing, &job->definition) : status;
+    return status;
 }
 
 static int edit(struct editing *editing)

@@ -383,7 +383,7 @@ static int check_action(const struct session *session, enum action action)
     if (action != ADD && !present->definition.webhook.gateways)
         return print_status(COMMAND_NOT_FOUND, "%s has no webhook; create one with `katydid hook add %s`",
                             name, name);
-    if (present->permission != PERMISSION_GRANTED)
+    if (present->permission != PERMISSION_GRANTED) // `edit` also drops a webhook whose URL a thief knows
         return print_failure("the key that signed %s is no longer authorized; review and sign the job with "
                              "`katydid edit %s` first",
                              name, name);
@@ -419,7 +419,8 @@ static int change(const struct command_line *line, enum action action)
     RETURN_IF_ERROR(sign_fit_definition(&session.signer, &job.definition, &arena));
     RETURN_IF_ERROR(job_webhook_check(&session, &job.definition));
     job_change_set_next(&job.definition, &base, sign_stamp(&session.signer));
-    sign_definition(&session.signer, &job.definition, session_add(&session));
+    const struct gate_origin origin = gate_origin_of_job(&session.trust, &session.view.signed_);
+    RETURN_IF_ERROR(sign_definition(&session.signer, &job.definition, &origin, session_add(&session), NULL));
     RETURN_IF_ERROR(session_put(&session));
     return report(&session, &job.definition, token);
 }
@@ -435,7 +436,8 @@ int commands_hook(const struct command_line *line)
         return print_usage("expected `katydid hook %s`", line->command->arguments.usage);
     bool has_option = false;
     for (size_t i = 0; i < line->command->option_count; i++)
-        has_option |= command_line_has(line, line->command->options[i].name);
+        if (strcmp(line->command->options[i].name, "accept") != 0)
+            has_option |= command_line_has(line, line->command->options[i].name);
     if (has_option ? action >= REMOVE : action == SET)
         return print_usage("`hook %s` %s; see `katydid help hook`", word,
                            has_option ? "takes no options" : "needs an option");

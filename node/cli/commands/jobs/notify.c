@@ -283,7 +283,7 @@ static int put_channel(struct session *session, struct job_schema_job *job)
     } else {
         job_change_set_first(&definition, view->dead_incarnation + 1, sign_stamp(&session->signer));
     }
-    sign_definition(&session->signer, &definition, session_add(session));
+    RETURN_IF_ERROR(sign_definition(&session->signer, &definition, GATE_TYPED, session_add(session), NULL));
     RETURN_IF_ERROR(session_put(session));
     return session_find_job(session, name);
 }

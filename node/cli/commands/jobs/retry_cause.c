@@ -19,6 +19,7 @@
 #include "proto/reason/reason.h"
 #include "proto/record/step_values.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static void add_context(struct repeat *repeat, const char *name, const char *value)
@@ -138,11 +139,30 @@ static bool reaches_all_nodes(const struct session *session, struct bytes record
                           &session->view.signed_.definition.where);
 }
 
+// The agent chooses the old request, whose arguments and variables are as powerful as a command.
+static int pass_overrides(const struct repeat *repeat, const struct trust_request *signed_)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    const struct trust *trust = &repeat->session.trust;
+    const struct run_request *old = &signed_->request;
+    struct gate_origin origin = gate_origin_of(trust, &signed_->signer_id, &signed_->id, PERMISSION_GRANTED);
+    snprintf(origin.subject, sizeof origin.subject, "a manual run of %s", repeat->job);
+    origin.is_outdated =
+        old->stamp < seen_get(trust->seen, seen_key(SEEN_MANUAL_RUN, old->namespace_name, old->name));
+    for (size_t i = 0; i < old->argument_count; i++)
+        buffer_add_format(&text, "  argument  %s\n", old->arguments[i]);
+    for (size_t i = 0; i < old->variable_count; i++)
+        buffer_add_format(&text, "  variable  %s\n", old->variables[i]);
+    return gate_pass(repeat->session.signer.line, &origin, buffer_view(&text));
+}
+
 static int copy_request(struct repeat *repeat, struct bytes record)
 {
-    struct run_request *request = &repeat->request, old;
+    struct run_request *request = &repeat->request;
+    struct trust_request signed_;
     RETURN_IF_ERROR(
-        trust_open_run_request(&repeat->session.trust, repeat->run->job, record, &repeat->arena, &old));
+        trust_open_run_request(&repeat->session.trust, repeat->run->job, record, &repeat->arena, &signed_));
+    const struct run_request old = signed_.request;
     if (old.from_ms && !repeat->run->has_run && repeat->run->root.time_ms == stamp_wall_ms(old.stamp)) {
         char from[INSTANT_TEXT_SIZE], until[INSTANT_TEXT_SIZE];
         instant_print(old.from_ms, from);
@@ -160,6 +180,8 @@ static int copy_request(struct repeat *repeat, struct bytes record)
         return print_failure("that run of %s got its arguments, variables or data from a key that is limited "
                              "to some nodes, and a retry would lift that limit; use `katydid run %s`",
                              repeat->job, repeat->job);
+    if (old.has_arguments || old.variable_count)
+        RETURN_IF_ERROR(pass_overrides(repeat, &signed_));
     repeat->old = old;
     request->has_arguments = old.has_arguments;
     request->arguments = old.arguments;

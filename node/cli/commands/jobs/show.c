@@ -219,6 +219,8 @@ static int add_job(void *context, const struct job_view *view)
         job_view_skip(&exporting->session->client, view->job);
         return COMMAND_DONE;
     }
+    const struct gate_origin origin = gate_origin_of_job(&exporting->session->trust, &view->signed_);
+    gate_warn(&origin);
     job_yaml_print_brief(&view->signed_.definition, name_short_job(view->job), exporting->yaml);
     return COMMAND_DONE;
 }

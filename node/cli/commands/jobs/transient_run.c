@@ -72,8 +72,8 @@ int transient_run_fit(struct session *session, struct definition *definition, st
     return demand_check_among(session, definition, &nodes);
 }
 
-void transient_run_define(struct session *session, struct definition *definition, const char *prefix,
-                          struct transient_span span)
+int transient_run_define(struct session *session, struct definition *definition, const char *prefix,
+                         struct transient_span span, const struct gate_origin *origin)
 {
     uint32_t random;
     clock_entropy(&random, sizeof random);
@@ -81,7 +81,7 @@ void transient_run_define(struct session *session, struct definition *definition
                    clock_wall_ms() + (int64_t)(span.within_ms + span.run_ms) + TRANSIENT_KEEP_MS,
                    definition->name);
     job_change_set_first(definition, 1, sign_stamp(&session->signer));
-    sign_definition(&session->signer, definition, session_add(session));
+    return sign_definition(&session->signer, definition, origin, session_add(session), NULL);
 }
 
 struct record_id transient_run_request(struct session *session, const char *job, struct run_request request,

@@ -26,8 +26,8 @@ int transient_run_read_input(const struct command_line *line, struct definition 
 int transient_run_fit(struct session *session, struct definition *definition,
                       struct arena *arena) WARN_UNUSED;
 // Gives the definition a new name with this prefix, and signs it.
-void transient_run_define(struct session *session, struct definition *definition, const char *prefix,
-                          struct transient_span span);
+int transient_run_define(struct session *session, struct definition *definition, const char *prefix,
+                         struct transient_span span, const struct gate_origin *origin) WARN_UNUSED;
 // Signs `request`, which has its action and targets set.
 struct record_id transient_run_request(struct session *session, const char *job, struct run_request request,
                                        uint64_t within_ms);

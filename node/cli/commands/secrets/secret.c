@@ -159,7 +159,7 @@ static const struct subcommand {
     {"set", "set NAME", secret_set, 1, 1, "node,where,all,workers,from-file,yes"},
     {"list", "list", list, 0, 0, ""},
     {"rm", "rm NAME", remove_secret, 1, 1, "yes"},
-    {"sync", "sync [NAME]", secret_sync, 0, 1, "node,where,all,workers,yes"},
+    {"sync", "sync [NAME]", secret_sync, 0, 1, "node,where,all,workers,yes,accept"},
 };
 
 // Checks the arguments without repeating them in errors, because one of them may be a value.

@@ -158,6 +158,9 @@ int secret_nodes_find(const struct secret_command *command, const struct secret 
             print_notice(
                 "%s is left out: another node joined with the same use of its invite; see `katydid status`",
                 node->name);
+        else if (node->serial < seen_get(command->session.trust.seen, seen_key_of_id(SEEN_NODE, &node->id)))
+            *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) = (struct secret_node){
+                .node = node, .is_new = true, .doubt = "the agent lacks its expulsion or its latest labels"};
         else
             *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) = (struct secret_node){
                 .node = node, .is_new = !was_chosen(before, node), .doubt = find_doubt(names, node)};

@@ -6,7 +6,6 @@
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "crdt/scope_match.h"
 #include "crdt/secret_reach.h"
@@ -115,14 +114,7 @@ static void notice_new_node(const struct draft *draft, const struct secret_node 
 // Returns true with --yes, or if the user agrees at the terminal.
 static bool confirm(const struct command_line *line)
 {
-    char answer[16] = "";
-    if (command_line_has(line, "yes"))
-        return true;
-    if (!isatty(STDIN_FILENO))
-        return false;
-    fputs("let these nodes read the value? [y/N] ", stderr);
-    return read(STDIN_FILENO, answer, sizeof answer - 1) > 0 &&
-           (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0);
+    return command_line_has(line, "yes") || gate_ask("let these nodes read the value?");
 }
 
 // ---- secret set ----
@@ -132,7 +124,7 @@ static bool confirm(const struct command_line *line)
 static bool is_signer_trusted(const struct session *session, const struct table_record *record)
 {
     const struct node_id signer = table_record_signer(record);
-    return record->permission == PERMISSION_GRANTED &&
+    return !gate_origin_of(&session->trust, &signer, &record->id, record->permission).is_denied &&
            (node_id_equal(&signer, &session->signer.operator_->id) ||
             scope_is_unrestricted(permission_find_scope(&session->trust.log, &signer)));
 }
@@ -199,11 +191,18 @@ static int choose_nodes(const struct secret_command *command, struct draft *draf
         return print_failure("a restricted or revoked key deleted secret %s; choose its nodes again with "
                              "--node, --where or --all",
                              draft->name.text);
+    // An old record would widen the selection to its nodes, and a hidden one to all peers.
+    const bool is_outdated =
+        secrets_is_outdated(&command->session, command->namespace_name, command->name, command->entry);
+    if (is_outdated && !secret_nodes_has_options(command->line))
+        return print_failure("the agent does not show the latest change of secret %s that you have seen; "
+                             "choose its nodes again with --node, --where or --all",
+                             draft->name.text);
     if (is_inherited)
         draft->secret.selection = present->selection;
     else
         RETURN_IF_ERROR(secret_nodes_parse(command, &draft->arena, &draft->secret.selection));
-    RETURN_IF_ERROR(secret_nodes_find(command, &draft->secret, trusted, &draft->nodes));
+    RETURN_IF_ERROR(secret_nodes_find(command, &draft->secret, is_outdated ? NULL : trusted, &draft->nodes));
     confirm_or_leave_out(command->line, draft, is_inherited, left_out);
     if (!draft->nodes.count)
         return print_failure("secret %s was not set: check the nodes above, then add --yes",
@@ -298,6 +297,10 @@ static int sync_one(struct syncing *syncing, struct table_job *entry)
     if (!has_options && !json_array_size(added) && !json_array_size(removed) && secret_is_complete(entry))
         return COMMAND_DONE;
     RETURN_IF_ERROR(open_value(&command->session, entry, present, &draft));
+    const struct gate_origin origin = secrets_origin(&command->session, entry);
+    AUTO_FREE char *options = secret_nodes_describe(&draft.secret.selection);
+    AUTO_FREE char *content = print_new("  that value, for %s\n", options);
+    RETURN_IF_ERROR(gate_pass(command->line, &origin, bytes_of_text(content)));
     RETURN_IF_ERROR(draft_sign(&draft, &command->session));
     for (size_t i = 0; i < draft.nodes.count; i++)
         if (draft.nodes.items[i].is_new)

@@ -50,9 +50,13 @@ static void definition_by_unknown_signer_is_not_shown(void **state)
     assert_int_equal(support_world_run(world, "export"), COMMAND_FAILED);
     assert_int_equal(support_world_run(world, "edit tick"), COMMAND_FAILED);
     assert_int_equal(support_world_run(world, "next tick"), COMMAND_FAILED);
-    assert_int_equal(support_world_run(world, "rm tick"), COMMAND_FAILED);
     struct buffer put = support_world_take_put(world);
     assert_int_equal(put.size, 0);
+    buffer_deinit(&put);
+    assert_int_equal(support_world_run(world, "graph"), COMMAND_DONE);
+    assert_int_equal(support_world_run(world, "rm tick"), COMMAND_DONE); // it needs only the name
+    put = support_world_take_put(world);
+    assert_true(put.size && put.data[0] == ENVELOPE_DELETE);
     buffer_deinit(&put);
 }
 

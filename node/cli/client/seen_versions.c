@@ -1,0 +1,193 @@
+#include "node/cli/client/seen_versions.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "crdt/hlc_stamp.h"
+#include "crdt/table_record.h"
+#include "node/cli/keys/keystore.h"
+#include "node/cli/keys/sudo_caller.h"
+#include "node/cli/output/print.h"
+#include "node/os/atomic_file_update.h"
+#include "node/os/clock.h"
+#include "node/os/file.h"
+#include "proto/record/transient_job.h"
+
+#define FILE_NAME "versions"
+
+// An entry is a key and a mark, each a 64-bit number. The file is sorted by key.
+enum { NUMBER_SIZE = 8, ENTRY_SIZE = 2 * NUMBER_SIZE };
+
+struct seen_versions {
+    char *directory, *path;
+    struct buffer loaded, raised; // of entries; only `loaded` is sorted
+};
+
+static int compare_keys(const void *a, const void *b)
+{
+    const uint64_t left = bytes_load(a, NUMBER_SIZE), right = bytes_load(b, NUMBER_SIZE);
+    return (left > right) - (left < right);
+}
+
+static bool is_future(uint64_t mark)
+{
+    return stamp_wall_ms(mark) > clock_wall_ms() + LIMIT_STAMP_AHEAD_MS;
+}
+
+// A stored mark is in the future if this machine's clock was wrong when it was raised.
+static uint64_t mark_of(const uint8_t *entry)
+{
+    const uint64_t mark = bytes_load(entry + NUMBER_SIZE, NUMBER_SIZE);
+    return is_future(mark) ? 0 : mark;
+}
+
+// Appends the file's entries to `out`. Returns 0 or -errno.
+static int load(const struct seen_versions *seen, struct buffer *out)
+{
+    const int error = file_load(seen->path, SIZE_MAX, out);
+    out->size -= out->size % ENTRY_SIZE;
+    return error == -ENOENT ? 0 : error;
+}
+
+static void notice_error(const struct seen_versions *seen, int error)
+{
+    if (error && keystore_exists(seen->directory))
+        print_notice("%s: %s; until that is fixed, an agent could show outdated jobs unnoticed", seen->path,
+                     strerror(-error));
+}
+
+struct seen_versions *seen_open(const char *directory)
+{
+    struct seen_versions *seen = base_alloc(1, sizeof *seen);
+    seen->directory = base_copy_text(directory);
+    seen->path = keystore_path(directory, FILE_NAME);
+    SUDO_ENTER_KEYS(seen->path);
+    notice_error(seen, load(seen, &seen->loaded));
+    return seen;
+}
+
+// Sorts the entries, and keeps the highest mark of each key.
+static void merge(struct buffer *entries)
+{
+    uint8_t *last = entries->data;
+    qsort(entries->data, entries->size / ENTRY_SIZE, ENTRY_SIZE, compare_keys);
+    for (const uint8_t *entry = last; entry < entries->data + entries->size; entry += ENTRY_SIZE) {
+        if (compare_keys(entry, last) != 0)
+            last += ENTRY_SIZE;
+        else if (mark_of(entry) <= mark_of(last))
+            continue;
+        memmove(last, entry, ENTRY_SIZE);
+    }
+    entries->size = (size_t)(last - entries->data) + ENTRY_SIZE;
+}
+
+// Reads the file again, because other commands may have raised marks meanwhile. Returns 0 or -errno.
+static int save(struct seen_versions *seen)
+{
+    SUDO_ENTER_KEYS(seen->path);
+    CLEANUP(file_close_fd) int directory = open(seen->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0)
+        return -errno;
+    (void)flock(directory, LOCK_EX); // without locks, as on NFS, concurrent commands can lose a mark
+    const int error = load(seen, &seen->raised);
+    if (error)
+        return error;
+    merge(&seen->raised);
+    return file_update_write(&(struct file_update){.directory = AT_FDCWD, .path = seen->path},
+                             buffer_view(&seen->raised), 0600, (uid_t)-1, (gid_t)-1);
+}
+
+void seen_close(struct seen_versions *seen)
+{
+    if (!seen)
+        return;
+    if (seen->raised.size)
+        notice_error(seen, save(seen));
+    buffer_deinit(&seen->loaded);
+    buffer_deinit(&seen->raised);
+    free(seen->directory);
+    free(seen->path);
+    free(seen);
+}
+
+// Two names with the same key share a mark, which can only cause a needless question.
+uint64_t seen_key(enum seen_kind kind, const char *namespace_name, const char *name)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-seen-1");
+    hasher_add_u64(&hasher, kind);
+    hasher_add_text(&hasher, namespace_name);
+    hasher_add_text(&hasher, name);
+    const struct hash hash = hasher_finish(&hasher);
+    return bytes_load(hash.b, NUMBER_SIZE);
+}
+
+uint64_t seen_key_of_id(enum seen_kind kind, const struct node_id *id)
+{
+    return seen_key(kind, "", print_hex(id, sizeof *id).text);
+}
+
+uint64_t seen_get(const struct seen_versions *seen, uint64_t key)
+{
+    uint8_t wanted[NUMBER_SIZE];
+    if (!seen->loaded.size)
+        return 0;
+    bytes_store(key, wanted, sizeof wanted);
+    const uint8_t *entry =
+        bsearch(wanted, seen->loaded.data, seen->loaded.size / ENTRY_SIZE, ENTRY_SIZE, compare_keys);
+    return entry ? mark_of(entry) : 0;
+}
+
+void seen_raise(struct seen_versions *seen, uint64_t key, uint64_t mark)
+{
+    if (mark <= seen_get(seen, key) || is_future(mark))
+        return;
+    buffer_add_u64(&seen->raised, key);
+    buffer_add_u64(&seen->raised, mark);
+}
+
+// Returns 0 if the record has no mark.
+static int kind_of(const struct table_record_fields *fields)
+{
+    if (fields->is_secret)
+        return SEEN_SECRET;
+    if (transient_is_job(fields->name)) // it has only one version
+        return 0;
+    switch (fields->kind) {
+    case TABLE_RECORD_DEFINITION:
+        return SEEN_DEFINITION;
+    case TABLE_RECORD_DELETE:
+        return SEEN_DELETION;
+    case TABLE_RECORD_RUN_REQUEST:
+        return fields->is_cancel || run_request_is_retry(&fields->body.request) ? 0 : SEEN_MANUAL_RUN;
+    default:
+        return 0;
+    }
+}
+
+void seen_add_record(struct seen_versions *seen, struct bytes record)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct node_record node;
+    struct authority_entry entry;
+    struct table_record_fields fields;
+    if (envelope_parse(record, &envelope))
+        return;
+    if (envelope.kind == ENVELOPE_NODE && !node_record_decode(envelope.body, &arena, &node)) {
+        const struct node_id id = node_id_of(&node.node_key);
+        seen_raise(seen, seen_key_of_id(SEEN_NODE, &id), node.serial);
+    } else if (envelope.kind == ENVELOPE_AUTHORITY &&
+               !authority_entry_decode(envelope.body, &arena, &entry) && entry.change == AUTHORITY_REVOKE &&
+               !entry.revoke.more) {
+        const struct node_id id = node_id_of(&entry.revoke.key);
+        seen_raise(seen, seen_key_of_id(SEEN_REVOCATION, &id), 1);
+    } else if (!table_record_read(&envelope, &arena, &fields) && kind_of(&fields)) {
+        seen_raise(seen, seen_key((enum seen_kind)kind_of(&fields), fields.namespace_name, fields.name),
+                   fields.stamp);
+    }
+}

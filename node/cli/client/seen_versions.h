@@ -1,0 +1,40 @@
+// seen_versions.h - rollback protection for the command line: the newest records that this user has seen.
+//
+// Every old record still has a valid signature, so a dishonest agent or ssh host could present one as
+// current. The file `versions` in the key directory therefore holds a high-water mark for each name, in 16
+// bytes. Jobs and secrets are compared by stamp, not by version number: the user's next change then always
+// reaches the mark, even if the record that set it was lost or became void.
+#ifndef NODE_CLI_CLIENT_SEEN_VERSIONS_H
+#define NODE_CLI_CLIENT_SEEN_VERSIONS_H
+
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+
+enum seen_kind { // the numbers are part of the file's format
+    SEEN_DEFINITION = 1,
+    SEEN_DELETION = 2,   // of a job
+    SEEN_MANUAL_RUN = 3, // other than a retry
+    SEEN_SECRET = 4,     // a value or its deletion
+    SEEN_NODE = 5,       // by node id; the mark is the serial number of a node record
+    SEEN_REVOCATION = 6, // by key id; the mark is 1
+};
+
+struct seen_versions;
+
+// Loads the marks from the key directory. If that directory does not exist, nothing is remembered.
+struct seen_versions *seen_open(const char *directory);
+// Saves the raised marks, or prints why it cannot, and frees `seen`. Accepts NULL.
+void seen_close(struct seen_versions *seen);
+
+// These return the key of a mark.
+uint64_t seen_key(enum seen_kind kind, const char *namespace_name, const char *name);
+uint64_t seen_key_of_id(enum seen_kind kind, const struct node_id *id);
+
+// Returns the mark as it was at seen_open(), or 0 if there is none.
+uint64_t seen_get(const struct seen_versions *seen, uint64_t key);
+// Raises a mark. Ignores a stamp from the future, which no later change could reach.
+void seen_raise(struct seen_versions *seen, uint64_t key, uint64_t mark);
+// Raises the mark of a signed record that the caller has verified or made, if its kind has one.
+void seen_add_record(struct seen_versions *seen, struct bytes record);
+
+#endif

@@ -1,0 +1,115 @@
+#include "node/cli/client/sign_gate.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "node/cli/jobfile/job_yaml_export.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/terminal_escaping.h"
+#include "node/os/file.h"
+#include "proto/base/text.h"
+
+struct gate_origin gate_origin_of(const struct trust *trust, const struct node_id *signer,
+                                  const struct record_id *id, enum permission permission)
+{
+    const struct authority_log_operator *author = authority_log_find_operator(&trust->log, signer);
+    // The agent may be hiding a revocation that this user has signed.
+    const bool was_revoked = seen_get(trust->seen, seen_key_of_id(SEEN_REVOCATION, signer)) != 0;
+    return (struct gate_origin){.author = author ? author->name : "an unknown key",
+                                .id = *id,
+                                .is_denied = permission != PERMISSION_GRANTED || was_revoked};
+}
+
+struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version)
+{
+    const struct definition *job = &version->definition;
+    struct gate_origin origin = gate_origin_of(trust, &version->signer_id, &version->id, version->permission);
+    char name[NAME_JOB_SIZE];
+    name_join_job(job->namespace_name, job->name, name);
+    snprintf(origin.subject, sizeof origin.subject, "version %llu of %s", (unsigned long long)job->version,
+             name_short_job(name));
+    origin.is_outdated =
+        job->stamp < seen_get(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name)) ||
+        job->stamp < seen_get(trust->seen, seen_key(SEEN_DELETION, job->namespace_name, job->name));
+    return origin;
+}
+
+static bool has_doubt(const struct gate_origin *origin)
+{
+    return origin->is_denied || origin->is_outdated || origin->is_unproven;
+}
+
+bool gate_warn(const struct gate_origin *origin)
+{
+    if (origin->is_denied)
+        print_notice("warning: %s is by %s, and %s may no longer define it", origin->subject, origin->author,
+                     origin->author);
+    if (origin->is_outdated)
+        print_notice("warning: the agent shows %s, by %s, but you have seen a later one", origin->subject,
+                     origin->author);
+    if (origin->is_unproven)
+        print_notice("warning: the agent chose %s, by %s, which may not be the one that you mean",
+                     origin->subject, origin->author);
+    return has_doubt(origin);
+}
+
+static bool is_accepted(const struct command_line *line, const struct gate_origin *origin)
+{
+    const struct print_text id = print_hex(&origin->id, sizeof origin->id);
+    const char *typed;
+    for (size_t i = 0; (typed = command_line_find_nth(line, "accept", i)); i++)
+        if (strcmp(typed, "all") == 0 ||
+            (strlen(typed) >= GATE_DIGIT_COUNT_MIN && text_starts_with(id.text, typed)))
+            return true;
+    return origin->is_named;
+}
+
+int gate_pass(const struct command_line *line, const struct gate_origin *origin, struct bytes content)
+{
+    CLEANUP(buffer_deinit) struct buffer escaped = {0};
+    if (!gate_warn(origin))
+        return COMMAND_DONE;
+    terminal_escape(content, TERMINAL_MANY_LINES, &escaped);
+    if (escaped.size)
+        fwrite(escaped.data, 1, escaped.size, stderr);
+    if (command_line_has(line, "dry-run") || is_accepted(line, origin) ||
+        gate_ask("sign this with your key?"))
+        return COMMAND_DONE;
+    return print_failure(
+        "%s was not signed again; if it is what you want, pass --accept %s on the command line",
+        origin->subject, print_hex(&origin->id, GATE_DIGIT_COUNT_MIN / 2).text);
+}
+
+int gate_pass_job(const struct command_line *line, const struct gate_origin *origin,
+                  const struct definition *definition)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    if (!has_doubt(origin))
+        return COMMAND_DONE;
+    job_yaml_print_brief(definition, definition->name, &text);
+    for (size_t i = 0; i < definition->batch.count; i++) {
+        const struct task_list_item *task = &definition->batch.items[i];
+        const char *words[TASK_LIST_ARGUMENT_COUNT_MAX];
+        const size_t count = task_list_split(task, words);
+        AUTO_FREE char *arguments = print_commas(words, count);
+        buffer_add_format(&text, "    # task %u: %s\n", task->number, arguments);
+    }
+    return gate_pass(line, origin, buffer_view(&text));
+}
+
+bool gate_ask(const char *question)
+{
+    char answer[16] = "";
+    // Standard input may carry a job file or a secret.
+    CLEANUP(file_close_fd)
+    int terminal = isatty(STDIN_FILENO) ? dup(STDIN_FILENO) : open("/dev/tty", O_RDONLY | O_CLOEXEC);
+    if (terminal < 0 || !isatty(STDERR_FILENO))
+        return false;
+    tcflush(terminal, TCIFLUSH); // what was typed before the question is no answer
+    fprintf(stderr, "%s [y/N] ", question);
+    return read(terminal, answer, sizeof answer - 1) > 0 &&
+           (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0);
+}

@@ -1,0 +1,47 @@
+// sign_gate.h - asks before the user signs content that was taken from a doubtful record.
+//
+// Many commands copy a record that the agent supplies into a new one. The user's signature would give that
+// content a new life, so the record is doubted if its signer is no longer authorized, or if it may not be the
+// one that the user means. The gate then shows the content and its author, and needs `--accept RECORD` or an
+// answer at the terminal.
+#ifndef NODE_CLI_CLIENT_SIGN_GATE_H
+#define NODE_CLI_CLIENT_SIGN_GATE_H
+
+#include "node/cli/client/trust_verification.h"
+
+enum { GATE_DIGIT_COUNT_MIN = 16 }; // hex digits of an id that name a record
+
+struct gate_origin {                  // the verified record that the content was taken from
+    char subject[NAME_JOB_SIZE + 48]; // for messages, like "version 3 of backup"
+    const char *author;               // borrowed from the authority log
+    struct record_id id;
+    bool is_denied;   // the author's key is revoked, unknown, expired or narrowed
+    bool is_outdated; // the user has seen a later record (seen_versions.h)
+    bool is_unproven; // only the agent says that this is the record that the user asked for
+    bool is_named;    // an argument of the command is the record's id, so doubts are only printed
+};
+
+// The origin of content that the user has typed, or supplied in a file.
+#define GATE_TYPED (&(const struct gate_origin){.author = ""})
+
+// Returns the origin for a record of `signer`. The caller adds the subject and further doubts.
+struct gate_origin gate_origin_of(const struct trust *trust, const struct node_id *signer,
+                                  const struct record_id *id, enum permission permission);
+// Returns the origin for a definition that the agent presents as the current version of its job.
+struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version);
+
+// Prints the doubts about `origin` to stderr. Returns false if there are none.
+bool gate_warn(const struct gate_origin *origin);
+// Returns COMMAND_DONE if content from `origin` may be signed, or with --dry-run. Otherwise prints an error
+// and returns COMMAND_FAILED. `content` is lines of text, which are escaped and shown if there is a doubt.
+int gate_pass(const struct command_line *line, const struct gate_origin *origin,
+              struct bytes content) WARN_UNUSED;
+// The same, with the job that would be signed as the content.
+int gate_pass_job(const struct command_line *line, const struct gate_origin *origin,
+                  const struct definition *definition) WARN_UNUSED;
+
+// Returns true if the user answers `question` with yes. Returns false unless stderr, where the subject of the
+// question was shown, is a terminal.
+bool gate_ask(const char *question);
+
+#endif

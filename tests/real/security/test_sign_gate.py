@@ -1,0 +1,105 @@
+# test_sign_gate.py - no command signs the content of a revoked key or of an outdated record unasked.
+import os
+import pty
+import re
+import shutil
+import subprocess
+
+import fleet
+import fleet_case
+
+
+class Gate(fleet_case.FleetCase):
+    def setUp(self):
+        self.node = self.fleet.first_node()
+        self.fleet.environment["VISUAL"] = "sed -i s/1h/2h/"
+        self.node.add("job", "--every", "1h", "--", "echo", "first")
+
+    def refused(self, shown, *command, **options):
+        """Returns the option that the refusal names."""
+        said = self.node.run(*command, status=fleet.FAILED, **options).stderr
+        for word in shown.split():
+            self.assertIn(word, said)
+        return re.search(r"--accept \w+", said)[0].split()
+
+    def answer(self, word, *command):
+        ours, theirs = pty.openpty()
+        with subprocess.Popen(self.node.command(*command), stdin=theirs, stdout=theirs, stderr=theirs, env=self.fleet.environment) as child:
+            os.close(theirs)
+            said = b""
+            while b"[y/N]" not in said:
+                said += os.read(ours, 4096)
+            os.write(ours, word + b"\n")
+        os.close(ours)
+        return child.returncode
+
+    def hide(self, *commands):
+        """Runs the commands, and puts the agent back to its state before them."""
+        copy = self.fleet.path("copy")
+        self.node.stop()
+        subprocess.run(["cp", "-a", self.node.directory, copy], check=True)
+        self.node.start()
+        for command in commands:
+            self.node.run(*command.split(), stdin="value")
+        self.node.stop()
+        shutil.rmtree(self.node.directory)
+        os.rename(copy, self.node.directory)
+        self.node.start()
+
+    def test_revoked_key(self):
+        node = self.node
+        bob = ("--operator", node.operator("bob"))
+        node.run(*bob, "set", "job", "--env", "MARK=planted")
+        node.run(*bob, "secret", "set", "token", stdin="value")
+        node.run(*bob, "submit", *fleet.USER, "--batch", "tasks", "--each-line", "-", "--shell", "sleep 600", stdin="marker\n")
+        node.run("key", "revoke", "bob")
+        accept = self.refused("bob planted", "set", "job", "--note", "x")
+        self.refused("bob planted", "set", "job", "--accept", accept[1][:8], "--", "true")
+        self.refused("bob planted", "edit", "job")
+        self.refused("bob planted", "apply", "-", stdin=node.run("export").stdout)
+        self.refused("bob planted token marker", "key", "revoke", "bob", "--adopt")
+        self.assertEqual(self.answer(b"n", "set", "job", "--note", "x"), fleet.FAILED)
+        self.assertEqual(node.ask("show", "job")["definition"]["by"], "bob")
+        self.assertEqual(self.answer(b"y", "set", "job", "--note", "x"), fleet.DONE)
+        self.refused("bob planted", "revert", "job")
+        node.run("revert", "job", *accept)
+
+    def test_hidden_revocation(self):
+        self.node.run("--operator", self.node.operator("bob"), "set", "job", "--env", "MARK=planted")
+        self.hide("key revoke bob")
+        self.refused("bob planted", "set", "job", "--note", "x")
+
+    def test_outdated_job(self):
+        node = self.node
+        node.run("set", "job", "--", "echo", "second")
+        node.add("gone", "--", "false")
+        node.run("run", "gone", "--wait", "--", "marker", status=fleet.FAILED)
+        self.hide("set job -- echo third", "run gone", "rm gone")
+        accept = self.refused("second", "set", "job", "--note", "x")
+        self.refused("second", "hook", "add", "job")
+        self.refused("first", "revert", "job")
+        self.refused("second", "apply", "-", "--replaces", node.ask("show", "job")["definition"]["record"],
+                     stdin=node.run("export", "job").stdout.replace("1h", "2h"))
+        self.refused("false", "set", "gone", "--note", "x")
+        self.refused("marker", "retry", "gone")
+        node.run("set", "job", "--note", "x", *accept)
+        node.run("set", "job", "--note", "y")
+
+    def test_deletion_by_someone_else(self):
+        self.node.run("--keys", self.fleet.path("none"), "--operator", self.node.operator("bob"), "rm", "job")
+        self.node.run("revert", "job", *self.refused("first", "revert", "job"))
+
+    def test_outdated_recipients(self):
+        node = self.node
+        self.fleet.join("two", node, start=False)
+        for name in "narrowed", "kept":
+            node.run("secret", "set", name, "--all", stdin="value")
+        self.hide("expel two", "secret set narrowed --node one", "secret set hidden --node one")
+        for name in "narrowed", "hidden":
+            self.assertIn("--node", node.run("secret", "set", name, stdin="new", status=fleet.FAILED).stderr)
+        self.refused("narrowed", "secret", "sync", "narrowed", "--node", "one")
+        self.assertEqual(node.ask("secret", "set", "kept", stdin="new")["left_out"], ["two"])
+
+
+if __name__ == "__main__":
+    fleet_case.main()
