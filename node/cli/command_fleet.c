@@ -206,6 +206,7 @@ static const struct command_option KEY[] = {
      .is_repeatable = true},
     {"root", "FILE", .help = "grant, revoke: the root key; rotate: the recovery key",
      .default_text = "root.key or spare-root.key in your key directory"},
+    COMMAND_ACCEPT,
 };
 
 static const struct command_option SECRET[] = {
@@ -217,6 +218,7 @@ static const struct command_option SECRET[] = {
     {"from-file", "FILE", .help = "set: read the value from this file",
      .default_text = "standard input, or a prompt"},
     {"yes", NULL, .help = "add the listed new nodes without asking; rm: delete a secret that jobs use"},
+    COMMAND_ACCEPT,
 };
 
 static const struct command_option BACKUP[] = {

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "crdt/scope_match.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/remote_agent.h"
 #include "node/cli/keys/keystore.h"
@@ -116,6 +115,7 @@ int trust_open(const struct command_line *line, struct client *client, struct tr
     ret_trust->node = node_id_of(&pin.node_key);
     ret_trust->keys = location_keys(line, &pin.fleet);
     ret_trust->cache = signature_cache_open(ret_trust->keys);
+    ret_trust->seen = seen_open(ret_trust->keys);
     RETURN_IF_ERROR(fetch_log(client, &pin, ret_trust));
     if (ret_trust->log.has_fork)
         print_notice("the root key signed two different authority log entries with the same number; the key "
@@ -128,6 +128,7 @@ void trust_close(struct trust *trust)
     authority_log_deinit(&trust->log);
     free(trust->keys);
     signature_cache_close(trust->cache);
+    seen_close(trust->seen);
     *trust = (struct trust){0};
 }
 
@@ -232,17 +233,20 @@ void trust_close_definition(struct trust_definition *definition)
 }
 
 int trust_open_run_request(const struct trust *trust, const char *job, struct bytes envelope,
-                           struct arena *arena, struct run_request *ret)
+                           struct arena *arena, struct trust_request *ret)
 {
+    struct run_request *run = &ret->request;
     struct verified record;
     enum permission permission;
     RETURN_IF_ERROR(verify(trust, job, envelope, ENVELOPE_RUN_REQUEST, &record));
-    if (run_request_decode(record.envelope.body, arena, ret))
+    if (run_request_decode(record.envelope.body, arena, run))
         return print_failure("a run request for %s cannot be read by this version", job);
     struct permission_request request =
-        permission_for_run_request(ret->namespace_name, ret->user, ret->stamp, ret->authority_number);
+        permission_for_run_request(run->namespace_name, run->user, run->stamp, run->authority_number);
     request.record = &record.id.hash;
-    RETURN_IF_ERROR(check_permission(trust, &record, ret->name, &request, &permission));
+    RETURN_IF_ERROR(check_permission(trust, &record, run->name, &request, &permission));
+    ret->id = record.id;
+    ret->signer_id = record.envelope.signer;
     return permission == PERMISSION_GRANTED
                ? COMMAND_DONE
                : print_failure("the operator who requested that run of %s is no longer authorized (%s)", job,
@@ -261,13 +265,8 @@ int trust_open_pause(const struct trust *trust, const char *job, struct bytes en
         arena_deinit(&ret->arena);
         return print_failure("a pause record for %s cannot be read by this version", job);
     }
-    struct permission_request request = {
-        .record = &record.id.hash,
-        .action = SCOPE_PAUSE,
-        .namespace_name = ret->pause.namespace_name,
-        .stamp = ret->pause.stamp,
-        .authority_number = ret->pause.authority_number,
-    };
+    struct permission_request request = permission_for_pause(&ret->pause);
+    request.record = &record.id.hash;
     int status = check_permission(trust, &record, ret->pause.name, &request, &permission);
     ret->signer = signer_name(trust, &record.envelope.signer);
     if (status != COMMAND_DONE)

@@ -11,21 +11,31 @@
 
 enum { JOINED_COUNT_MAX = 20 };
 
+static void notice_skipped(struct bytes record, int outcome)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct envelope envelope;
+    struct table_record_fields fields;
+    const bool has_name =
+        !envelope_parse(record, &envelope) && !table_record_read(&envelope, &arena, &fields);
+    print_notice("a record of secret %s is left out (%s); if this repeats, do not trust the agent",
+                 has_name ? secrets_name(fields.namespace_name, fields.name).text : "(unreadable)",
+                 table_outcome_text(outcome));
+}
+
 static int load_records(struct session *session, struct table *table)
 {
     struct control_reply reply;
     struct record_id id;
-    int refusal = 0;
     client_send(&session->client, &(struct control_request){.kind = CONTROL_SECRETS});
     while (client_next(&session->client, CONTROL_REPLY_RECORD, &reply)) {
         const int outcome = table_add(table, &session->trust.log, reply.is.record, &id);
-        refusal = outcome > TABLE_SUPERSEDED ? outcome : refusal;
+        if (outcome > TABLE_SUPERSEDED)
+            notice_skipped(reply.is.record, outcome);
+        else
+            seen_add_record(session->trust.seen, reply.is.record);
     }
-    RETURN_IF_ERROR(client_end(&session->client));
-    if (refusal)
-        return print_failure("the agent sent an invalid secret record (%s); if this repeats, do not trust it",
-                             table_outcome_text(refusal));
-    return COMMAND_DONE;
+    return client_end(&session->client);
 }
 
 static int load_members(struct client *client, struct verified_secrets *secrets)
@@ -91,6 +101,26 @@ bool secrets_can_sync(const struct session *session, struct table_job *entry)
     const struct authority_log_operator *user = session->signer.operator_;
     return table_job_is_runnable(entry) && secret_find_recipient(table_job_secret(entry), &signer) &&
            (!user || node_id_equal(&user->id, &signer));
+}
+
+bool secrets_is_outdated(const struct session *session, const char *namespace_name, const char *name,
+                         const struct table_job *entry)
+{
+    const struct table_record *newest = entry ? table_job_next_record(entry, NULL) : NULL;
+    return (newest ? newest->stamp : 0) <
+           seen_get(session->trust.seen, seen_key(SEEN_SECRET, namespace_name, name));
+}
+
+struct gate_origin secrets_origin(const struct session *session, const struct table_job *entry)
+{
+    const struct table_job_key key = table_job_get_key(entry);
+    const struct node_id signer = table_record_signer(entry->active);
+    struct gate_origin origin =
+        gate_origin_of(&session->trust, &signer, &entry->active->id, table_job_permission(entry));
+    snprintf(origin.subject, sizeof origin.subject, "version %llu of secret %s",
+             (unsigned long long)entry->active->version, secrets_name(key.namespace_name, key.name).text);
+    origin.is_outdated = secrets_is_outdated(session, key.namespace_name, key.name, entry);
+    return origin;
 }
 
 static bool could_define(const struct authority_log_operator *operator_, const char *namespace_name)
