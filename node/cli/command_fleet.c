@@ -75,6 +75,7 @@ static const struct command_option UPGRADE[] = {
     {"where", "K=V", .help = "upgrade only nodes that have this label; K!=V leaves those out",
      .is_repeatable = true},
     {"dry-run", NULL, .help = "list the nodes, but change nothing"},
+    {"allow-downgrade", NULL, .help = "also install the binaries on nodes that run a newer version"},
     {"within", "DUR", .help = "also upgrade offline nodes that return within this time; at most 7d"},
     {"canary", "N", .help = "upgrade this many nodes first", .default_text = "1"},
     {"rolling", "N|P%", .help = "then upgrade this many at a time", .default_text = "25%"},

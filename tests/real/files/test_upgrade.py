@@ -21,6 +21,7 @@ import processes
 import released
 import suite
 from chaos_faults import cut_power
+from faulty_program import DAMAGED, EXITS, MARK
 from fleet import DONE, FAILED, wait_until
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv6l": "armhf", "armv7l": "armhf"}
@@ -31,7 +32,7 @@ NEW = "9" + OLD[1:]
 RUNNER_FAILS = ("random/boot_id", "random/boot_xx")
 NETWORK_FAILS = ("PRAGMA user_version", "PRAGMX user_version")
 STAYS_ON_TRIAL = ("upgrade-process", "upgrade-nothing")
-MIGRATES = ("ready %d %d %zu", "ready %d %d 999")
+MIGRATES = ("ready %d %d %zu", "ready %d %d 9%u")
 NOBODY = 65534
 
 
@@ -115,7 +116,7 @@ class Upgrade(fleet_case.FleetCase):
         other = self.fleet.join("other", canary)
         self.await_fleet(other)
         with self.surviving_run(canary):
-            for changes, content in (([], b"#!/bin/sh\n"), ([], b"garbage"), ([RUNNER_FAILS], None), ([NETWORK_FAILS], None)):
+            for changes, content in (([], EXITS), ([], DAMAGED), ([RUNNER_FAILS], None), ([NETWORK_FAILS], None)):
                 answer = other.ask("upgrade", self.release(*changes, content=content), "--rolling", "100%", status=FAILED)
                 self.assertEqual(states(answer), {"canary": "failed", "other": "not_run"})
                 self.assertEqual((answer["nodes"][0]["exit_code"], version_of(canary)), (1, OLD))
@@ -199,7 +200,7 @@ class Upgrade(fleet_case.FleetCase):
         worker = self.fleet.join("worker", one, "--worker", binary=self.install("local"), start=False)
         subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", worker.directory], check=True)
         worker.prefix = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "--pdeathsig=keep"]
-        foreign = os.urandom(2 * os.path.getsize(f"{self.release()}/{OWN}"))
+        foreign = DAMAGED + os.urandom(2 * os.path.getsize(f"{self.release()}/{OWN}"))
         one.run("upgrade", self.release(content=foreign, name=FOREIGN), "--node", "worker", "--within", "1h", status=fleet.PARTIAL)
         peer = one.network_process()
 
@@ -213,13 +214,26 @@ class Upgrade(fleet_case.FleetCase):
         worker.prefix = []
         self.assertIn(OLD, worker.run("version").stdout)  # root does not execute another user's file
 
+    def test_a_downgrade_needs_the_option(self):
+        one, older = self.fleet.first_node(), "0" + OLD[1:]
+        folder = self.release((NEW, older), RUNNER_FAILS)  # which keeps the trial short
+        for options, text in (([], "--allow-downgrade"), (["--allow-downgrade"], f"{older} failed")):
+            result = one.run("upgrade", folder, *options, status=FAILED)
+            self.assertIn(text, result.stdout + result.stderr)
+
+    def test_another_program_is_not_executed(self):
+        one, marker = self.fleet.first_node(), self.fleet.path("marker")
+        for content in (f"#!/bin/sh\ntouch {marker} #".encode() + MARK, EXITS.removesuffix(MARK)):
+            self.assertIn("not a katydid program", one.run("upgrade", self.release(content=content), status=FAILED).stderr)
+        self.assertFalse(os.path.exists(marker))
+
     def test_refusals(self):
         one, policy = self.fleet.node("one"), Path(self.fleet.path("policy"))
         policy.touch(0o600)
         one.agent_options = ["--policy", str(policy)]
         self.fleet.first_node()
-        self.assertEqual(states(one.ask("upgrade", self.release(content=b"x", name=FOREIGN))), {"one": "left_alone"})
-        folder = self.release(content=b"#!/bin/sh\n")
+        self.assertEqual(states(one.ask("upgrade", self.release(content=DAMAGED, name=FOREIGN))), {"one": "left_alone"})
+        folder = self.release(content=EXITS)
         for text, code in (("deny upgrade *", "policy_denied"), ("deny user x", "policy_upgrade_not_allowed"),
                            ("deny command *\nallow upgrade *", "exit")):
             policy.write_text(text)

@@ -7,6 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from faulty_program import EXITS
 from fleet import USER
 
 SIZE_BYTES = 2_500_000  # several pieces
@@ -21,7 +22,7 @@ class Transfers:
         self.witness = self.folder / "witness"
         self.witness.touch()
         for name in ARCHITECTURES:
-            (self.folder / f"katydid-{name}").write_text("#!/bin/sh\nexit 1\n")
+            (self.folder / f"katydid-{name}").write_bytes(EXITS)
         self.data, self.sent, self.commands, self.upgrading, self.upgrades = rng.randbytes(SIZE_BYTES), [], [], [], []
 
     def _start(self, *arguments):

@@ -19,7 +19,7 @@ struct release {
     struct arena arena;
     struct buffer sums, content;
     bool has_binary[FEATURES_PLATFORM_COUNT];
-    const char *words[HEAD_COUNT + 3 * FEATURES_PLATFORM_COUNT]; // the step's command
+    const char *words[HEAD_COUNT + 3 * FEATURES_PLATFORM_COUNT + 1]; // the step's command
     size_t word_count;
 };
 
@@ -56,6 +56,7 @@ static int add_binary(struct release *release, enum features_platform platform)
     if (release->sums.size &&
         !memmem(release->sums.data, release->sums.size, print_hex(sum, sizeof sum).text, 2 * sizeof sum))
         return print_failure("%s/%s does not match SHA256SUMS; download it again", release->folder, name);
+    RETURN_IF_ERROR(upgrade_step_check_binary(name, bytes_of(content->data + offset, size)));
     release->has_binary[platform] = true;
     release->words[release->word_count++] = name;
     release->words[release->word_count++] = arena_text_format(&release->arena, "%zu", offset);
@@ -101,6 +102,8 @@ int commands_upgrade(const struct command_line *line)
                             size = print_format("%zu", content.size);
     release.words[2] = hash.text;
     release.words[3] = size.text;
+    if (command_line_has(line, "allow-downgrade"))
+        release.words[release.word_count++] = UPGRADE_STEP_DOWNGRADE;
 
     struct command_line exec = *line;
     exec.rest = release.words;

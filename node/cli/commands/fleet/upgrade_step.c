@@ -1,5 +1,6 @@
 #include "node/cli/commands/fleet/upgrade_step.h"
 
+#include <elf.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -42,6 +43,7 @@ struct step {
     struct hot_upgrade_message message; // the runner's latest
     char old_version[32], version[32];  // of the agent, and of the new program
     bool migrates;                      // its database version is newer
+    bool allows_downgrade;
 };
 
 const char *upgrade_step_binary(enum features_platform platform)
@@ -59,14 +61,23 @@ const char *upgrade_step_excuse(enum features_platform platform)
                                          : "the folder has no binary for its architecture";
 }
 
+int upgrade_step_check_binary(const char *name, struct bytes binary)
+{
+    if (binary.size > SELFMAG && memcmp(binary.data, ELFMAG, SELFMAG) == 0 &&
+        memmem(binary.data, binary.size, REHEARSAL, strlen(REHEARSAL)))
+        return COMMAND_DONE;
+    return print_failure(
+        "%s is not a katydid program of version 1.1 or later; use a static binary of a release", name);
+}
+
 // --- in the new program ---
 
 bool upgrade_step_answer_rehearsal(void)
 {
     if (!getenv(REHEARSAL))
         return false;
-    printf("ready %d %d %zu " KATYDID_VERSION "\n", UPGRADE_STATE_FORMAT_MIN, UPGRADE_STATE_FORMAT_MAX,
-           schema_version());
+    printf("ready %d %d %zu %s\n", UPGRADE_STATE_FORMAT_MIN, UPGRADE_STATE_FORMAT_MAX, schema_version(),
+           KATYDID_VERSION);
     return true;
 }
 
@@ -194,6 +205,9 @@ static int rehearse(struct step *step)
     if (oldest > UPGRADE_STATE_FORMAT_MAX || newest < UPGRADE_STATE_FORMAT_MAX || store < old_store)
         return print_failure("%s cannot take over this node's database or running jobs" UNCHANGED,
                              step->version);
+    if (strverscmp(step->version, step->old_version) < 0 && !step->allows_downgrade)
+        return print_failure("%s is older than this node's %s; add --allow-downgrade to install it anyway",
+                             step->version, step->old_version);
     step->migrates = store > old_store;
     return COMMAND_DONE;
 }
@@ -230,10 +244,10 @@ static int switch_program(struct step *step)
 {
     struct control_reply before;
     RETURN_IF_ERROR(client_query_self(&step->client, &before));
-    snprintf(step->old_version, sizeof step->old_version, "%s", before.is.status.version);
     if (client_connect(step->client.directory, HOT_UPGRADE_SOCKET, SOCK_SEQPACKET, &step->socket) ||
-        !*receive(step))
+        !*receive(step) || step->message.count < HOT_UPGRADE_OFFER_COUNT)
         return print_failure("the agent is busy with another restart or upgrade; try again");
+    snprintf(step->old_version, sizeof step->old_version, "%s", step->message.words[HOT_UPGRADE_BUILD]);
     if (is_running(step)) {
         print_line("already runs this binary of %s", step->old_version);
         return COMMAND_DONE;
@@ -287,6 +301,8 @@ int upgrade_step_main(int argc, char **argv)
     for (int i = 2; i + 2 < argc; i += 3)
         if (strcmp(argv[i], upgrade_step_binary(platform)) == 0) {
             RETURN_IF_ERROR(download(&step, argv, argv + i + 1));
+            RETURN_IF_ERROR(upgrade_step_check_binary(argv[i], buffer_view(&step.binary)));
+            step.allows_downgrade = strcmp(argv[argc - 1], UPGRADE_STEP_DOWNGRADE) == 0;
             return upgrade(&step);
         }
     print_line("left alone: %s", upgrade_step_excuse(platform));

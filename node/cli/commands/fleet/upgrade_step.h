@@ -3,13 +3,19 @@
 //
 // The step downloads the node's binary, rehearses its start, and has the runner try it
 // (runner/upgrade/trial.h). Being a job, it outlives both programs and reports the outcome. Its arguments are
-// the hash and size of the attachment, and then NAME OFFSET SIZE for each binary in it. They and the
-// rehearsal's answer pass between versions, and must stay as they are.
+// the hash and size of the attachment, and then NAME OFFSET SIZE for each binary in it, and optionally
+// UPGRADE_STEP_DOWNGRADE. They and the rehearsal's answer pass between versions, and must stay as they are.
 #ifndef NODE_CLI_COMMANDS_FLEET_UPGRADE_STEP_H
 #define NODE_CLI_COMMANDS_FLEET_UPGRADE_STEP_H
 
+#include "proto/base/bytes.h"
 #include "proto/record/features.h"
 
+#define UPGRADE_STEP_DOWNGRADE "allow-downgrade"
+
+// Fails with a message about `name` unless `binary` looks like a katydid program that can take over an agent.
+// This catches a wrong file before it is executed; it does not show who built the program.
+int upgrade_step_check_binary(const char *name, struct bytes binary);
 // Returns the name that tools/package gives the platform's binary, or "".
 const char *upgrade_step_binary(enum features_platform platform);
 // Returns why a node without a binary is left alone.
