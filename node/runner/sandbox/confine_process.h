@@ -3,13 +3,13 @@
 //
 // The network process parses untrusted input, so it is the most likely to be compromised. After confine_self
 // it has no capabilities, cannot be dumped or traced, gains no privileges by exec, and can access only files
-// under DIR/net (Landlock). A seccomp filter handles system calls as follows:
+// under DIR/net (Landlock). A seccomp filter lists the system calls that are allowed. The others fail:
 // - Killed with SIGSYS, which the runner counts: exec, fork, ptrace, reading other processes, sockets other
 //   than IPv4, IPv6, netlink and stream socket pairs, namespaces, mounts, modules, keyrings, bpf.
 // - EPERM, because libraries may try them: chmod, chown, signals to other processes, terminal input
 //   injection, executable memory.
-// - ENOSYS, so that libraries fall back as on an older kernel: io_uring and clone3. The fallback clone may
-//   create only threads.
+// - ENOSYS, so that libraries fall back as on an older kernel: all the rest, such as io_uring and clone3.
+//   Code of the network process that needs a new call must add it to confine_seccomp.c.
 //
 // TCP and UDP remain allowed. Protections that the kernel lacks are skipped and reported. Sources:
 // landlock(7), seccomp(2), capabilities(7).

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/io_uring.h>
+#include <linux/netlink.h>
 #include <sched.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -278,6 +279,33 @@ static void syscalls_tried_by_libraries_fail_with_errno(void **state)
     assert_returns(world, try_ask_for_io_uring, ENOSYS);
 }
 
+// Returns the number of the first attempt that was not refused as expected, or 0.
+static int try_unlisted(struct world *world)
+{
+    const bool is_refused[] = {
+        outcome(syscall(SYS_getppid)) == ENOSYS,
+        outcome(syscall(SYS_memfd_create, "marker", 0)) == ENOSYS,
+        outcome(syscall(SYS_inotify_init1, 0)) == ENOSYS,
+        outcome(utimensat(AT_FDCWD, world->path, NULL, 0)) == ENOSYS,
+        outcome(truncate(world->path, 0)) == ENOSYS,
+        outcome(fcntl(world->directory, F_GETLEASE)) == EPERM,
+        outcome(ioctl(world->directory, FIONCLEX)) == EPERM,
+        outcome(prctl(PR_SET_DUMPABLE, 1, 0, 0, 0)) == EPERM,
+        outcome(socket(AF_NETLINK, SOCK_RAW, NETLINK_GENERIC)) == EPERM,
+        outcome(socket(AF_INET, SOCK_SEQPACKET, 0)) == EPERM,
+    };
+    for (size_t i = 0; i < COUNT_OF(is_refused); i++)
+        if (!is_refused[i])
+            return (int)i + 1;
+    return 0;
+}
+
+static void unlisted_syscalls_and_arguments_fail(void **state)
+{
+    needs_filter(*state);
+    assert_returns(*state, try_unlisted, 0);
+}
+
 static int try_read_passwd(struct world *world)
 {
     (void)world;
@@ -300,7 +328,7 @@ static int try_truncate_outside(struct world *world)
 {
     char path[SUPPORT_DIR_SIZE + 16];
     snprintf(path, sizeof path, "%s/runner-pin", world->path);
-    return outcome(truncate(path, 0));
+    return truncate(path, 0) == 0 ? 0 : outcome(open(path, O_RDONLY | O_TRUNC));
 }
 
 static int try_list_root(struct world *world)
@@ -459,6 +487,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(dangerous_syscalls_kill_the_process),
         TEST(syscalls_tried_by_libraries_fail_with_errno),
+        TEST(unlisted_syscalls_and_arguments_fail),
         TEST(files_outside_net_are_out_of_reach),
         TEST(process_cannot_be_dumped_or_gain_privileges),
         TEST(partial_sandbox_reports_missing_protections),
