@@ -161,8 +161,8 @@ enum effect_query_kind {
     // those in the span `ids`
     EFFECT_QUERY_DELIVERIES,
     // Returns a list of one byte: the enum delivery_precedent for the delivery `cause`, which has the
-    // delivery id `ids` and the Unix time `until_ms`. It goes by the runs of `target`, or with `failed` by
-    // the worst task.
+    // hashes `ids` (`delivery`, then `signed_hash`) and the Unix time `until_ms`. It goes by the runs of
+    // `target`, or with `failed` by the worst task.
     EFFECT_QUERY_DELIVERY_ID,
     // Returns one list: the packed chunk of `job` whose hash is `cause`, not verified. It is empty only if no
     // such chunk was stored.  The chunks that the key `target` has attached

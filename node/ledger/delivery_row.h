@@ -42,6 +42,7 @@ enum delivery_precedent { // what has become of the other deliveries with the sa
     DELIVERY_FOLLOWS_UNKNOWN, // they wait, or this node lacks their runs
     DELIVERY_FOLLOWS_RUN,     // the latest run is in progress, has succeeded, may have, or was not wanted
     DELIVERY_FOLLOWS_FAILURE,
+    DELIVERY_IS_REPLAY, // whatever its id, another delivery has its `signed_hash`
 };
 
 #endif

@@ -243,6 +243,7 @@ static const struct codec_field EVENT_FIELDS[] = {
     CODEC_NUMBER(12, struct event_record, payload.size_bytes, 0, LIMIT_PAYLOAD_SIZE_MAX),
     CODEC_NUMBER(13, struct event_record, repeat, 0, EVENT_REPEAT_OF_FAILED),
     CODEC_ID_OR_ZERO(14, struct event_record, seal),
+    CODEC_ID_OR_ZERO(15, struct event_record, signed_hash),
 };
 static const struct codec_record EVENT = {CODEC_ROWS(EVENT_FIELDS, struct event_record),
                                           .descriptor = &katydid__change__event__descriptor};

@@ -152,7 +152,8 @@ struct event_record { // kind 0x50: a custom event
     uint64_t incarnation;       // of the job
     struct content_ref payload; // takes the place of `data` if that would be too large
     enum event_repeat repeat;
-    struct hash seal; // for a line: the MAC by which the runner that has read it recognizes it
+    struct hash seal;        // for a line: the MAC by which the runner that has read it recognizes it
+    struct hash signed_hash; // equal for replays of a signed request, which has a `delivery` too; or zero
 };
 
 // Returns the id of a series that begins at the Unix time `wall_ms`. A sender begins one when its process

@@ -39,8 +39,8 @@ struct delivery_run {
     enum run_state state;
     struct attempts_key key; // zero on an executor
     struct range range;
-    struct hash id;    // its delivery id
-    uint64_t since_ms; // monotonic
+    struct hash id, signed_hash; // of its event
+    uint64_t since_ms;           // monotonic
 
     bool may_arrive; // other nodes were sending deliveries when the disk was asked
 };
@@ -78,6 +78,7 @@ static struct delivery_run *pin(struct inbox *inbox, const struct hash *cause, s
     run->state = MAX_OF(run->state, (enum run_state)STATE_PINNED);
     run->range = delivery.range;
     run->id = delivery.event.delivery;
+    run->signed_hash = delivery.event.signed_hash;
     return run;
 }
 
@@ -200,8 +201,9 @@ static void end_check(struct inbox *inbox, bool is_duplicate)
 
 static void on_checked(const struct inbox_read *read)
 {
+    const enum delivery_precedent precedent = inbox_read_precedent(read);
     if (hash_equal(&read->cause, &read->inbox->runs.checked))
-        end_check(read->inbox, inbox_read_precedent(read) == DELIVERY_FOLLOWS_RUN);
+        end_check(read->inbox, precedent == DELIVERY_FOLLOWS_RUN || precedent == DELIVERY_IS_REPLAY);
 }
 
 static void on_repeat_checked(const struct inbox_read *read)
@@ -210,13 +212,17 @@ static void on_repeat_checked(const struct inbox_read *read)
         end_check(read->inbox, inbox_read_precedent(read) != DELIVERY_FOLLOWS_FAILURE);
 }
 
-// Returns true once it is known that no other delivery with the same id has run, except with a failure.
+// Returns true once it is known that the delivery is no replay, and that no other with the same id has run,
+// except with a failure.
 static bool check_id(struct inbox *inbox, const struct job *job, const struct backlog_row *row,
                      const struct event_record *event)
 {
     if (hash_equal(&inbox->runs.checked, &row->key.cause))
         return inbox->runs.check == INBOX_CHECK_NEW;
     const struct delivery_run *other = FIND_BY(inbox->runs.items, inbox->runs.count, id, &event->delivery);
+    const struct hash ids[] = {event->delivery, event->signed_hash};
+    if (!other && !hash_is_zero(&event->signed_hash))
+        other = FIND_BY(inbox->runs.items, inbox->runs.count, signed_hash, &event->signed_hash);
     if (other && has_ended(inbox->deliveries->jobs, job, &other->key))
         return false; // its result may not be stored yet
     inbox->runs.checked = row->key.cause;
@@ -230,7 +236,7 @@ static bool check_id(struct inbox *inbox, const struct job *job, const struct ba
                                        .cause = row->key.cause},
                    (struct effect_query){.kind = EFFECT_QUERY_DELIVERY_ID,
                                          .cause = row->key.cause,
-                                         .ids = bytes_of(event->delivery.b, HASH_SIZE),
+                                         .ids = bytes_of(ids, sizeof ids),
                                          .until_ms = stamp_wall_ms(row->stamp),
                                          .target = row->key.target});
     return false;
@@ -245,9 +251,9 @@ static enum reason_code why_held(struct schedule *schedule, const struct job *jo
     const bool is_debounced = quiet_ms_of(schedule, job, row) > 0; // it must then know the next delivery too
     const bool is_run_everywhere =
         row->origin == INBOX_BROADCAST && delivery.event.repeat == EVENT_REPEAT_OF_FAILED;
-    const bool may_repeat =
-        !hash_is_zero(&delivery.event.delivery) && !is_run_everywhere &&
-        (delivery.event.repeat || has_several_gateways(jobs_definition(schedule->jobs, job)));
+    const bool may_repeat = !hash_is_zero(&delivery.event.delivery) && !is_run_everywhere &&
+                            (delivery.event.repeat || !hash_is_zero(&delivery.event.signed_hash) ||
+                             has_several_gateways(jobs_definition(schedule->jobs, job)));
     const struct range next = {delivery.range.series, delivery.range.until + 1, 0};
     if (inbox->runs.is_recovering ||
         inbox_sync_is_behind(inbox, stamp_wall_ms(row->stamp), is_debounced ? next : delivery.range) ||

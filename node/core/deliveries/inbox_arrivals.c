@@ -79,7 +79,8 @@ static void on_lookup(const struct inbox_read *read)
     inbox_wake(inbox, 0);
     if (precedent == DELIVERY_FOLLOWS_FAILURE) {
         arrival->submission.event.repeat = EVENT_REPEAT_OF_FAILED;
-    } else if (precedent != DELIVERY_IS_FIRST && job && !owner_is_replica(inbox->deliveries->jobs, job)) {
+    } else if (precedent != DELIVERY_IS_FIRST && precedent != DELIVERY_IS_REPLAY && job &&
+               !owner_is_replica(inbox->deliveries->jobs, job)) {
         arrival->submission.event.repeat = EVENT_REPEAT_OF_UNKNOWN;
         arrival->outcome = DELIVERY_DUPLICATE;
     } else if (precedent != DELIVERY_IS_FIRST) {
@@ -89,15 +90,19 @@ static void on_lookup(const struct inbox_read *read)
 
 static void look_up(struct inbox *inbox, struct inbox_arrival *arrival)
 {
-    const struct hash *id = &arrival->submission.event.delivery;
-    if (FIND_BY(inbox->arrivals.items, inbox->arrivals.count - 1, submission.event.delivery, id)) {
+    const struct event_record *event = &arrival->submission.event;
+    const struct hash ids[] = {event->delivery, event->signed_hash};
+    const size_t count = inbox->arrivals.count - 1;
+    if (FIND_BY(inbox->arrivals.items, count, submission.event.delivery, &event->delivery) ||
+        (!hash_is_zero(&event->signed_hash) &&
+         FIND_BY(inbox->arrivals.items, count, submission.event.signed_hash, &event->signed_hash))) {
         discard(inbox, arrival, DELIVERY_DUPLICATE);
         return;
     }
     arrival->state = ARRIVAL_LOOKUP;
     arrival->awaited = inbox_read((struct inbox_read){.inbox = inbox, .on_done = on_lookup},
                                   (struct effect_query){.kind = EFFECT_QUERY_DELIVERY_ID,
-                                                        .ids = bytes_of(id->b, HASH_SIZE),
+                                                        .ids = bytes_of(ids, sizeof ids),
                                                         .until_ms = inbox->deliveries->self->wall_ms,
                                                         .failed = inbox->id.source == INBOX_BROADCAST});
 }

@@ -12,7 +12,7 @@ enum { INBOX_COPY_MS = 2000 };
 
 enum delivery_outcome {
     DELIVERY_ACCEPTED,
-    DELIVERY_DUPLICATE, // its delivery id is known
+    DELIVERY_DUPLICATE, // its delivery id or signed hash is known
     DELIVERY_SHARE_FULL,
     DELIVERY_UNAVAILABLE, // the disk is full or has failed, or the job is gone
 };

@@ -137,18 +137,20 @@ static bool read_id(struct reading *reading, const char *parts, struct buffer *i
     return true;
 }
 
-static enum webhook_outcome identify(struct reading *reading, const char *parts, const char *signed_id,
-                                     struct hash *ret_id)
+static enum webhook_outcome identify(struct reading *reading, const char *parts,
+                                     const struct webhook_signed *covered, struct hash *ret_id)
 {
     CLEANUP(buffer_deinit) struct buffer id = {0};
     if (!read_id(reading, parts, &id))
         return WEBHOOK_AMBIGUOUS_ID;
     if (!id.size)
-        buffer_add_text(&id, signed_id);
+        buffer_add_text(&id, covered->id);
     for (size_t i = 0; i < COUNT_OF(KNOWN_IDS) && !id.size; i++)
         if (apply_filters(reading, KNOWN_IDS[i].filter) == WEBHOOK_ACCEPTED &&
             !read_id(reading, KNOWN_IDS[i].parts, &id))
             return WEBHOOK_AMBIGUOUS_ID;
+    if (!id.size && !hash_is_zero(&covered->hash))
+        buffer_add(&id, &covered->hash, sizeof covered->hash);
     *ret_id = id.size ? hash_tagged("katydid-delivery-id-1", buffer_view(&id)) : (struct hash){0};
     return WEBHOOK_ACCEPTED;
 }
@@ -174,15 +176,16 @@ enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
                                   const struct webhook_request *request, struct webhook_report *report)
 {
     CLEANUP(reading_deinit) struct reading reading = {.request = request};
-    const char *signed_id = "";
+    struct webhook_signed covered = {.id = ""};
     enum webhook_outcome outcome = WEBHOOK_ACCEPTED;
     if (endpoint->needs_signature)
         outcome = webhook_signature_verify(request, bytes_of(endpoint->secret.data, endpoint->secret.size),
-                                           &signed_id);
+                                           &covered);
+    report->signed_hash = covered.hash;
     if (outcome == WEBHOOK_ACCEPTED)
         outcome = apply_filters(&reading, endpoint->filters);
     if (outcome == WEBHOOK_ACCEPTED)
-        outcome = identify(&reading, endpoint->id, signed_id, &report->id);
+        outcome = identify(&reading, endpoint->id, &covered, &report->id);
     if (outcome != WEBHOOK_ACCEPTED || endpoint->drops_body)
         return outcome;
     if (endpoint->fields[0])

@@ -19,8 +19,8 @@ struct webhook_request {
     int64_t wall_ms;
 };
 
-// Checks the signature and the filters, and fills in `id` and `data` of the report. Returns WEBHOOK_ACCEPTED
-// or the reason to start nothing. The caller frees the data in both cases.
+// Checks the signature and the filters, and fills in `id`, `signed_hash` and `data` of the report. Returns
+// WEBHOOK_ACCEPTED or the reason to start nothing. The caller frees the data in both cases.
 enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
                                   const struct webhook_request *request, struct webhook_report *report);
 void webhook_respond(struct http_client *client, enum webhook_outcome outcome);

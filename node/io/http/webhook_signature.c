@@ -52,7 +52,8 @@ static bool is_listed(const char *signatures, const char *prefix, const char *ex
     return false;
 }
 
-static bool is_signed(const struct webhook_request *request, const struct scheme *scheme, struct bytes key)
+static bool is_signed(const struct webhook_request *request, const struct scheme *scheme, struct bytes key,
+                      struct hash *ret_hash)
 {
     CLEANUP(buffer_deinit) struct buffer head = {0};
     const char *signatures = header_of(request, scheme->header);
@@ -74,7 +75,14 @@ static bool is_signed(const struct webhook_request *request, const struct scheme
         sodium_bin2base64(expected, sizeof expected, mac, sizeof mac, sodium_base64_VARIANT_ORIGINAL);
     else
         sodium_bin2hex(expected, sizeof expected, mac, sizeof mac);
-    return is_listed(signatures, scheme->prefix, expected);
+    if (!is_listed(signatures, scheme->prefix, expected))
+        return false;
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-signed-request-1");
+    hasher_add(&hasher, head.data, head.size);
+    hasher_add(&hasher, request->body.data, request->body.size);
+    *ret_hash = hasher_finish(&hasher);
+    return true;
 }
 
 static bool is_recent(const char *time, int64_t now_s)
@@ -85,18 +93,19 @@ static bool is_recent(const char *time, int64_t now_s)
 }
 
 static enum webhook_outcome verify(const struct webhook_request *request, struct bytes secret,
-                                   const char **ret_id)
+                                   struct webhook_signed *ret_signed)
 {
     for (size_t start = 0, end = 0; start < secret.size; start = ++end) {
         while (end < secret.size && secret.data[end] != '\n' && secret.data[end] != '\r')
             end++;
         for (const struct scheme *scheme = SCHEMES; scheme < SCHEMES + COUNT_OF(SCHEMES); scheme++) {
-            if (!is_signed(request, scheme, bytes_of(secret.data + start, end - start)))
+            struct hash hash;
+            if (!is_signed(request, scheme, bytes_of(secret.data + start, end - start), &hash))
                 continue;
             if (scheme->time_header &&
                 !is_recent(header_of(request, scheme->time_header), request->wall_ms / 1000))
                 return WEBHOOK_STALE_SIGNATURE;
-            *ret_id = header_of(request, scheme->id_header);
+            *ret_signed = (struct webhook_signed){header_of(request, scheme->id_header), hash};
             return WEBHOOK_ACCEPTED;
         }
     }
@@ -104,10 +113,10 @@ static enum webhook_outcome verify(const struct webhook_request *request, struct
 }
 
 enum webhook_outcome webhook_signature_verify(const struct webhook_request *request, struct bytes secret,
-                                              const char **ret_id)
+                                              struct webhook_signed *ret_signed)
 {
     CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
-    const enum webhook_outcome outcome = verify(request, secret, ret_id);
+    const enum webhook_outcome outcome = verify(request, secret, ret_signed);
     if (outcome != WEBHOOK_WRONG_SIGNATURE || !header_of(request, "X-Gitea-Signature")[0])
         return outcome;
     // Gitea signs its JSON before it wraps that in a form. Any other field would be unsigned.
@@ -116,5 +125,5 @@ enum webhook_outcome webhook_signature_verify(const struct webhook_request *requ
         return outcome;
     struct webhook_request unwrapped = *request;
     unwrapped.body = route_unescape(&value, "&", &arena);
-    return verify(&unwrapped, secret, ret_id);
+    return verify(&unwrapped, secret, ret_signed);
 }

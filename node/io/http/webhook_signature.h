@@ -10,9 +10,13 @@
 
 enum { WEBHOOK_TOLERANCE_S = 300 }; // how far a signed time may be from ours
 
+struct webhook_signed { // what a signature covers
+    const char *id;     // the delivery id, or ""; borrowed from the request
+    struct hash hash;   // of all signed bytes; the same for every key, header and wrapping
+};
+
 // Returns WEBHOOK_ACCEPTED if a signature fits one of the lines of `secret`, or else the reason to refuse.
-// `ret_id` gets the delivery id that the signature covers, or "".
 enum webhook_outcome webhook_signature_verify(const struct webhook_request *request, struct bytes secret,
-                                              const char **ret_id);
+                                              struct webhook_signed *ret_signed);
 
 #endif

@@ -11,6 +11,11 @@ enum {
     SKEW_MS = 2000,        // between the clocks of gateway and executor
 };
 
+// A signature without a time stays valid, so the row of a signed hash is dated this many ms ahead and never
+// expires.
+#define LASTING "(1 << 60)"
+
+#define ALL_SERIES   "0x7fffffffffffffff" // forgotten when the job is removed
 #define OF_INBOX     " WHERE job = ?1 AND incarnation = ?2 AND source = ?3"
 #define IN_SPAN      OF_INBOX " AND series = ?4 AND first >= ?5 AND first < ?6"
 #define RANGE(range) SQL_NUMBER((range).series), SQL_NUMBER((range).from), SQL_NUMBER((range).until)
@@ -24,15 +29,17 @@ int delivery_table_add(struct database *database, const char *job, const struct 
     static const char *const STEPS[] = {
         "INSERT OR IGNORE INTO delivery VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, FALSE, ?10)",
         "INSERT INTO delivery_id VALUES (?1, ?7 >> 16, ?11, ?8)",
+        ("INSERT INTO delivery_id SELECT ?1, (?7 >> 16) + " LASTING
+         ", ?13, ?8 WHERE ?13 > zeroblob(length(?13))"),
         ("DELETE FROM delivery_id WHERE job = ?1 AND at < (SELECT MIN(stamp) >> 16 FROM delivery" OF_INBOX
          " AND is_done = 0) - ?12"),
         NULL};
     const struct delivery delivery = delivery_of_row(row);
-    const struct sql_value *values =
-        SQL_VALUES(SQL_TEXT(job), SQL_NUMBER(row->incarnation), SQL_NUMBER(row->origin),
-                   RANGE(delivery.range), SQL_NUMBER(row->stamp), SQL_ID(row->key.cause),
-                   SQL_HASH(delivery.event.payload.hash), SQL_BYTES(encoded),
-                   SQL_BYTES(bytes_of(delivery.event.delivery.b, ID_SIZE)), SQL_NUMBER(DELIVERY_ID_KEEP_MS));
+    const struct sql_value *values = SQL_VALUES(
+        SQL_TEXT(job), SQL_NUMBER(row->incarnation), SQL_NUMBER(row->origin), RANGE(delivery.range),
+        SQL_NUMBER(row->stamp), SQL_ID(row->key.cause), SQL_HASH(delivery.event.payload.hash),
+        SQL_BYTES(encoded), SQL_BYTES(bytes_of(delivery.event.delivery.b, ID_SIZE)),
+        SQL_NUMBER(DELIVERY_ID_KEEP_MS), SQL_BYTES(bytes_of(delivery.event.signed_hash.b, ID_SIZE)));
     const bool has_id = !hash_is_zero(&delivery.event.delivery);
     return has_id ? database_run_all(database, STEPS, values) : database_run(database, STEPS[0], values);
 }
@@ -59,7 +66,8 @@ int delivery_table_change(struct database *database, struct bytes encoded)
              " AND NOT is_done AND NOT EXISTS (SELECT 1 FROM item WHERE item.cause = delivery.cause))"},
         [DELIVERY_FORGOTTEN] = {"DELETE FROM delivery" OF_INBOX " AND series <= ?4",
                                 "DELETE FROM settled" OF_INBOX " AND series <= ?4",
-                                ("DELETE FROM delivery_id WHERE job = ?1 AND NOT EXISTS (SELECT 1 FROM "
+                                ("DELETE FROM delivery_id WHERE job = ?1 AND (at < " LASTING
+                                 " OR ?4 = " ALL_SERIES ") AND NOT EXISTS (SELECT 1 FROM "
                                  "delivery WHERE job = ?1 UNION ALL SELECT 1 FROM settled WHERE job = ?1)")}};
     struct delivery_span span;
     if (!delivery_span_decode(encoded, &span) || span.state >= COUNT_OF(STEPS))
@@ -71,7 +79,7 @@ int delivery_table_limit_ids(struct database *database, uint64_t size_max_bytes,
 {
     static const char sql[] =
         "DELETE FROM delivery_id WHERE rowid IN (SELECT rowid FROM delivery_id WHERE job = (SELECT job FROM "
-        "delivery_id GROUP BY job ORDER BY COUNT(*) DESC LIMIT 1) ORDER BY at LIMIT ?1)";
+        "delivery_id GROUP BY job ORDER BY COUNT(*) DESC LIMIT 1) ORDER BY at % " LASTING " LIMIT ?1)";
     const int64_t count_max = (int64_t)(size_max_bytes / ID_SHARE_BYTES);
     int64_t count = 0;
     int outcome = database_number(database, "SELECT COUNT(*) FROM delivery_id", NULL, &count);
@@ -132,6 +140,23 @@ int delivery_table_read(struct result_set *set, const struct effect_query *query
     return outcome;
 }
 
+// Counts the deliveries of which this one is a replay. A request without a cause has just arrived, so all
+// count. Of copies that several gateways have stored, one must run: only those count that have a run, or are
+// earlier and wait no more.
+static int count_originals(struct database *database, const struct effect_query *query, int64_t *ret_count)
+{
+    static const char sql[] =
+        "SELECT COUNT(*) FROM delivery_id d INDEXED BY delivery_id_id WHERE id = ?1 AND cause <> ?2 AND "
+        "(?3 OR EXISTS (SELECT 1 FROM item INDEXED BY item_cause WHERE cause = d.cause AND target = ?4) OR "
+        "(at - " LASTING
+        " < ?5 AND NOT EXISTS (SELECT 1 FROM delivery WHERE cause = d.cause AND NOT is_done)))";
+    return database_number(database, sql,
+                           SQL_VALUES(SQL_BYTES(bytes_of(query->ids.data + HASH_SIZE, ID_SIZE)),
+                                      SQL_ID(query->cause), SQL_NUMBER(hash_is_zero(&query->cause)),
+                                      SQL_NODE(query->target), SQL_NUMBER(query->until_ms)),
+                           ret_count);
+}
+
 int delivery_table_find_id(struct result_set *set, const struct effect_query *query)
 {
     // One row for each earlier delivery and target. It includes the retries, which have the delivery's time,
@@ -148,13 +173,17 @@ int delivery_table_find_id(struct result_set *set, const struct effect_query *qu
         FAILURES = 1 << LEDGER_FAILED | 1 << LEDGER_TIMEOUT | 1 << LEDGER_MISSED | 1 << LEDGER_DENIED |
                    1 << LEDGER_BLOCKED
     };
-    int64_t verdict = DELIVERY_IS_FIRST;
-    const int outcome = database_number(
+    int64_t verdict = DELIVERY_IS_FIRST, original_count = 0;
+    int outcome = database_number(
         set->database, sql,
         SQL_VALUES(SQL_BYTES(bytes_of(query->ids.data, ID_SIZE)), SQL_ID(query->cause),
                    SQL_NUMBER(query->until_ms - DELIVERY_ID_KEEP_MS), SQL_NUMBER(query->until_ms + SKEW_MS),
                    SQL_NODE(query->target), SQL_NUMBER(query->failed), SQL_NUMBER(FAILURES)),
         &verdict);
+    if (!outcome)
+        outcome = count_originals(set->database, query, &original_count);
+    if (original_count)
+        verdict = DELIVERY_IS_REPLAY;
     result_set_emit_list(set, bytes_of(&(uint8_t){(uint8_t)verdict}, 1));
     return outcome;
 }

@@ -15,8 +15,8 @@ struct result_set;
 #define DELIVERY_TABLE_SIZE                                                                                  \
     "(SELECT TOTAL(length(encoded) + 400) FROM delivery) + 128 * (SELECT COUNT(*) FROM delivery_id)"
 
-// Stores a row of the backlog and its delivery id, and deletes the job's ids that no waiting delivery can
-// repeat.
+// Stores a row of the backlog with its delivery id and signed hash, and deletes the job's ids that no waiting
+// delivery can repeat.
 int delivery_table_add(struct database *database, const char *job, const struct backlog_row *row,
                        struct bytes encoded) WARN_UNUSED;
 // Gives a manual run the delivery id of the request that it repeats, if `root` is one.

@@ -22,7 +22,7 @@
 //     backlog     runs that are due and wait for their claim
 //     delivery    the backlog's webhook requests and stream lines, until their runs have ended
 //     settled     the ranges of deliveries that have left that table
-//     delivery_id the ids by which senders name their recent requests
+//     delivery_id the ids by which senders name their recent requests, and the hashes of signed ones
 //     hold        how much of a job's history its waiting retries need
 //     chunk       pieces of payloads and files, with loose_pack
 //     content     attached and collected files, with content_use and content_share

@@ -83,6 +83,20 @@ class Senders(fleet_case.FleetCase):
         fleet.wait_until(lambda: post(url) == NO_SECRET, 30, "the gateway forgets the value")
         self.assertNotIn(WHSEC, two.log_text())
 
+    def test_a_replay_is_a_duplicate_whatever_its_unsigned_parts(self):
+        self.node.run("secret", "set", "key", stdin=f"old\nnew\n{WHSEC}")
+        url = self.hook("add", "--secret", "key", "--allow-get", "--id", "header:Id")
+        timed, gitea = standard("timed"), github("old", "body", "X-Gitea-Signature: ")
+        replays = [github("old", "body"), timed, github("new", "body"), github("old", "body", "x-hub-signature-256: x sha256="),
+                   gitea, ("payload=%62ody", gitea[1]), [part.replace("webhook-", "svix-") for part in timed]]
+        self.assertEqual([post(url, *request) for request in replays[:2]], [ACCEPTED] * 2)
+        self.node.run("restart")
+        for number, request in enumerate(replays):
+            self.assertEqual(post(url, *request, f"Id: {number}"), DUPLICATE, request)
+        self.assertEqual(post(url, *gitea, "X-Gitea-Delivery: other", options=["-G"]), DUPLICATE)
+        self.assertEqual(post(url, *github("old", "next"), "Id: 0"), ACCEPTED)  # a replay uses up no id
+        self.expect_runs("body", "timed", "next")
+
     def test_no_request_is_refused_during_a_restart(self):
         def send():
             sent.append(str(len(sent)))

@@ -26,8 +26,9 @@ enum {
 
 const struct webhook_response webhook_responses[] = {
     [WEBHOOK_ACCEPTED] = {202, "accepted", "the event is stored"},
-    [WEBHOOK_DUPLICATE] = {200, "duplicate",
-                           "this delivery id was accepted before; it runs again only after a failure"},
+    [WEBHOOK_DUPLICATE] =
+        {200, "duplicate",
+         "this delivery id or signature was accepted before; `katydid retry` repeats its run"},
     [WEBHOOK_WRONG_TOKEN] =
         {404, "wrong_token",
          "wrong token, or no such webhook; use the URL from `katydid hook add` or `hook rotate`"},
@@ -450,7 +451,8 @@ enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
         .expires_ms = self->wall_ms + MIN_OF(LIFETIME_MS + (int64_t)trigger->quiet_ms, LIMIT_EVENT_MS_MAX),
         .data = buffer_view(&report->data),
         .is_webhook = true,
-        .delivery = delivery};
+        .delivery = delivery,
+        .signed_hash = delivery_of(job, &report->signed_hash)};
     memcpy(ret_event->namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(ret_event->name, definition->name, NAME_SIZE);
     return WEBHOOK_ACCEPTED;

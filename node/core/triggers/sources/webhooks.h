@@ -73,8 +73,9 @@ struct webhook_report {
     char job[NAME_JOB_SIZE];
     // WEBHOOK_DELIVERY: a request with the right token
     uint64_t client;
-    struct hash token, id; // hashes of the token and of the delivery id; `id` is zero if there is none
-    struct buffer data;    // at most LIMIT_PAYLOAD_SIZE_MAX
+    struct hash token, id;   // hashes of the token and of the delivery id; `id` is zero if there is none
+    struct hash signed_hash; // of the bytes that the signature covers; zero without a secret
+    struct buffer data;      // at most LIMIT_PAYLOAD_SIZE_MAX
     // WEBHOOK_REFUSALS: requests that the listener has answered itself
     enum webhook_outcome outcome;
     uint64_t count;

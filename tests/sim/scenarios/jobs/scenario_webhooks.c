@@ -108,6 +108,62 @@ static void a_late_copy_starts_nothing_and_the_id_lasts_a_day(void **state)
     scenario_end(sim);
 }
 
+static struct sim_answer *replay(struct sim_node *node, uint8_t id)
+{
+    return sim_client_post(
+        node, (struct webhook_report){.job = "main/deploy", .id = {{id}}, .signed_hash = {{0, 1}}});
+}
+
+static void a_signed_request_runs_once_even_if_it_fails(void **state)
+{
+    (void)state;
+    for (size_t is_spread = 0; is_spread < 2; is_spread++) {
+        struct sim_job job = DEPLOY;
+        job.work[0] = "exit=1";
+        if (is_spread)
+            job.spread = DEFINITION_SPREAD_ALL;
+        struct sim *sim = begin(2, &job);
+        struct sim_answer *answers[] = {replay(sim->nodes[0], 1), replay(sim->nodes[1], 2),
+                                        replay(sim->nodes[0], 3)};
+        for (size_t i = 0; i < COUNT_OF(answers); i++)
+            assert_int_equal(sim_client_response(sim, answers[i]),
+                             i < 2 ? WEBHOOK_ACCEPTED : WEBHOOK_DUPLICATE);
+        sim_run(sim, MINUTES(1));
+        assert_int_equal(sim_client_response(sim, replay(sim->nodes[0], 1)), WEBHOOK_DUPLICATE);
+        sim_node_power_cut(sim->nodes[0]);
+        sim_node_power_cut(sim->nodes[1]);
+        sim_run(sim, HOURS(45 * 24));
+        sim_node_switch_on(sim->nodes[0]);
+        sim_node_switch_on(sim->nodes[1]);
+        sim_run(sim, HOURS(2));
+        assert_true(deliver(sim->nodes[1], 4)); // prunes the ids
+        assert_int_equal(sim_client_response(sim, replay(sim->nodes[1], 5)), WEBHOOK_DUPLICATE);
+        sim_run(sim, MINUTES(1));
+        assert_int_equal(scenario_starts(sim, "deploy"), is_spread ? 4 : 2);
+        scenario_end(sim);
+    }
+}
+
+static void the_owner_drops_a_replay_at_a_new_gateway(void **state)
+{
+    (void)state;
+    struct sim_job job = DEPLOY;
+    job.node = job.webhook.gateways = "n1";
+    struct sim *sim = begin(2, &job);
+    sim_node_power_cut(sim->nodes[1]);
+    assert_int_equal(sim_client_response(sim, replay(sim->nodes[0], 1)), WEBHOOK_ACCEPTED);
+    sim_run(sim, MINUTES(5));
+    job.webhook.gateways = "n2";
+    scenario_define(sim->nodes[0], &job);
+    sim_node_switch_on(sim->nodes[1]);
+    sim_run(sim, MINUTES(11));
+    assert_int_equal(sim_client_response(sim, replay(sim->nodes[1], 2)), WEBHOOK_ACCEPTED);
+    assert_true(deliver(sim->nodes[1], 3));
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "deploy"), 2);
+    scenario_end(sim);
+}
+
 static void copy_reason(const struct control_reply *reply, void *reason)
 {
     if (reply->kind == CONTROL_REPLY_RUN)
@@ -198,6 +254,8 @@ int main(void)
         cmocka_unit_test(simultaneous_copies_run_once_across_a_failover),
         cmocka_unit_test(all_nodes_choose_the_same_copy),
         cmocka_unit_test(a_repetition_runs_only_after_a_failure),
+        cmocka_unit_test(a_signed_request_runs_once_even_if_it_fails),
+        cmocka_unit_test(the_owner_drops_a_replay_at_a_new_gateway),
         cmocka_unit_test(a_late_copy_starts_nothing_and_the_id_lasts_a_day),
         cmocka_unit_test(an_accepted_delivery_that_cannot_run_gets_a_record),
         cmocka_unit_test(another_node_can_neither_forge_nor_suppress_a_delivery),
