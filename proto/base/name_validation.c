@@ -108,7 +108,7 @@ bool name_matches(const char *pattern, const char *name)
 
 // Matches a glob pattern. It backtracks only to the last `*`, so the time is bounded by the product of the
 // pattern and text lengths.
-bool name_glob(const char *pattern, const char *text)
+bool name_glob_within(const char *pattern, const char *text, struct work_budget *budget)
 {
     const char *star = NULL, *retry_at = NULL;
     while (*text) {
@@ -118,7 +118,7 @@ bool name_glob(const char *pattern, const char *text)
         } else if (*pattern == '?' || *pattern == *text) {
             pattern++;
             text++;
-        } else if (star) {
+        } else if (star && work_budget_spend(budget, (size_t)(pattern - star))) {
             pattern = star + 1;
             text = ++retry_at;
         } else {
@@ -128,6 +128,11 @@ bool name_glob(const char *pattern, const char *text)
     while (*pattern == '*')
         pattern++;
     return *pattern == 0;
+}
+
+bool name_glob(const char *pattern, const char *text)
+{
+    return name_glob_within(pattern, text, &(struct work_budget){.step_count = SIZE_MAX});
 }
 
 bool name_is_listed(const char *name, const char *list)

@@ -9,6 +9,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/limits.h"
+#include "proto/base/work_budget.h"
 
 enum {
     NAME_SIZE = LIMIT_NAME_SIZE_MAX + 1,
@@ -40,5 +41,7 @@ bool name_matches(const char *pattern, const char *name);
 // Matches `text` against a case-sensitive glob pattern, in which `*` matches any characters and `?` matches
 // one.
 bool name_glob(const char *pattern, const char *text);
+// The same for a text that is longer than a name. Each byte that it compares again costs a step.
+bool name_glob_within(const char *pattern, const char *text, struct work_budget *budget);
 
 #endif

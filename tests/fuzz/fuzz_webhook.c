@@ -28,12 +28,12 @@ static void compare_with_jansson(struct bytes text)
     assert(expected || json_error_code(&error) == json_error_numeric_overflow ||
            memmem(text.data, text.size, "\\u", 2));
     const json_t *ref = json_object_get(expected, "ref");
-    slice_select(value, ref ? "ref" : "", &copy);
+    slice_select(value, ref ? "ref" : "", &(struct work_budget){.step_count = SIZE_MAX}, &copy);
     json_auto_t *got = json_loadb((const char *)copy.data, copy.size, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
     assert(!expected || json_equal(got, ref ? ref : expected));
 }
 
-static void read_request(struct bytes body, const char *type, const char *text)
+static void read_request(struct bytes body, const char *type, const char *text, size_t step_count)
 {
     const char *const head[] = {"/",  "Content-Type",   type, "svix-id",           text, "svix-timestamp",
                                 text, "svix-signature", text, "X-Gitea-Signature", text, "Stripe-Signature",
@@ -43,7 +43,9 @@ static void read_request(struct bytes body, const char *type, const char *text)
         buffer_add(&client.head, head[i], strlen(head[i]) + 1);
     for (size_t i = 0; i < COUNT_OF(ENDPOINTS); i++) {
         struct webhook_report report = {0};
-        if (webhook_read(&ENDPOINTS[i], &(struct webhook_request){.client = &client, .body = body},
+        struct work_budget budget = {.step_count = step_count};
+        if (webhook_read(&ENDPOINTS[i],
+                         &(struct webhook_request){.client = &client, .body = body, .budget = &budget},
                          &report) == WEBHOOK_ACCEPTED) {
             assert(!ENDPOINTS[i].needs_signature &&
                    name_is_text(buffer_view(&report.data), LIMIT_PAYLOAD_SIZE_MAX));
@@ -65,8 +67,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (webhook_parse_path(text, job, &token))
         assert(strchr(job, '/'));
     compare_with_jansson(bytes_of(data, size));
-    read_request(bytes_of(data, size), WEBHOOK_FORM_TYPE, "");
-    read_request(bytes_of(data, size), "multipart/form-data; boundary=b", "");
-    read_request(bytes_of(data, size), text, text);
+    read_request(bytes_of(data, size), WEBHOOK_FORM_TYPE, "", WEBHOOK_STEP_COUNT_MAX);
+    read_request(bytes_of(data, size), WEBHOOK_FORM_TYPE, "", 8 * size); // runs out on the way
+    read_request(bytes_of(data, size), "multipart/form-data; boundary=b", "", WEBHOOK_STEP_COUNT_MAX);
+    read_request(bytes_of(data, size), text, text, WEBHOOK_STEP_COUNT_MAX);
     return 0;
 }

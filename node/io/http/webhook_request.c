@@ -72,21 +72,24 @@ static bool add_part(struct reading *reading, const char *part, struct buffer *o
     if (!reading->is_parsed) {
         const char *type =
             request->is_get ? WEBHOOK_FORM_TYPE : http_find_header(request->client, "Content-Type");
-        reading->document = webhook_body_parse(request->body, type ? type : "", &reading->storage);
+        reading->document =
+            webhook_body_parse(request->body, type ? type : "", request->budget, &reading->storage);
         reading->is_parsed = true;
     }
     if (reading->document.size)
-        slice_select(reading->document, part, out);
+        slice_select(reading->document, part, request->budget, out);
     return reading->document.size > 0;
 }
 
 // Returns true if the JSON value, or an item of it if it is an array, matches one of the patterns in "A|B".
-static bool matches(struct bytes value, const char *patterns)
+static bool matches(struct bytes value, const char *patterns, struct work_budget *budget)
 {
     bool is_match = false;
+    if (!work_budget_spend(budget, SLICE_ITEM_STEPS + value.size + strlen(patterns)))
+        return false;
     if (value.data[0] == '[') {
-        for (struct slice_item item = {0}; !is_match && slice_next(value, &item);)
-            is_match = matches(item.value, patterns);
+        for (struct slice_item item = {0}; !is_match && !budget->is_exceeded && slice_next(value, &item);)
+            is_match = matches(item.value, patterns, budget);
         return is_match;
     }
     CLEANUP(buffer_deinit) struct buffer text = {0};
@@ -94,7 +97,7 @@ static bool matches(struct bytes value, const char *patterns)
     slice_add_text(value, &text);
     buffer_add_u8(&text, 0);
     for (char *rest = copy; rest && !is_match;)
-        is_match = name_glob(strsep(&rest, "|"), (const char *)text.data);
+        is_match = name_glob_within(strsep(&rest, "|"), (const char *)text.data, budget);
     return is_match;
 }
 
@@ -106,7 +109,8 @@ static enum webhook_outcome apply_filters(struct reading *reading, const char *f
         char *patterns = strsep(&rest, "\n"), *negation = strsep(&patterns, "=");
         if (!add_part(reading, strsep(&negation, "!"), &value))
             return WEBHOOK_NOT_JSON;
-        if (!patterns || matches(buffer_view(&value), patterns) == (negation != NULL))
+        if (!patterns ||
+            matches(buffer_view(&value), patterns, reading->request->budget) == (negation != NULL))
             return WEBHOOK_FILTERED;
     }
     return WEBHOOK_ACCEPTED;
@@ -172,8 +176,8 @@ static enum webhook_outcome select_fields(struct reading *reading, const char *f
     return WEBHOOK_ACCEPTED;
 }
 
-enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
-                                  const struct webhook_request *request, struct webhook_report *report)
+static enum webhook_outcome read_request(const struct webhook_endpoint *endpoint,
+                                         const struct webhook_request *request, struct webhook_report *report)
 {
     CLEANUP(reading_deinit) struct reading reading = {.request = request};
     struct webhook_signed covered = {.id = ""};
@@ -192,6 +196,13 @@ enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
         return select_fields(&reading, endpoint->fields, &report->data);
     buffer_add(&report->data, request->body.data, request->body.size);
     return WEBHOOK_ACCEPTED;
+}
+
+enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
+                                  const struct webhook_request *request, struct webhook_report *report)
+{
+    const enum webhook_outcome outcome = read_request(endpoint, request, report);
+    return request->budget->is_exceeded ? WEBHOOK_TOO_COMPLEX : outcome;
 }
 
 void webhook_respond(struct http_client *client, enum webhook_outcome outcome)

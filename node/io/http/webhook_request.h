@@ -4,9 +4,12 @@
 
 #include "node/core/triggers/sources/webhooks.h"
 #include "node/io/http/http_server.h"
+#include "proto/base/work_budget.h"
 
 #define WEBHOOK_PATH          "/hooks/" // followed by JOB/TOKEN
 #define WEBHOOK_HEADER_PREFIX "header:" // marks a field that is a header instead of a path in the JSON body
+
+enum { WEBHOOK_STEP_COUNT_MAX = 64 * LIMIT_PAYLOAD_SIZE_MAX }; // for reading one request
 
 // Splits the path of a URL into "namespace/name" and the hash of the token. Returns false if it has another
 // form.
@@ -17,6 +20,7 @@ struct webhook_request {
     struct bytes body;
     bool is_get; // `body` is the query
     int64_t wall_ms;
+    struct work_budget *budget; // borrowed; pays for signatures, forms, paths and patterns
 };
 
 // Checks the signature and the filters, and fills in `id`, `signed_hash` and `data` of the report. Returns

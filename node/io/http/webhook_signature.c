@@ -7,7 +7,7 @@
 #include "node/io/http/route_table.h"
 #include "proto/base/text.h"
 
-enum { MAC_SIZE = crypto_auth_hmacsha256_BYTES };
+enum { MAC_SIZE = crypto_auth_hmacsha256_BYTES, MAC_BYTE_STEPS = 2 };
 
 static const struct scheme {
     const char *header, *prefix;
@@ -65,7 +65,8 @@ static bool is_signed(const struct webhook_request *request, const struct scheme
         buffer_add_format(&head, "%s.%s.", header_of(request, scheme->id_header),
                           header_of(request, scheme->time_header));
     }
-    if (!key.size || !signatures[0])
+    if (!key.size || !signatures[0] ||
+        !work_budget_spend(request->budget, MAC_BYTE_STEPS * (head.size + request->body.size)))
         return false;
     crypto_auth_hmacsha256_init(&state, key.data, key.size);
     crypto_auth_hmacsha256_update(&state, head.data, head.size);

@@ -12,6 +12,7 @@
 #include "node/os/held_ports.h"
 #include "node/os/process_log.h"
 #include "node/runner/sandbox/network_child_supervisor.h"
+#include "proto/base/rate_limiter.h"
 #include "proto/base/sorted_array.h"
 
 enum {
@@ -22,7 +23,9 @@ enum {
     CALL_COUNT_MAX = 2 * CLIENT_COUNT_MAX, // a call outlives its connection if the port is closed
     RETRY_MS = 2000,                       // interval between attempts to open a port
     DRAIN_POLL_MS = 5,
-    // The peers' ports use the pair in the other direction.
+    KEY_SHARE_DIVISOR = 4,     // a restricted key gets a quarter of the time for reading requests
+    KEY_BURST_US = 250 * 1000, // and this much processor time at once
+                               // The peers' ports use the pair in the other direction.
     HELD_READ_FD = CHILD_PORTS_WRITE_FD,
     HELD_WRITE_FD = CHILD_PORTS_READ_FD,
 };
@@ -50,6 +53,11 @@ struct endpoints {
     size_t count;
 };
 
+struct key_share {
+    struct node_id key;
+    struct rate_limiter limiter;
+};
+
 struct webhook_thread {
     // Main thread:
     struct feed *feed;
@@ -65,6 +73,8 @@ struct webhook_thread {
     struct endpoints endpoints;
     struct listener listeners[LISTENER_COUNT_MAX];
     struct http_watcher watcher;
+    struct key_share *shares; // owned; one for each key that has had a request
+    size_t share_count, share_capacity;
     // Both, under `mutex`:
     pthread_mutex_t mutex;
     struct endpoints update;        // replaces `endpoints` unless its items are NULL
@@ -169,6 +179,33 @@ static uint64_t begin_call(struct webhook_thread *thread, struct http_client *cl
     return at < CALL_COUNT_MAX ? FIRST_CLIENT + at : 0;
 }
 
+// The budget bounds one request. The share keeps many of them from delaying the webhooks of other keys.
+static enum webhook_outcome read_within_share(struct webhook_thread *thread,
+                                              const struct webhook_endpoint *endpoint,
+                                              const struct http_client *client,
+                                              const struct http_request *request,
+                                              struct webhook_report *report)
+{
+    struct key_share *share = FIND_BY(thread->shares, thread->share_count, key, &endpoint->owner.id);
+    if (!share) {
+        share = APPEND(thread->shares, thread->share_count, thread->share_capacity);
+        *share = (struct key_share){.key = endpoint->owner.id};
+    }
+    if (!rate_limiter_allows(&share->limiter, clock_now_ms(),
+                             (struct rate){.burst_us = (uint64_t)KEY_SHARE_DIVISOR * KEY_BURST_US}))
+        return WEBHOOK_KEY_BUSY;
+    struct work_budget budget = {.step_count = WEBHOOK_STEP_COUNT_MAX};
+    const bool is_get = strcmp(request->method, "GET") == 0;
+    const struct webhook_request input = {client, is_get ? bytes_of_text(request->query) : request->body,
+                                          is_get, clock_wall_ms(), &budget};
+    const uint64_t began_ns = clock_cpu_ns();
+    const enum webhook_outcome outcome = webhook_read(endpoint, &input, report);
+    if (endpoint->owner.class == SHARE_RESTRICTED)
+        rate_limiter_charge(&share->limiter, clock_now_ms(),
+                            KEY_SHARE_DIVISOR * (clock_cpu_ns() - began_ns) / 1000);
+    return outcome;
+}
+
 static void serve(struct http *http, struct http_client *client, const struct http_request *request)
 {
     struct webhook_thread *thread = listener_of(http)->thread;
@@ -178,10 +215,7 @@ static void serve(struct http *http, struct http_client *client, const struct ht
         return;
     struct webhook_report report = {.kind = WEBHOOK_DELIVERY, .token = endpoint->token};
     memcpy(report.job, endpoint->job, sizeof report.job);
-    const bool is_get = strcmp(request->method, "GET") == 0;
-    const struct webhook_request input = {client, is_get ? bytes_of_text(request->query) : request->body,
-                                          is_get, clock_wall_ms()};
-    const enum webhook_outcome outcome = webhook_read(endpoint, &input, &report);
+    const enum webhook_outcome outcome = read_within_share(thread, endpoint, client, request, &report);
     report.client = outcome == WEBHOOK_ACCEPTED ? begin_call(thread, client) : 0;
     if (!report.client) {
         buffer_deinit(&report.data);
@@ -494,6 +528,7 @@ static void thread_free(uv_handle_t *handle)
     for (size_t i = 0; i < thread->report_count; i++)
         buffer_deinit(&thread->reports[i].data);
     free(thread->reports);
+    free(thread->shares);
     free(thread->endpoints.items);
     pthread_mutex_destroy(&thread->mutex);
     free(thread);

@@ -14,7 +14,9 @@ static const char BLANKS[] = " \t\r\n", DIGITS[] = "0123456789";
 
 static bool skip_one(struct bytes *text, const char *set)
 {
-    if (!text->size || !text->data[0] || !strchr(set, text->data[0]))
+    while (text->size && *set && (uint8_t)*set != text->data[0])
+        set++;
+    if (!text->size || !*set)
         return false;
     *text = bytes_of(text->data + 1, text->size - 1);
     return true;
@@ -149,13 +151,15 @@ void slice_add_text(struct bytes value, struct buffer *out)
         buffer_add(out, value.data + 1, value.size - 2);
 }
 
-static struct bytes find_item(struct bytes container, const char *step, size_t size)
+static struct bytes find_item(struct bytes container, const char *step, size_t size,
+                              struct work_budget *budget)
 {
     CLEANUP(buffer_deinit) struct buffer key = {0};
     const size_t wanted = size && strspn(step, DIGITS) == size ? strtoul(step, NULL, 10) : SIZE_MAX;
     struct bytes found = bytes_of_text("null");
     struct slice_item item = {0};
-    for (size_t index = 0; slice_next(container, &item); index++) {
+    for (size_t index = 0; slice_next(container, &item) && work_budget_spend(budget, SLICE_ITEM_STEPS);
+         index++) {
         buffer_clear(&key);
         if (item.key.size)
             slice_add_text(item.key, &key);
@@ -175,21 +179,24 @@ static void add_compact(struct bytes value, struct buffer *out)
     }
 }
 
-void slice_select(struct bytes value, const char *path, struct buffer *out)
+void slice_select(struct bytes value, const char *path, struct work_budget *budget, struct buffer *out)
 {
     const size_t size = strcspn(path, ".");
     const char *rest = path + size + (path[size] == '.');
-    if (!path[0]) {
+    if (!work_budget_spend(budget, SLICE_ITEM_STEPS + size + value.size)) {
+        buffer_add_text(out, "null");
+    } else if (!path[0]) {
         add_compact(value, out);
     } else if (size == 1 && path[0] == '*' && is_container(value)) {
         const char *separator = "";
         buffer_add_text(out, "[");
-        for (struct slice_item item = {0}; slice_next(value, &item); separator = ",") {
+        for (struct slice_item item = {0}; !budget->is_exceeded && slice_next(value, &item);
+             separator = ",") {
             buffer_add_text(out, separator);
-            slice_select(item.value, rest, out);
+            slice_select(item.value, rest, budget, out);
         }
         buffer_add_text(out, "]");
     } else {
-        slice_select(find_item(value, path, size), rest, out);
+        slice_select(find_item(value, path, size, budget), rest, budget, out);
     }
 }

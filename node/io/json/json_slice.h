@@ -6,6 +6,9 @@
 #define NODE_IO_JSON_JSON_SLICE_H
 
 #include "proto/base/bytes.h"
+#include "proto/base/work_budget.h"
+
+enum { SLICE_ITEM_STEPS = 32 }; // the cost of visiting a value, besides a step for each of its bytes
 
 // Returns the object or array of which `text` consists, or nothing if it is invalid or nested over 512 deep.
 struct bytes slice_parse(struct bytes text);
@@ -17,7 +20,7 @@ struct slice_item {          // starts zeroed
 bool slice_next(struct bytes container, struct slice_item *item);
 // Appends the value at a path like "commits.0.id", or null, leaving out only the whitespace between tokens.
 // The step `*` gives an array with the result for each item. Of equal keys, the last one counts.
-void slice_select(struct bytes value, const char *path, struct buffer *out);
+void slice_select(struct bytes value, const char *path, struct work_budget *budget, struct buffer *out);
 // Appends the content of a string, nothing for null, and any other value as it is.
 void slice_add_text(struct bytes value, struct buffer *out);
 

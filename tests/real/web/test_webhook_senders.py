@@ -173,6 +173,28 @@ class Senders(fleet_case.FleetCase):
         self.assertEqual(push("other"), ACCEPTED)
         self.expect_runs(*(f'{{"ref":"{ref}"}}' for ref in ("main", "v1", "other")))
 
+    def test_each_kind_of_work_has_a_budget(self):
+        self.hook("add", "--filter", "a=*" + "x" * 65, status=2)
+        self.node.run("secret", "set", "key", stdin="k\n" * 40)
+        url, text = self.hook("add"), '"' + "x" * 1_000_000 + '"'
+        for options, request in ((["--filter", f"a!=*{'x' * 60}y|*{'x' * 60}z"], ['{"a":%s}' % text]),
+                                 (["--filter", "0=y"], ["[" * 80 + text + "]" * 80]),
+                                 (["--unset", "filter", "--field", "0" + ".0" * 80], ["[" * 80 + text + "]" * 80]),
+                                 (["--field", "a"], ["%00&" * 70_000]), (["--secret", "key"], github("other", text))):
+            self.hook("set", *options)
+            self.assertEqual(post(url, *request), (413, "too_complex"), options)
+        fleet.wait_until(lambda: "too much work" in str(self.node.status()["problems"]), 60, "status reports it")
+
+    def test_a_restricted_key_has_a_share_of_the_processor(self):
+        key = ["--operator", self.node.operator("guest", "--namespace", "lab", *fleet.USER)]
+        self.node.add("lab/job", *key, "--", "true")
+        url = self.node.run("hook", "add", "lab/job", "--filter", f"0=*{'x' * 60}y", *key).stdout.strip()
+        own, body = self.hook("add"), json.dumps(["x" * 900_000])
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            fleet.wait_until(lambda: (429, "key_busy") in list(pool.map(post, [url] * 8, [body] * 8)), 60, "the share is used up")
+        self.assertEqual(post(own), ACCEPTED)
+        fleet.wait_until(lambda: post(url, "[]") == FILTERED, 60, "the share returns")
+
     def test_fields_of_json_forms_and_queries(self):
         url = self.hook("add", "--allow-get")
         self.assertEqual(post(url, "a=%41", options=["-G"]), ACCEPTED)

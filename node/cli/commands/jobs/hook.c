@@ -242,6 +242,19 @@ static int read_gateways(const struct command_line *line, struct session *sessio
     return webhook->gateways ? COMMAND_DONE : print_usage("choose a node with --gateway");
 }
 
+// Refuses a pattern that could use up a request's budget by itself. The text after a `*` may be compared at
+// each byte of the body.
+static int check_patterns(const char *patterns)
+{
+    enum { TEXT_SIZE_MAX = WEBHOOK_STEP_COUNT_MAX / LIMIT_PAYLOAD_SIZE_MAX };
+    for (const char *star = patterns; (star = strchr(star, '*')); star++)
+        if (strcspn(star + 1, "*|") > TEXT_SIZE_MAX)
+            return print_usage(
+                "--filter `%.60s`: more than %d bytes after a * take too long to match; shorten the pattern",
+                star, TEXT_SIZE_MAX);
+    return COMMAND_DONE;
+}
+
 // Replaces `list` with the values of --field, --id or --filter, if there are any.
 static int read_paths(const struct command_line *line, const char *option, struct arena *arena,
                       const char **list)
@@ -260,6 +273,7 @@ static int read_paths(const struct command_line *line, const char *option, struc
             return print_usage(
                 "--%s `%.60s`: expected one path like ref, commits.0.id or commits.*.id, or header:NAME",
                 option, path);
+        RETURN_IF_ERROR(check_patterns(typed + size));
         RETURN_IF_ERROR(append_item(arena, option, typed, list));
     }
     return COMMAND_DONE;

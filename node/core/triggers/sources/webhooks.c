@@ -67,6 +67,12 @@ const struct webhook_response webhook_responses[] = {
     [WEBHOOK_UNAVAILABLE] = {503, "unavailable",
                              "the gateway cannot store events now; see `katydid status`, and try again with "
                              "the same delivery id"},
+    [WEBHOOK_TOO_COMPLEX] =
+        {413, "too_complex",
+         "reading the request takes too much work; send less, or use fewer and simpler filters and fields"},
+    [WEBHOOK_KEY_BUSY] =
+        {429, "key_busy",
+         "the webhooks of the job's key have used up their share of the processor; try again later"},
 };
 
 static const struct backoff LOG_INTERVAL = {LOG_INTERVAL_MS_MIN, LOG_INTERVAL_MS_MAX};
@@ -301,16 +307,17 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
         *webhook = *before;
         memset(before->refusals, 0, sizeof before->refusals);
     }
-    webhook->owner = share_owner_of_key(&sources->self->authority, &job->spec.signer);
     struct webhook_endpoint *endpoint = &webhook->endpoint;
-    *endpoint = (struct webhook_endpoint){.definition = job->spec.definition_id,
-                                          .token = settings->token,
-                                          .port = is_allowed && is_authorized ? (uint16_t)settings->port : 0,
-                                          .is_loopback = settings->is_loopback,
-                                          .drops_body = settings->drops_body,
-                                          .allows_get = settings->allows_get,
-                                          .needs_signature = settings->secret[0] != 0,
-                                          .secret = endpoint->secret};
+    *endpoint =
+        (struct webhook_endpoint){.definition = job->spec.definition_id,
+                                  .token = settings->token,
+                                  .owner = share_owner_of_key(&sources->self->authority, &job->spec.signer),
+                                  .port = is_allowed && is_authorized ? (uint16_t)settings->port : 0,
+                                  .is_loopback = settings->is_loopback,
+                                  .drops_body = settings->drops_body,
+                                  .allows_get = settings->allows_get,
+                                  .needs_signature = settings->secret[0] != 0,
+                                  .secret = endpoint->secret};
     snprintf(endpoint->job, sizeof endpoint->job, "%s", job->name);
     snprintf(endpoint->fields, sizeof endpoint->fields, "%s", settings->fields ? settings->fields : "");
     snprintf(endpoint->id, sizeof endpoint->id, "%s", settings->id ? settings->id : "");
@@ -341,12 +348,12 @@ static bool acquire_port(struct ports *ports, const struct webhook *webhook, boo
     for (size_t i = 0; i < ports->count; i++)
         if (ports->items[i] == port_of(webhook))
             return true;
-    if (ports->shares.entry_counts[webhook->owner.class] == WEBHOOK_PORT_COUNT_MAX / 2 ||
-        (!is_open && share_is_used_up(&ports->shares, &webhook->owner.id, SHARE_PORTS.budget)))
+    if (ports->shares.entry_counts[webhook->endpoint.owner.class] == WEBHOOK_PORT_COUNT_MAX / 2 ||
+        (!is_open && share_is_used_up(&ports->shares, &webhook->endpoint.owner.id, SHARE_PORTS.budget)))
         return false;
     assert(ports->count < COUNT_OF(ports->items));
     ports->items[ports->count++] = port_of(webhook);
-    share_charge(&ports->shares, &webhook->owner, SHARE_ONE);
+    share_charge(&ports->shares, &webhook->endpoint.owner, SHARE_ONE);
     return true;
 }
 
@@ -363,8 +370,9 @@ static void assign_ports(struct trigger_sources *sources, struct webhooks *list,
             continue;
         struct reason state = reason_make(REASON_WEBHOOK_NO_LISTENER, own_name(sources),
                                           (uint32_t)endpoint->port, "too many ports", endpoint->job);
-        reason_append(&state,
-                      share_explain_key(&SHARE_PORTS, &sources->self->authority, &webhook->owner.id).packed);
+        reason_append(
+            &state,
+            share_explain_key(&SHARE_PORTS, &sources->self->authority, &webhook->endpoint.owner.id).packed);
         set_state(sources, webhook, state);
         endpoint->port = 0;
     }

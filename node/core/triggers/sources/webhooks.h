@@ -40,6 +40,8 @@ enum webhook_outcome {
     WEBHOOK_BUSY,
     WEBHOOK_DISK_FULL,
     WEBHOOK_UNAVAILABLE,
+    WEBHOOK_TOO_COMPLEX,
+    WEBHOOK_KEY_BUSY,
     WEBHOOK_OUTCOME_COUNT,
 };
 
@@ -62,7 +64,8 @@ struct webhook_secret {
 struct webhook_endpoint { // a copy of struct definition_webhook without pointers
     char job[NAME_JOB_SIZE];
     struct hash definition, token;
-    uint16_t port; // 0 if this node is named as a gateway but may not be one
+    struct share_owner owner; // the key of the job
+    uint16_t port;            // 0 if this node is named as a gateway but may not be one
     bool is_loopback, drops_body, allows_get, needs_signature;
     char fields[LIMIT_TEXT_SIZE_MAX + 1], id[LIMIT_TEXT_SIZE_MAX + 1], filters[LIMIT_TEXT_SIZE_MAX + 1];
     struct webhook_secret secret;
@@ -86,7 +89,6 @@ struct webhook_report {
 
 struct webhook {
     struct webhook_endpoint endpoint; // must be the first member
-    struct share_owner owner;         // the key of the job
     uint64_t version;                 // of the job
     struct reason state; // REASON_WEBHOOK_LISTENING or the obstacle; empty until the listener reports
     int64_t state_ms;    // wall time of the last change of `state`
