@@ -300,6 +300,7 @@ static void runner_frame(struct core *core, const struct frame *frame)
         return;
     case FRAME_HEARTBEAT:
         on_heartbeat(core, frame);
+        webhooks_on_heartbeat(&core->sources.webhooks, frame);
         return;
     case FRAME_ZONE:
         jobs_on_zone(&core->ingest, frame);

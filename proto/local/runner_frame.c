@@ -97,6 +97,8 @@ static void heartbeat(struct wire *wire, struct frame *frame)
     wire_bool(wire, &frame->heartbeat.accepts_starts);
     wire_bool(wire, &frame->heartbeat.is_stopping);
     wire_bool(wire, &frame->heartbeat.is_idle);
+    wire_bool(wire, &frame->heartbeat.denies_webhooks[0]);
+    wire_bool(wire, &frame->heartbeat.denies_webhooks[1]);
 }
 
 static void ok(struct wire *wire, struct frame *frame)

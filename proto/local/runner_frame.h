@@ -200,9 +200,10 @@ struct frame_hello {
 };
 
 struct frame_heartbeat {
-    bool accepts_starts; // from the runner: false while it refuses all starts
-    bool is_stopping;    // from the runner: the agent is being stopped
-    bool is_idle;        // from the network process: the next heartbeat may be late
+    bool accepts_starts;     // from the runner: false while it refuses all starts
+    bool is_stopping;        // from the runner: the agent is being stopped
+    bool is_idle;            // from the network process: the next heartbeat may be late
+    bool denies_webhooks[2]; // from the runner: a local policy denies ports on the network; on loopback
 };
 
 struct frame_proof {

@@ -71,6 +71,9 @@
     ROW(WEBHOOK_GATEWAY_DENIED, OTHER, \
         "{node} may not be the webhook's gateway: it is a worker, or outside the labels of the signer's key; " \
         "use `katydid hook set {job:job} --gateway NODE`") \
+    ROW(WEBHOOK_POLICY_DENIED, OTHER, \
+        "the policy of gateway {node} denies the webhook's port; change it, or use `katydid hook set {job:job}` " \
+        "with another --gateway or --listen") \
     ROW(WEBHOOK_REFUSED, OTHER, \
         "webhook requests refused by {node}: {count:number} (HTTP {status:number}: {cause})") \
     ROW(DELIVERIES_ORPHANED, OTHER, \

@@ -15,6 +15,7 @@ enum subject {
     SUBJECT_PRIVILEGES,
     SUBJECT_BACKGROUND,
     SUBJECT_UPGRADE,
+    SUBJECT_WEBHOOK,
     // The remaining subjects are settings that can make an allowed command execute something else.
     SUBJECT_ENV,
     SUBJECT_DIRECTORY,
@@ -22,8 +23,9 @@ enum subject {
     SUBJECT_FILES,
 };
 
-static const char *const SUBJECT_NAMES[] = {"user",    "namespace", "command",   "privileges", "background",
-                                            "upgrade", "env",       "directory", "stdin",      "files"};
+static const char *const SUBJECT_NAMES[] = {"user",       "namespace", "command", "privileges",
+                                            "background", "upgrade",   "webhook", "env",
+                                            "directory",  "stdin",     "files"};
 
 struct policy_line {
     bool allows;
@@ -332,13 +334,21 @@ const char *policy_check(struct policy *policy)
     return policy->problem.packed;
 }
 
+static bool denies(const struct policy *policy, enum subject subject, const char *value)
+{
+    const struct policy_line *line = find_line(policy, subject, value);
+    return line && !line->allows;
+}
+
 bool policy_denies_background(struct policy *policy)
 {
-    if (!policy->path)
-        return false;
-    refresh(policy);
-    const struct policy_line *line = find_line(policy, SUBJECT_BACKGROUND, "keep");
-    return line && !line->allows;
+    (void)policy_check(policy);
+    return denies(policy, SUBJECT_BACKGROUND, "keep");
+}
+
+bool policy_denies_webhook(const struct policy *policy, bool is_loopback)
+{
+    return denies(policy, SUBJECT_WEBHOOK, is_loopback ? "loopback" : "network");
 }
 
 bool policy_allows(struct policy *policy, const struct definition *definition, struct reason *ret_reason)

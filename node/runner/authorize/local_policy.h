@@ -49,5 +49,7 @@ size_t policy_list_variable_rules(const struct policy *policy, const struct defi
                                   struct env_file_rule *out);
 // Returns true if the policy denies `background: keep`. Reloads the file if it has changed.
 bool policy_denies_background(struct policy *policy);
+// Returns true if the policy denies opening such a port for webhooks. Call after policy_check().
+bool policy_denies_webhook(const struct policy *policy, bool is_loopback);
 
 #endif

@@ -17,6 +17,10 @@ void runner_heartbeat(struct runner *runner)
                           .heartbeat.is_stopping = runner->is_stopping};
     for (size_t i = 0; i < COUNT_OF(runner->policies) && !frame.reason[0]; i++)
         reason_copy(frame.reason, sizeof frame.reason, policy_check(&runner->policies[i]));
+    for (size_t is_loopback = 0; is_loopback < 2; is_loopback++)
+        frame.heartbeat.denies_webhooks[is_loopback] =
+            policy_denies_webhook(&runner->policies[0], is_loopback) ||
+            policy_denies_webhook(&runner->policies[1], is_loopback);
     child_send(&runner->child, &frame);
 }
 

@@ -143,6 +143,22 @@ class Senders(fleet_case.FleetCase):
         self.assertEqual([post(url, form + extra, signature) for extra in ("&payload={}", "\0x", "+", "")], [WRONG] * 3 + [ACCEPTED])
         self.expect_runs('{"ref":"a+b&c"}')
 
+    def test_the_policy_keeps_a_port_closed(self):
+        policy = pathlib.Path(self.fleet.path("policy"))
+        policy.touch(0o600)
+        policy.write_text("deny webhook network\n")
+        two = self.fleet.join("two", self.node, start=False)
+        two.agent_options = ["--policy", str(policy)]
+        two.start()
+        result = self.node.run("hook", "add", "job", "--gateway", "two", status=5)
+        url = result.stdout.strip()
+        self.assertIn("policy", result.stderr)
+        self.assertEqual(post(url), (0, None))
+        policy.write_text("deny webhook loopback\n")
+        fleet.wait_until(lambda: post(url) == ACCEPTED, 60, "the port opens")
+        policy.write_text("deny webhook *\n")
+        fleet.wait_until(lambda: post(url) == (0, None), 60, "the port closes")
+
     def test_ids(self):
         url = self.hook("add")
         requests = [("svix", "svix-id: 1"), ("a", "ce-id: 1", "ce-source: /a"), ("b", "ce-id: 1", "ce-source: /b"),

@@ -52,7 +52,8 @@ static void add_entry(struct activity *activity, const struct control_log_entry 
 {
     const enum reason_code code = reason_code(entry->what);
     if (code == REASON_WEBHOOK_LISTENING || code == REASON_WEBHOOK_NO_LISTENER ||
-        code == REASON_WEBHOOK_GATEWAY_DENIED || code == REASON_WEBHOOK_NO_SECRET)
+        code == REASON_WEBHOOK_GATEWAY_DENIED || code == REASON_WEBHOOK_POLICY_DENIED ||
+        code == REASON_WEBHOOK_NO_SECRET)
         json_object_set_new(activity->states, entry->node, document_text(entry->what));
     if (code == REASON_WEBHOOK_FILTERED)
         activity->filtered_count += (uint64_t)reason_number(entry->what, "count");

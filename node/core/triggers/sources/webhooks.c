@@ -285,6 +285,17 @@ void webhooks_on_job(struct webhooks *webhooks, const struct job *job)
     webhooks->is_stale |= job->spec.has_webhook;
 }
 
+void webhooks_on_heartbeat(struct webhooks *webhooks, const struct frame *frame)
+{
+    struct webhook_policy *policy = &webhooks->policy;
+    policy->is_known = true;
+    for (size_t i = 0; i < COUNT_OF(policy->denies); i++) {
+        const bool denies = frame->heartbeat.denies_webhooks[i] || (frame->reason[0] && policy->denies[i]);
+        webhooks->is_stale |= denies != policy->denies[i];
+        policy->denies[i] = denies;
+    }
+}
+
 // Appends the job's webhook to `list` if it names this node. A key may open a port only on nodes where it may
 // start commands.
 static void add_webhook(struct trigger_sources *sources, const struct job *job, struct webhooks *list)
@@ -300,6 +311,7 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
         scope && labels_cover(&node->labels, &scope->labels) &&
         directory_node_delivers(node, job->name, definition, definition_webhook_trigger(definition));
     const bool is_authorized = table_job_is_runnable(job->row) && !job->spec.is_signer_expired;
+    const bool is_denied = list->policy.denies[settings->is_loopback];
     struct webhook *before = find(&sources->webhooks, job->name);
     struct webhook *webhook = APPEND(list->items, list->count, list->capacity);
     *webhook = (struct webhook){.version = definition->version};
@@ -308,16 +320,16 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
         memset(before->refusals, 0, sizeof before->refusals);
     }
     struct webhook_endpoint *endpoint = &webhook->endpoint;
-    *endpoint =
-        (struct webhook_endpoint){.definition = job->spec.definition_id,
-                                  .token = settings->token,
-                                  .owner = share_owner_of_key(&sources->self->authority, &job->spec.signer),
-                                  .port = is_allowed && is_authorized ? (uint16_t)settings->port : 0,
-                                  .is_loopback = settings->is_loopback,
-                                  .drops_body = settings->drops_body,
-                                  .allows_get = settings->allows_get,
-                                  .needs_signature = settings->secret[0] != 0,
-                                  .secret = endpoint->secret};
+    *endpoint = (struct webhook_endpoint){
+        .definition = job->spec.definition_id,
+        .token = settings->token,
+        .owner = share_owner_of_key(&sources->self->authority, &job->spec.signer),
+        .port = is_allowed && is_authorized && !is_denied ? (uint16_t)settings->port : 0,
+        .is_loopback = settings->is_loopback,
+        .drops_body = settings->drops_body,
+        .allows_get = settings->allows_get,
+        .needs_signature = settings->secret[0] != 0,
+        .secret = endpoint->secret};
     snprintf(endpoint->job, sizeof endpoint->job, "%s", job->name);
     snprintf(endpoint->fields, sizeof endpoint->fields, "%s", settings->fields ? settings->fields : "");
     snprintf(endpoint->id, sizeof endpoint->id, "%s", settings->id ? settings->id : "");
@@ -327,6 +339,8 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
         webhook->state = (struct reason){0}; // `status` reports the job itself as denied
     else if (!is_allowed)
         set_state(sources, webhook, reason_make(REASON_WEBHOOK_GATEWAY_DENIED, node->name, job->name));
+    else if (is_denied)
+        set_state(sources, webhook, reason_make(REASON_WEBHOOK_POLICY_DENIED, node->name, job->name));
 }
 
 struct ports {                              // the ports that this node opens
@@ -384,6 +398,7 @@ static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
     struct webhooks list = {.generation = old->generation + 1,
                             .trust_generation = trust_generation,
                             .log_timer = old->log_timer,
+                            .policy = old->policy,
                             .awaited_count = old->awaited_count};
     JOBS_FOR_EACH (i, sources->jobs) {
         const struct job *job = sources->jobs->items[i];
@@ -412,7 +427,7 @@ void webhooks_refresh(struct trigger_sources *sources)
     if (self->is_loaded &&
         (webhooks->is_stale || (webhooks->is_used && webhooks->trust_generation != trust_generation)))
         rebuild(sources, trust_generation);
-    webhooks->is_ready = self->is_ready && !webhooks->awaited_count;
+    webhooks->is_ready = self->is_ready && webhooks->policy.is_known && !webhooks->awaited_count;
 }
 
 // --- deliveries ---

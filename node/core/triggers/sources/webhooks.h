@@ -112,11 +112,17 @@ struct webhooks {
     size_t awaited_count;      // requests for secrets that the runner has yet to answer
     bool is_ready; // the listener may use the endpoints: they have their secrets, and the node has started
     bool is_stale;
-    bool is_used; // some job has a webhook, on any node
+    bool is_used;           // some job has a webhook, on any node
+    struct webhook_policy { // from the runner's heartbeats
+        bool is_known;
+        bool denies[2]; // by `is_loopback`
+    } policy;
 };
 
 void webhooks_deinit(struct webhooks *webhooks);
 void webhooks_on_job(struct webhooks *webhooks, const struct job *job); // call before and after a job changes
+// Applies the local policy. While that is invalid, denied ports stay closed.
+void webhooks_on_heartbeat(struct webhooks *webhooks, const struct frame *frame);
 // Rebuilds the endpoints if a job or a permission has changed. Call after every event.
 void webhooks_refresh(struct trigger_sources *sources);
 
