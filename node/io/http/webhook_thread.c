@@ -23,8 +23,9 @@ enum {
     CALL_COUNT_MAX = 2 * CLIENT_COUNT_MAX, // a call outlives its connection if the port is closed
     RETRY_MS = 2000,                       // interval between attempts to open a port
     DRAIN_POLL_MS = 5,
-    KEY_SHARE_DIVISOR = 4,     // a restricted key gets a quarter of the time for reading requests
-    KEY_BURST_US = 250 * 1000, // and this much processor time at once
+    KEY_REST_FACTOR =
+        3, // a restricted key must leave the thread alone for 3 times the processor time it took,
+    KEY_BURST_US = 250 * 1000, // but may take this much at once
                                // The peers' ports use the pair in the other direction.
     HELD_READ_FD = CHILD_PORTS_WRITE_FD,
     HELD_WRITE_FD = CHILD_PORTS_READ_FD,
@@ -56,6 +57,7 @@ struct endpoints {
 struct key_share {
     struct node_id key;
     struct rate_limiter limiter;
+    uint64_t reading_ms; // spent on its requests; the limiter's clock stands still meanwhile
 };
 
 struct webhook_thread {
@@ -191,8 +193,9 @@ static enum webhook_outcome read_within_share(struct webhook_thread *thread,
         share = APPEND(thread->shares, thread->share_count, thread->share_capacity);
         *share = (struct key_share){.key = endpoint->owner.id};
     }
-    if (!rate_limiter_allows(&share->limiter, clock_now_ms(),
-                             (struct rate){.burst_us = (uint64_t)KEY_SHARE_DIVISOR * KEY_BURST_US}))
+    const uint64_t began_ms = clock_now_ms(), rested_ms = began_ms - share->reading_ms;
+    if (!rate_limiter_allows(&share->limiter, rested_ms,
+                             (struct rate){.burst_us = (uint64_t)KEY_REST_FACTOR * KEY_BURST_US}))
         return WEBHOOK_KEY_BUSY;
     struct work_budget budget = {.step_count = WEBHOOK_STEP_COUNT_MAX};
     const bool is_get = strcmp(request->method, "GET") == 0;
@@ -200,9 +203,9 @@ static enum webhook_outcome read_within_share(struct webhook_thread *thread,
                                           is_get, clock_wall_ms(), &budget};
     const uint64_t began_ns = clock_cpu_ns();
     const enum webhook_outcome outcome = webhook_read(endpoint, &input, report);
+    share->reading_ms += clock_now_ms() - began_ms;
     if (endpoint->owner.class == SHARE_RESTRICTED)
-        rate_limiter_charge(&share->limiter, clock_now_ms(),
-                            KEY_SHARE_DIVISOR * (clock_cpu_ns() - began_ns) / 1000);
+        rate_limiter_charge(&share->limiter, rested_ms, KEY_REST_FACTOR * (clock_cpu_ns() - began_ns) / 1000);
     return outcome;
 }
 
