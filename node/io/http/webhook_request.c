@@ -72,21 +72,24 @@ static bool add_part(struct reading *reading, const char *part, struct buffer *o
     if (!reading->is_parsed) {
         const char *type =
             request->is_get ? WEBHOOK_FORM_TYPE : http_find_header(request->client, "Content-Type");
-        reading->document = webhook_body_parse(request->body, type ? type : "", &reading->storage);
+        reading->document =
+            webhook_body_parse(request->body, type ? type : "", request->budget, &reading->storage);
         reading->is_parsed = true;
     }
     if (reading->document.size)
-        slice_select(reading->document, part, out);
+        slice_select(reading->document, part, request->budget, out);
     return reading->document.size > 0;
 }
 
 // Returns true if the JSON value, or an item of it if it is an array, matches one of the patterns in "A|B".
-static bool matches(struct bytes value, const char *patterns)
+static bool matches(struct bytes value, const char *patterns, struct work_budget *budget)
 {
     bool is_match = false;
+    if (!work_budget_spend(budget, SLICE_ITEM_STEPS + value.size + strlen(patterns)))
+        return false;
     if (value.data[0] == '[') {
-        for (struct slice_item item = {0}; !is_match && slice_next(value, &item);)
-            is_match = matches(item.value, patterns);
+        for (struct slice_item item = {0}; !is_match && !budget->is_exceeded && slice_next(value, &item);)
+            is_match = matches(item.value, patterns, budget);
         return is_match;
     }
     CLEANUP(buffer_deinit) struct buffer text = {0};
@@ -94,7 +97,7 @@ static bool matches(struct bytes value, const char *patterns)
     slice_add_text(value, &text);
     buffer_add_u8(&text, 0);
     for (char *rest = copy; rest && !is_match;)
-        is_match = name_glob(strsep(&rest, "|"), (const char *)text.data);
+        is_match = name_glob_within(strsep(&rest, "|"), (const char *)text.data, budget);
     return is_match;
 }
 
@@ -106,7 +109,8 @@ static enum webhook_outcome apply_filters(struct reading *reading, const char *f
         char *patterns = strsep(&rest, "\n"), *negation = strsep(&patterns, "=");
         if (!add_part(reading, strsep(&negation, "!"), &value))
             return WEBHOOK_NOT_JSON;
-        if (!patterns || matches(buffer_view(&value), patterns) == (negation != NULL))
+        if (!patterns ||
+            matches(buffer_view(&value), patterns, reading->request->budget) == (negation != NULL))
             return WEBHOOK_FILTERED;
     }
     return WEBHOOK_ACCEPTED;
@@ -137,18 +141,20 @@ static bool read_id(struct reading *reading, const char *parts, struct buffer *i
     return true;
 }
 
-static enum webhook_outcome identify(struct reading *reading, const char *parts, const char *signed_id,
-                                     struct hash *ret_id)
+static enum webhook_outcome identify(struct reading *reading, const char *parts,
+                                     const struct webhook_signed *covered, struct hash *ret_id)
 {
     CLEANUP(buffer_deinit) struct buffer id = {0};
     if (!read_id(reading, parts, &id))
         return WEBHOOK_AMBIGUOUS_ID;
     if (!id.size)
-        buffer_add_text(&id, signed_id);
+        buffer_add_text(&id, covered->id);
     for (size_t i = 0; i < COUNT_OF(KNOWN_IDS) && !id.size; i++)
         if (apply_filters(reading, KNOWN_IDS[i].filter) == WEBHOOK_ACCEPTED &&
             !read_id(reading, KNOWN_IDS[i].parts, &id))
             return WEBHOOK_AMBIGUOUS_ID;
+    if (!id.size && !hash_is_zero(&covered->hash))
+        buffer_add(&id, &covered->hash, sizeof covered->hash);
     *ret_id = id.size ? hash_tagged("katydid-delivery-id-1", buffer_view(&id)) : (struct hash){0};
     return WEBHOOK_ACCEPTED;
 }
@@ -170,25 +176,33 @@ static enum webhook_outcome select_fields(struct reading *reading, const char *f
     return WEBHOOK_ACCEPTED;
 }
 
-enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
-                                  const struct webhook_request *request, struct webhook_report *report)
+static enum webhook_outcome read_request(const struct webhook_endpoint *endpoint,
+                                         const struct webhook_request *request, struct webhook_report *report)
 {
     CLEANUP(reading_deinit) struct reading reading = {.request = request};
-    const char *signed_id = "";
+    struct webhook_signed covered = {.id = ""};
     enum webhook_outcome outcome = WEBHOOK_ACCEPTED;
     if (endpoint->needs_signature)
         outcome = webhook_signature_verify(request, bytes_of(endpoint->secret.data, endpoint->secret.size),
-                                           &signed_id);
+                                           &covered);
+    report->signed_hash = covered.hash;
     if (outcome == WEBHOOK_ACCEPTED)
         outcome = apply_filters(&reading, endpoint->filters);
     if (outcome == WEBHOOK_ACCEPTED)
-        outcome = identify(&reading, endpoint->id, signed_id, &report->id);
+        outcome = identify(&reading, endpoint->id, &covered, &report->id);
     if (outcome != WEBHOOK_ACCEPTED || endpoint->drops_body)
         return outcome;
     if (endpoint->fields[0])
         return select_fields(&reading, endpoint->fields, &report->data);
     buffer_add(&report->data, request->body.data, request->body.size);
     return WEBHOOK_ACCEPTED;
+}
+
+enum webhook_outcome webhook_read(const struct webhook_endpoint *endpoint,
+                                  const struct webhook_request *request, struct webhook_report *report)
+{
+    const enum webhook_outcome outcome = read_request(endpoint, request, report);
+    return request->budget->is_exceeded ? WEBHOOK_TOO_COMPLEX : outcome;
 }
 
 void webhook_respond(struct http_client *client, enum webhook_outcome outcome)

@@ -83,6 +83,20 @@ class Senders(fleet_case.FleetCase):
         fleet.wait_until(lambda: post(url) == NO_SECRET, 30, "the gateway forgets the value")
         self.assertNotIn(WHSEC, two.log_text())
 
+    def test_a_replay_is_a_duplicate_whatever_its_unsigned_parts(self):
+        self.node.run("secret", "set", "key", stdin=f"old\nnew\n{WHSEC}")
+        url = self.hook("add", "--secret", "key", "--allow-get", "--id", "header:Id")
+        timed, gitea = standard("timed"), github("old", "body", "X-Gitea-Signature: ")
+        replays = [github("old", "body"), timed, github("new", "body"), github("old", "body", "x-hub-signature-256: x sha256="),
+                   gitea, ("payload=%62ody", gitea[1]), [part.replace("webhook-", "svix-") for part in timed]]
+        self.assertEqual([post(url, *request) for request in replays[:2]], [ACCEPTED] * 2)
+        self.node.run("restart")
+        for number, request in enumerate(replays):
+            self.assertEqual(post(url, *request, f"Id: {number}"), DUPLICATE, request)
+        self.assertEqual(post(url, *gitea, "X-Gitea-Delivery: other", options=["-G"]), DUPLICATE)
+        self.assertEqual(post(url, *github("old", "next"), "Id: 0"), ACCEPTED)  # a replay uses up no id
+        self.expect_runs("body", "timed", "next")
+
     def test_no_request_is_refused_during_a_restart(self):
         def send():
             sent.append(str(len(sent)))
@@ -129,6 +143,22 @@ class Senders(fleet_case.FleetCase):
         self.assertEqual([post(url, form + extra, signature) for extra in ("&payload={}", "\0x", "+", "")], [WRONG] * 3 + [ACCEPTED])
         self.expect_runs('{"ref":"a+b&c"}')
 
+    def test_the_policy_keeps_a_port_closed(self):
+        policy = pathlib.Path(self.fleet.path("policy"))
+        policy.touch(0o600)
+        policy.write_text("deny webhook network\n")
+        two = self.fleet.join("two", self.node, start=False)
+        two.agent_options = ["--policy", str(policy)]
+        two.start()
+        result = self.node.run("hook", "add", "job", "--gateway", "two", status=5)
+        url = result.stdout.strip()
+        self.assertIn("policy", result.stderr)
+        self.assertEqual(post(url), (0, None))
+        policy.write_text("deny webhook loopback\n")
+        fleet.wait_until(lambda: post(url) == ACCEPTED, 60, "the port opens")
+        policy.write_text("deny webhook *\n")
+        fleet.wait_until(lambda: post(url) == (0, None), 60, "the port closes")
+
     def test_ids(self):
         url = self.hook("add")
         requests = [("svix", "svix-id: 1"), ("a", "ce-id: 1", "ce-source: /a"), ("b", "ce-id: 1", "ce-source: /b"),
@@ -158,6 +188,28 @@ class Senders(fleet_case.FleetCase):
         self.hook("set", "--unset", "filter")
         self.assertEqual(push("other"), ACCEPTED)
         self.expect_runs(*(f'{{"ref":"{ref}"}}' for ref in ("main", "v1", "other")))
+
+    def test_each_kind_of_work_has_a_budget(self):
+        self.hook("add", "--filter", "a=*" + "x" * 65, status=2)
+        self.node.run("secret", "set", "key", stdin="k\n" * 40)
+        url, text = self.hook("add"), '"' + "x" * 1_000_000 + '"'
+        for options, request in ((["--filter", f"a!=*{'x' * 60}y|*{'x' * 60}z"], ['{"a":%s}' % text]),
+                                 (["--filter", "0=y"], ["[" * 80 + text + "]" * 80]),
+                                 (["--unset", "filter", "--field", "0" + ".0" * 80], ["[" * 80 + text + "]" * 80]),
+                                 (["--field", "a"], ["%00&" * 70_000]), (["--secret", "key"], github("other", text))):
+            self.hook("set", *options)
+            self.assertEqual(post(url, *request), (413, "too_complex"), options)
+        fleet.wait_until(lambda: "too much work" in str(self.node.status()["problems"]), 60, "status reports it")
+
+    def test_a_restricted_key_has_a_share_of_the_processor(self):
+        key = ["--operator", self.node.operator("guest", "--namespace", "lab", *fleet.USER)]
+        self.node.add("lab/job", *key, "--", "true")
+        url = self.node.run("hook", "add", "lab/job", "--filter", f"0=*{'x' * 60}y", *key).stdout.strip()
+        own, body = self.hook("add"), json.dumps(["x" * 900_000])
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            fleet.wait_until(lambda: (429, "key_busy") in list(pool.map(post, [url] * 8, [body] * 8)), 60, "the share is used up")
+        self.assertEqual(post(own), ACCEPTED)
+        fleet.wait_until(lambda: post(url, "[]") == FILTERED, 60, "the share returns")
 
     def test_fields_of_json_forms_and_queries(self):
         url = self.hook("add", "--allow-get")

@@ -52,7 +52,8 @@ static void add_entry(struct activity *activity, const struct control_log_entry 
 {
     const enum reason_code code = reason_code(entry->what);
     if (code == REASON_WEBHOOK_LISTENING || code == REASON_WEBHOOK_NO_LISTENER ||
-        code == REASON_WEBHOOK_GATEWAY_DENIED || code == REASON_WEBHOOK_NO_SECRET)
+        code == REASON_WEBHOOK_GATEWAY_DENIED || code == REASON_WEBHOOK_POLICY_DENIED ||
+        code == REASON_WEBHOOK_NO_SECRET)
         json_object_set_new(activity->states, entry->node, document_text(entry->what));
     if (code == REASON_WEBHOOK_FILTERED)
         activity->filtered_count += (uint64_t)reason_number(entry->what, "count");
@@ -242,6 +243,19 @@ static int read_gateways(const struct command_line *line, struct session *sessio
     return webhook->gateways ? COMMAND_DONE : print_usage("choose a node with --gateway");
 }
 
+// Refuses a pattern that could use up a request's budget by itself. The text after a `*` may be compared at
+// each byte of the body.
+static int check_patterns(const char *patterns)
+{
+    enum { TEXT_SIZE_MAX = WEBHOOK_STEP_COUNT_MAX / LIMIT_PAYLOAD_SIZE_MAX };
+    for (const char *star = patterns; (star = strchr(star, '*')); star++)
+        if (strcspn(star + 1, "*|") > TEXT_SIZE_MAX)
+            return print_usage(
+                "--filter `%.60s`: more than %d bytes after a * take too long to match; shorten the pattern",
+                star, TEXT_SIZE_MAX);
+    return COMMAND_DONE;
+}
+
 // Replaces `list` with the values of --field, --id or --filter, if there are any.
 static int read_paths(const struct command_line *line, const char *option, struct arena *arena,
                       const char **list)
@@ -260,6 +274,7 @@ static int read_paths(const struct command_line *line, const char *option, struc
             return print_usage(
                 "--%s `%.60s`: expected one path like ref, commits.0.id or commits.*.id, or header:NAME",
                 option, path);
+        RETURN_IF_ERROR(check_patterns(typed + size));
         RETURN_IF_ERROR(append_item(arena, option, typed, list));
     }
     return COMMAND_DONE;

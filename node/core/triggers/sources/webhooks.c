@@ -26,8 +26,9 @@ enum {
 
 const struct webhook_response webhook_responses[] = {
     [WEBHOOK_ACCEPTED] = {202, "accepted", "the event is stored"},
-    [WEBHOOK_DUPLICATE] = {200, "duplicate",
-                           "this delivery id was accepted before; it runs again only after a failure"},
+    [WEBHOOK_DUPLICATE] =
+        {200, "duplicate",
+         "this delivery id or signature was accepted before; `katydid retry` repeats its run"},
     [WEBHOOK_WRONG_TOKEN] =
         {404, "wrong_token",
          "wrong token, or no such webhook; use the URL from `katydid hook add` or `hook rotate`"},
@@ -66,6 +67,12 @@ const struct webhook_response webhook_responses[] = {
     [WEBHOOK_UNAVAILABLE] = {503, "unavailable",
                              "the gateway cannot store events now; see `katydid status`, and try again with "
                              "the same delivery id"},
+    [WEBHOOK_TOO_COMPLEX] =
+        {413, "too_complex",
+         "reading the request takes too much work; send less, or use fewer and simpler filters and fields"},
+    [WEBHOOK_KEY_BUSY] =
+        {429, "key_busy",
+         "the webhooks of the job's key have used up their share of the processor; try again later"},
 };
 
 static const struct backoff LOG_INTERVAL = {LOG_INTERVAL_MS_MIN, LOG_INTERVAL_MS_MAX};
@@ -278,6 +285,17 @@ void webhooks_on_job(struct webhooks *webhooks, const struct job *job)
     webhooks->is_stale |= job->spec.has_webhook;
 }
 
+void webhooks_on_heartbeat(struct webhooks *webhooks, const struct frame *frame)
+{
+    struct webhook_policy *policy = &webhooks->policy;
+    policy->is_known = true;
+    for (size_t i = 0; i < COUNT_OF(policy->denies); i++) {
+        const bool denies = frame->heartbeat.denies_webhooks[i] || (frame->reason[0] && policy->denies[i]);
+        webhooks->is_stale |= denies != policy->denies[i];
+        policy->denies[i] = denies;
+    }
+}
+
 // Appends the job's webhook to `list` if it names this node. A key may open a port only on nodes where it may
 // start commands.
 static void add_webhook(struct trigger_sources *sources, const struct job *job, struct webhooks *list)
@@ -293,6 +311,7 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
         scope && labels_cover(&node->labels, &scope->labels) &&
         directory_node_delivers(node, job->name, definition, definition_webhook_trigger(definition));
     const bool is_authorized = table_job_is_runnable(job->row) && !job->spec.is_signer_expired;
+    const bool is_denied = list->policy.denies[settings->is_loopback];
     struct webhook *before = find(&sources->webhooks, job->name);
     struct webhook *webhook = APPEND(list->items, list->count, list->capacity);
     *webhook = (struct webhook){.version = definition->version};
@@ -300,16 +319,17 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
         *webhook = *before;
         memset(before->refusals, 0, sizeof before->refusals);
     }
-    webhook->owner = share_owner_of_key(&sources->self->authority, &job->spec.signer);
     struct webhook_endpoint *endpoint = &webhook->endpoint;
-    *endpoint = (struct webhook_endpoint){.definition = job->spec.definition_id,
-                                          .token = settings->token,
-                                          .port = is_allowed && is_authorized ? (uint16_t)settings->port : 0,
-                                          .is_loopback = settings->is_loopback,
-                                          .drops_body = settings->drops_body,
-                                          .allows_get = settings->allows_get,
-                                          .needs_signature = settings->secret[0] != 0,
-                                          .secret = endpoint->secret};
+    *endpoint = (struct webhook_endpoint){
+        .definition = job->spec.definition_id,
+        .token = settings->token,
+        .owner = share_owner_of_key(&sources->self->authority, &job->spec.signer),
+        .port = is_allowed && is_authorized && !is_denied ? (uint16_t)settings->port : 0,
+        .is_loopback = settings->is_loopback,
+        .drops_body = settings->drops_body,
+        .allows_get = settings->allows_get,
+        .needs_signature = settings->secret[0] != 0,
+        .secret = endpoint->secret};
     snprintf(endpoint->job, sizeof endpoint->job, "%s", job->name);
     snprintf(endpoint->fields, sizeof endpoint->fields, "%s", settings->fields ? settings->fields : "");
     snprintf(endpoint->id, sizeof endpoint->id, "%s", settings->id ? settings->id : "");
@@ -319,6 +339,8 @@ static void add_webhook(struct trigger_sources *sources, const struct job *job, 
         webhook->state = (struct reason){0}; // `status` reports the job itself as denied
     else if (!is_allowed)
         set_state(sources, webhook, reason_make(REASON_WEBHOOK_GATEWAY_DENIED, node->name, job->name));
+    else if (is_denied)
+        set_state(sources, webhook, reason_make(REASON_WEBHOOK_POLICY_DENIED, node->name, job->name));
 }
 
 struct ports {                              // the ports that this node opens
@@ -340,12 +362,12 @@ static bool acquire_port(struct ports *ports, const struct webhook *webhook, boo
     for (size_t i = 0; i < ports->count; i++)
         if (ports->items[i] == port_of(webhook))
             return true;
-    if (ports->shares.entry_counts[webhook->owner.class] == WEBHOOK_PORT_COUNT_MAX / 2 ||
-        (!is_open && share_is_used_up(&ports->shares, &webhook->owner.id, SHARE_PORTS.budget)))
+    if (ports->shares.entry_counts[webhook->endpoint.owner.class] == WEBHOOK_PORT_COUNT_MAX / 2 ||
+        (!is_open && share_is_used_up(&ports->shares, &webhook->endpoint.owner.id, SHARE_PORTS.budget)))
         return false;
     assert(ports->count < COUNT_OF(ports->items));
     ports->items[ports->count++] = port_of(webhook);
-    share_charge(&ports->shares, &webhook->owner, SHARE_ONE);
+    share_charge(&ports->shares, &webhook->endpoint.owner, SHARE_ONE);
     return true;
 }
 
@@ -362,8 +384,9 @@ static void assign_ports(struct trigger_sources *sources, struct webhooks *list,
             continue;
         struct reason state = reason_make(REASON_WEBHOOK_NO_LISTENER, own_name(sources),
                                           (uint32_t)endpoint->port, "too many ports", endpoint->job);
-        reason_append(&state,
-                      share_explain_key(&SHARE_PORTS, &sources->self->authority, &webhook->owner.id).packed);
+        reason_append(
+            &state,
+            share_explain_key(&SHARE_PORTS, &sources->self->authority, &webhook->endpoint.owner.id).packed);
         set_state(sources, webhook, state);
         endpoint->port = 0;
     }
@@ -375,6 +398,7 @@ static void rebuild(struct trigger_sources *sources, uint64_t trust_generation)
     struct webhooks list = {.generation = old->generation + 1,
                             .trust_generation = trust_generation,
                             .log_timer = old->log_timer,
+                            .policy = old->policy,
                             .awaited_count = old->awaited_count};
     JOBS_FOR_EACH (i, sources->jobs) {
         const struct job *job = sources->jobs->items[i];
@@ -403,7 +427,7 @@ void webhooks_refresh(struct trigger_sources *sources)
     if (self->is_loaded &&
         (webhooks->is_stale || (webhooks->is_used && webhooks->trust_generation != trust_generation)))
         rebuild(sources, trust_generation);
-    webhooks->is_ready = self->is_ready && !webhooks->awaited_count;
+    webhooks->is_ready = self->is_ready && webhooks->policy.is_known && !webhooks->awaited_count;
 }
 
 // --- deliveries ---
@@ -450,7 +474,8 @@ enum webhook_outcome webhooks_admit(const struct trigger_sources *sources,
         .expires_ms = self->wall_ms + MIN_OF(LIFETIME_MS + (int64_t)trigger->quiet_ms, LIMIT_EVENT_MS_MAX),
         .data = buffer_view(&report->data),
         .is_webhook = true,
-        .delivery = delivery};
+        .delivery = delivery,
+        .signed_hash = delivery_of(job, &report->signed_hash)};
     memcpy(ret_event->namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(ret_event->name, definition->name, NAME_SIZE);
     return WEBHOOK_ACCEPTED;

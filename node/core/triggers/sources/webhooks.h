@@ -40,6 +40,8 @@ enum webhook_outcome {
     WEBHOOK_BUSY,
     WEBHOOK_DISK_FULL,
     WEBHOOK_UNAVAILABLE,
+    WEBHOOK_TOO_COMPLEX,
+    WEBHOOK_KEY_BUSY,
     WEBHOOK_OUTCOME_COUNT,
 };
 
@@ -62,7 +64,8 @@ struct webhook_secret {
 struct webhook_endpoint { // a copy of struct definition_webhook without pointers
     char job[NAME_JOB_SIZE];
     struct hash definition, token;
-    uint16_t port; // 0 if this node is named as a gateway but may not be one
+    struct share_owner owner; // the key of the job
+    uint16_t port;            // 0 if this node is named as a gateway but may not be one
     bool is_loopback, drops_body, allows_get, needs_signature;
     char fields[LIMIT_TEXT_SIZE_MAX + 1], id[LIMIT_TEXT_SIZE_MAX + 1], filters[LIMIT_TEXT_SIZE_MAX + 1];
     struct webhook_secret secret;
@@ -73,8 +76,9 @@ struct webhook_report {
     char job[NAME_JOB_SIZE];
     // WEBHOOK_DELIVERY: a request with the right token
     uint64_t client;
-    struct hash token, id; // hashes of the token and of the delivery id; `id` is zero if there is none
-    struct buffer data;    // at most LIMIT_PAYLOAD_SIZE_MAX
+    struct hash token, id;   // hashes of the token and of the delivery id; `id` is zero if there is none
+    struct hash signed_hash; // of the bytes that the signature covers; zero without a secret
+    struct buffer data;      // at most LIMIT_PAYLOAD_SIZE_MAX
     // WEBHOOK_REFUSALS: requests that the listener has answered itself
     enum webhook_outcome outcome;
     uint64_t count;
@@ -85,7 +89,6 @@ struct webhook_report {
 
 struct webhook {
     struct webhook_endpoint endpoint; // must be the first member
-    struct share_owner owner;         // the key of the job
     uint64_t version;                 // of the job
     struct reason state; // REASON_WEBHOOK_LISTENING or the obstacle; empty until the listener reports
     int64_t state_ms;    // wall time of the last change of `state`
@@ -109,11 +112,17 @@ struct webhooks {
     size_t awaited_count;      // requests for secrets that the runner has yet to answer
     bool is_ready; // the listener may use the endpoints: they have their secrets, and the node has started
     bool is_stale;
-    bool is_used; // some job has a webhook, on any node
+    bool is_used;           // some job has a webhook, on any node
+    struct webhook_policy { // from the runner's heartbeats
+        bool is_known;
+        bool denies[2]; // by `is_loopback`
+    } policy;
 };
 
 void webhooks_deinit(struct webhooks *webhooks);
 void webhooks_on_job(struct webhooks *webhooks, const struct job *job); // call before and after a job changes
+// Applies the local policy. While that is invalid, denied ports stay closed.
+void webhooks_on_heartbeat(struct webhooks *webhooks, const struct frame *frame);
 // Rebuilds the endpoints if a job or a permission has changed. Call after every event.
 void webhooks_refresh(struct trigger_sources *sources);
 
