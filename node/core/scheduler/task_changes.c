@@ -42,7 +42,8 @@ static bool may_set_priority(const struct self *self, const struct table_run_req
     const struct node_id signer = table_record_signer(row->record);
     const struct scope *scope = permission_find_scope(&self->authority, &signer);
     const uint32_t priority = row->body.tasks.priority;
-    return priority <= 100 && scope_has_action(scope, SCOPE_DEFINE) && scope_has_priority(scope, priority);
+    return scope && priority <= 100 && scope_has_action(scope, SCOPE_DEFINE) &&
+           scope_has_priority(scope, priority);
 }
 
 static void list_requests(const struct self *self, const struct job *job, struct changes *changes)

@@ -102,6 +102,18 @@ static void add_row(struct listing *listing, const struct change *change, const 
     RESULT_ADD(listing->rows, row_document(change, text, name), print_row(listing, change, text, name));
 }
 
+// Returns the stamp that the entry claims, but none before those of its ancestors, or 0 if it has none.
+static uint64_t date_of(const struct authority_log_entry *item)
+{
+    uint64_t stamp = 0;
+    do {
+        const int64_t at_ms = MAX_OF(item->entry.operator_.granted_ms, item->entry.checkpoint.at_ms);
+        const uint64_t own = MAX_OF(stamp_of_wall_ms(at_ms), item->entry.revoke.stamp);
+        stamp = MAX_OF(stamp, own);
+    } while (stamp && (item = item->previous));
+    return stamp;
+}
+
 // Lists the entries of the authority log that are newer than `next`, which may be NULL. One without a time
 // counts as newer if the signer of `next` did not know it yet.
 static void list_authority(struct listing *listing, const struct change *next)
@@ -109,21 +121,20 @@ static void list_authority(struct listing *listing, const struct change *next)
     struct session *session = listing->list.session;
     for (; listing->authority_count && !listing->has_more; listing->authority_count--) {
         CLEANUP(change_text_deinit) struct change_text text = {0};
-        const struct authority_log_entry *item = session->trust.log.chain[listing->authority_count - 1];
-        struct change change = {.id = item->id,
-                                .is_verified = true,
-                                .entry.stamp = MAX_OF(stamp_of_wall_ms(item->entry.operator_.granted_ms),
-                                                      item->entry.revoke.stamp)};
+        const struct authority_log_entry *item = session->trust.log.entries[listing->authority_count - 1];
+        struct change change = {.id = item->id, .is_verified = true, .entry.stamp = date_of(item)};
         const uint64_t stamp = change.entry.stamp;
         change.arrived_ms = stamp_wall_ms(stamp);
+        if (stamp && change.arrived_ms < listing->since_ms)
+            continue;
         if (next && (stamp ? change.arrived_ms < next->arrived_ms
                            : item->entry.number <= next->entry.authority_number))
-            return;
-        if (stamp && change.arrived_ms < listing->since_ms)
             return;
         if (item->entry.revoke.more || envelope_parse(buffer_view(&item->envelope), &change.entry.envelope) ||
             !is_wanted(listing, &change.entry.envelope.signer))
             continue;
+        if (!authority_log_is_active(&session->trust.log, item))
+            buffer_add_text(&text.detail, item->is_void ? "(void)" : "(forked)");
         change_text_of_authority(session, &item->entry, &text);
         add_row(listing, &change, &text);
     }
@@ -218,7 +229,7 @@ int commands_history(const struct command_line *line)
     RETURN_IF_ERROR(option_count(line, "limit", INT32_MAX, &listing.limit));
     RETURN_IF_ERROR(option_time(line, "since", &context, &listing.since_ms));
     RETURN_IF_ERROR(session_open(line, &session));
-    listing.authority_count = job[0] ? 0 : session.trust.log.chain_count;
+    listing.authority_count = job[0] ? 0 : session.trust.log.entry_count;
     RETURN_IF_ERROR(change_list_refresh(&listing.list));
     RETURN_IF_ERROR(list_changes(&listing));
     json_auto_t *gaps = report_gaps(&listing);

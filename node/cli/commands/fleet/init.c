@@ -150,7 +150,7 @@ static struct record_id make_node_record(struct setup *setup)
         .labels = setup->labels,
         .weight = NODE_SETUP_WEIGHT,
         .serial = 1,
-        .authority_number = 1,
+        .authority_number = setup->head.number,
     };
     struct buffer body = {0};
     clock_entropy(record.salt, sizeof record.salt);
