@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/verified_nodes.h"
+#include "node/cli/keys/sudo_caller.h"
 #include "node/os/atomic_file_update.h"
 #include "node/os/clock.h"
 #include "node/os/file.h"
@@ -44,6 +45,7 @@ static void delete_expired(const struct session *session)
 int copy_key_save(const struct copy_key *key, const struct session *session, const char *job)
 {
     AUTO_FREE char *path = new_path(session, job);
+    SUDO_ENTER_KEYS(path);
     delete_expired(session);
     int error = file_make_parents(path, 0700);
     if (!error)
@@ -57,6 +59,7 @@ int copy_key_save(const struct copy_key *key, const struct session *session, con
 int copy_key_load(const struct session *session, const char *job, struct copy_key *ret_key)
 {
     AUTO_FREE char *path = new_path(session, job);
+    SUDO_ENTER_KEYS(path);
     CLEANUP(buffer_deinit) struct buffer stored = {0};
     if (file_load(path, sizeof *ret_key, &stored) != 0 || stored.size != sizeof *ret_key)
         return print_failure(

@@ -23,10 +23,11 @@ enum {
     CALL_COUNT_MAX = 2 * CLIENT_COUNT_MAX, // a call outlives its connection if the port is closed
     RETRY_MS = 2000,                       // interval between attempts to open a port
     DRAIN_POLL_MS = 5,
-    KEY_REST_FACTOR =
-        3, // a restricted key must leave the thread alone for 3 times the processor time it took,
-    KEY_BURST_US = 250 * 1000, // but may take this much at once
-                               // The peers' ports use the pair in the other direction.
+    // A restricted key must leave the thread alone for 3 times the processor time that it took.
+    KEY_REST_FACTOR = 3,
+    KEY_BURST_US = 250 * 1000, // it may take this much at once
+
+    // The peers' ports use the pair in the other direction.
     HELD_READ_FD = CHILD_PORTS_WRITE_FD,
     HELD_WRITE_FD = CHILD_PORTS_READ_FD,
 };

@@ -73,7 +73,7 @@ class RootKeys(Desk):
         self.as_thief(self.one, *thief, "expel", "two")
         self.await_status(two, "finding_expelled")
         history = self.run_procedure("The root key was stolen", ENTRY=entry)[-1]
-        self.assertIn("miner", history)
+        self.assertRegex(history, r"(?s)thief +add +miner.*key grant +thief +\(void\)")
         self.await_recovery(self.one, two)
         fleet.wait_until(lambda: not os.path.exists(f"/proc/{process}"), 60, "the thief's command is terminated")
         self.as_thief(two, *thief, "run", "beat", status=fleet.FAILED)
