@@ -65,7 +65,10 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     sent.is_served = true;
     if (!is_for_operator(request)) {
         assert(sent.mode != CHUNKED || bytes_equal(request->body, sent.body));
-        const struct webhook_request input = {.client = client, .body = request->body};
+        const struct webhook_request input = {
+            .client = client,
+            .body = request->body,
+            .budget = &(struct work_budget){.step_count = WEBHOOK_STEP_COUNT_MAX}};
         webhook_respond(client, webhook_read(&ENDPOINT, &input, &report));
     } else if (operator_read(&keys, client, request, &call)) {
         assert(bytes_equal(buffer_view(&call.request), sent.body));

@@ -5,12 +5,10 @@ import fleet
 import fleet_case
 import needs
 import released
-import suite
 
 
 @needs.attacker
 class BadRows(fleet_case.FleetCase):
-    @suite.slow
     def test_rows_are_skipped_and_end_with_the_upgrade(self):
         node = self.fleet.first_node(binary=released.binary("1.1.0"))
         key, path = node.operator("guest", "--namespace", "lab", *fleet.USER), self.fleet.path("record")

@@ -52,7 +52,7 @@ class RootKeys(Desk):
 
     def test_lost_root_key(self):
         os.remove(os.path.join(self.fleet.keys, "root.key"))
-        self.as_thief(self.one, "key", "rotate", "root", "--root", f"{self.stolen}/root.key", status=fleet.FAILED)
+        self.as_thief(self.one, "key", "rotate", "root", "--root", os.path.join(self.stolen, "root.key"), status=fleet.FAILED)
         self.one.run("key", "rotate", "root", "--root", self.recovery, "--out", self.recovery, status=fleet.FAILED)
         self.run_procedure("The root key is lost")
         self.grant_thief(self.one, status=fleet.FAILED)
@@ -156,7 +156,7 @@ class RootKeys(Desk):
         for command in ("key", "rotate", "root", "--root", self.recovery), ("min-version", "1.1.1"):
             self.assertIn("elder", self.one.run(*command, status=fleet.FAILED).stderr)
         self.one.run("key", "revoke", "root-key", "--root", self.recovery)
-        self.as_thief(self.one, "key", "rotate", "root", "--root", f"{self.stolen}/root.key", status=fleet.FAILED)
+        self.as_thief(self.one, "key", "rotate", "root", "--root", os.path.join(self.stolen, "root.key"), status=fleet.FAILED)
         late = self.fleet.node("late")
         late.binary, old.binary = old.binary, None
         old.run("restart")

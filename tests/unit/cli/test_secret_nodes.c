@@ -19,6 +19,8 @@ static void make_fleet(size_t count)
 {
     static char names[COUNT_OF(nodes)][16];
     directory_init(&command.session.directory);
+    if (!command.session.trust.seen)
+        command.session.trust.seen = seen_open("/nonexistent");
     for (size_t i = 0; i < count; i++) {
         snprintf(names[i], sizeof names[i], "n%u", (uint16_t)i);
         nodes[i] = (struct directory_node){

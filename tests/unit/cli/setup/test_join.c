@@ -1,7 +1,9 @@
 // test_join.c - tests the join protocol: requests are bound to one connection, and the joining node rejects
 // bad replies.
 #include "node/cli/setup/join_client.h"
+#include "proto/base/version.h"
 #include "proto/peer/message.h"
+#include "proto/record/member_records.h"
 #include "tests/unit/support/support_records.h"
 
 #include <setjmp.h>
@@ -151,7 +153,10 @@ static int handshake(struct server *server, struct join_request *ret_request)
     stream_receive(&server->stream, buffer_view(join_client_output(&server->join_client)));
     assert_true(stream_next(&server->stream, &event));
     assert_int_equal(event.kind, STREAM_EVENT_OPEN);
-    assert_int_equal(event.payload.size, 0);
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct join_hello hello;
+    assert_int_equal(join_hello_decode(event.payload, &arena, &hello), 0);
+    assert_true(version_rank(hello.version) >= version_rank(VERSION_RANKED_ROOTS));
     assert_true(stream_next(&server->stream, &event));
     assert_int_equal(event.type, JOIN_REQUEST);
     assert_int_equal(join_request_decode(event.payload, ret_request), 0);

@@ -125,7 +125,7 @@ static struct family start_family(struct support_runner *runner, uint64_t memory
         support_runner_definition(runner, "family",
                                   "trap 'exit 7' TERM; echo $$ >pids; sleep 1000 & echo $! >>pids;"
                                   "env -i setsid sh -c 'echo $$ >>pids; exec sleep 1000' &"
-                                  "(setsid sh -c 'echo $$ >>pids; exec sleep 1000' &); touch ready; wait");
+                                  "(setsid sh -c 'echo $$ >>pids; exec sleep 1000' &); : >ready; wait");
     definition.memory_limit_bytes = memory_limit_bytes;
     definition.grace_ms = 600000;
     struct family family = {.run = start(runner, &definition)};
