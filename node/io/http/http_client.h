@@ -5,6 +5,7 @@
 #include <llhttp.h>
 
 #include "node/io/http/http_server.h"
+#include "proto/base/ids.h"
 
 enum { HTTP_READ_SIZE = 16 * 1024 };
 
@@ -26,6 +27,7 @@ struct http_client {
     bool is_trusted, is_being_parsed, has_begun, has_head, is_in_value, is_complete, keep_alive, is_chunked;
     bool ends_by_close;   // the response is streamed in HTTP/1.0, which has no chunks
     bool is_paused;       // its socket is not read
+    struct node_id share; // the key of http_charge(), or zero
     uint64_t idle_ms;     // time of the accept or of the last response
     uint64_t deadline_ms; // timeout in the states HTTP_READING and HTTP_CLOSING
     uint64_t progress_ms; // last time the client accepted output or had none pending

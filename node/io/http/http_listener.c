@@ -92,6 +92,22 @@ static void accept_client(struct http *http)
         uv_timer_start(&http->sweep, sweep, SWEEP_MS, SWEEP_MS);
 }
 
+bool http_charge(struct http_client *client, const struct node_id *key)
+{
+    const size_t count_max = client->http->client_count_max;
+    size_t charged_count = 0, own_count = 0;
+    if (!node_id_is_zero(&client->share))
+        return true;
+    for (const struct http_client *other = client->http->clients; other; other = other->next) {
+        charged_count += !node_id_is_zero(&other->share);
+        own_count += node_id_equal(&other->share, key);
+    }
+    if (charged_count >= count_max / 2 && own_count >= count_max / 16)
+        return false;
+    client->share = *key;
+    return true;
+}
+
 static void accept_if_room(struct http *http)
 {
     if (!http->refuse_body || http->client_count < http->client_count_max)

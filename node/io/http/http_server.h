@@ -109,6 +109,10 @@ const char *http_find_header(const struct http_client *client, const char *wante
 
 void http_watch(struct http_client *client, struct http_watcher *watcher);
 void http_trust(struct http_client *client); // marks the client as authenticated
+struct node_id;
+// Charges the connection to a restricted key until it closes. Returns false instead if such keys hold half of
+// the connections, and this key a sixteenth.
+bool http_charge(struct http_client *client, const struct node_id *key) WARN_UNUSED;
 size_t http_unsent_size(const struct http_client *client);
 void http_drop(struct http_client *client);
 

@@ -156,8 +156,13 @@ static const struct webhook_endpoint *authenticate(struct http *http, struct htt
 
 static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
 {
-    if (!authenticate(http, client, request))
+    const struct webhook_endpoint *endpoint = authenticate(http, client, request);
+    if (!endpoint)
         return false;
+    if (endpoint->owner.class == SHARE_RESTRICTED && !http_charge(client, &endpoint->owner.id)) {
+        refuse(http, client, endpoint, WEBHOOK_KEY_BUSY);
+        return false;
+    }
     http_trust(client);
     return true;
 }

@@ -211,6 +211,16 @@ class Senders(fleet_case.FleetCase):
         self.assertEqual(post(own), ACCEPTED)
         fleet.wait_until(lambda: post(url, "[]") == FILTERED, 60, "the share returns")
 
+    def test_a_restricted_key_has_a_share_of_the_connections(self):
+        key = ["--operator", self.node.operator("guest", "--namespace", "lab", *fleet.USER)]
+        self.node.add("lab/job", *key, "--", "true")
+        url, own = self.node.run("hook", "add", "lab/job", *key).stdout.strip(), self.hook("add")
+        parts = urllib.parse.urlsplit(url)
+        for _ in range(140):
+            link = self.enterContext(socket.create_connection((parts.hostname, parts.port)))
+            link.sendall(f"POST {parts.path} HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n".encode())
+        self.assertEqual((post(url), post(own)), ((429, "key_busy"), ACCEPTED))
+
     def test_fields_of_json_forms_and_queries(self):
         url = self.hook("add", "--allow-get")
         self.assertEqual(post(url, "a=%41", options=["-G"]), ACCEPTED)

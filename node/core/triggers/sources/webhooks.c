@@ -72,7 +72,7 @@ const struct webhook_response webhook_responses[] = {
          "reading the request takes too much work; send less, or use fewer and simpler filters and fields"},
     [WEBHOOK_KEY_BUSY] =
         {429, "key_busy",
-         "the webhooks of the job's key have used up their share of the processor; try again later"},
+         "the webhooks of the job's key have used up their share of the gateway; try again later"},
 };
 
 static const struct backoff LOG_INTERVAL = {LOG_INTERVAL_MS_MIN, LOG_INTERVAL_MS_MAX};
