@@ -145,7 +145,8 @@ static bool open_file(struct archive_target *target, const struct level *level)
         unpacker->fd = openat(level->fd, level->name, flags | O_NOFOLLOW | O_CLOEXEC, unpacker->mode);
         error = unpacker->fd < 0 ? -errno : 0;
     } else {
-        error = open_temporary(target, level, S_ISREG(old.st_mode) ? &old : NULL);
+        error = open_temporary(target, level,
+                               S_ISREG(old.st_mode) && safe_path_may_inherit(level->fd, &old) ? &old : NULL);
     }
     return error ? fail(target, strerror(-error)) : expect(unpacker, AT_CONTENTS, unpacker->size_bytes);
 }

@@ -69,7 +69,8 @@ int attachments_hash(struct job_schema_job *job)
 int attachments_check_kept(const struct job_schema_job *job, const struct definition *base)
 {
     const struct definition_files *files = &job->definition.files;
-    if (job->attach_prefix || !base || !content_ref_equal(&files->attached, &base->files.attached))
+    if (job->attach_prefix || !base || !files->attached.size_bytes ||
+        !content_ref_equal(&files->attached, &base->files.attached))
         return COMMAND_DONE;
     bool is_same = files->source_count == base->files.source_count;
     for (size_t i = 0; is_same && i < files->source_count; i++)

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "node/cli/files/archive.h"
+#include "node/cli/files/safe_path.h"
 #include "node/cli/output/print.h"
 #include "node/core/content/task_index.h"
 #include "node/os/clock.h"
@@ -372,6 +373,16 @@ static void collect(struct content_stream stream, const char *const *globs, size
     end(FILES_DONE, find_unmatched(globs, count));
 }
 
+static void enter_folder(const char *text)
+{
+    CLEANUP(safe_path_close) struct safe_path path = {.use = SAFE_PATH_READ};
+    AUTO_FREE char *folder = print_new("%s/.", text);
+    if (!safe_path_open(&path, folder))
+        end(FILES_FAILED, print_new("%s: %s", text, path.error));
+    if (fchdir(path.folder) != 0)
+        fail_at(text);
+}
+
 static void finish(struct client *client, const char *key_word, const char *const *words, size_t count)
 {
     enum { JOB = FILES_FOLDER_COUNT, HOME, DIRECTORY, GLOBS };
@@ -380,8 +391,7 @@ static void finish(struct client *client, const char *key_word, const char *cons
     if (count <= GLOBS)
         return;
     for (size_t i = words[DIRECTORY][0] == '/' ? DIRECTORY : HOME; i <= DIRECTORY; i++)
-        if (chdir(words[i]) != 0)
-            fail_at(words[i]);
+        enter_folder(words[i]);
     struct hash key;
     collect((struct content_stream){.client = client, .job = words[JOB], .seal = read_seal(key_word, &key)},
             words + GLOBS, count - GLOBS);

@@ -29,6 +29,13 @@ bool safe_path_is_planted(int folder, const struct stat *entry)
     return !is_trusted(entry->st_uid) && entry->st_uid != parent.st_uid;
 }
 
+bool safe_path_may_inherit(int folder, const struct stat *file)
+{
+    struct stat parent;
+    return is_trusted(file->st_uid) ||
+           (fstat(folder, &parent) == 0 && (file->st_uid == parent.st_uid || !(parent.st_mode & S_IWGRP)));
+}
+
 static bool fail(struct safe_path *path, int error)
 {
     snprintf(path->error, sizeof path->error, "%s", strerror(error));
@@ -64,6 +71,13 @@ static bool make_folder(struct safe_path *path)
     return parent < 0 || fsync(parent) == 0 || fail(path, errno);
 }
 
+// The links in / are the system's, like /lib and, on some, /home.
+static bool is_top(const struct stat *folder)
+{
+    struct stat top;
+    return stat("/", &top) == 0 && top.st_dev == folder->st_dev && top.st_ino == folder->st_ino;
+}
+
 static bool walk(struct safe_path *path, const char *text, bool is_link);
 
 static bool follow(struct safe_path *path, int link, const struct stat *status)
@@ -79,8 +93,8 @@ static bool follow(struct safe_path *path, int link, const struct stat *status)
         safe_path_is_planted(path->folder, status))
         return refuse(path, "another user controls this link; name its target, or act as that user");
     if (fstatfs(link, &disk) == 0 && disk.f_type == PROC_SUPER_MAGIC) // /proc/PID/root only reads "/"
-        return enter(path, path->folder, path->name);
-    if (path->use == SAFE_PATH_DOWNLOAD && *target != '/' && status->st_uid == geteuid())
+        return enter(path, path->folder, path->name) || walk(path, target, true);
+    if (path->use == SAFE_PATH_DOWNLOAD && *target != '/' && status->st_uid == geteuid() && !is_top(&parent))
         return refuse(path, "an earlier download may have made this link; name its target, or remove it");
     return walk(path, target, true);
 }

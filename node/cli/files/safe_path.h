@@ -35,5 +35,7 @@ void safe_path_close(struct safe_path *path);
 // Returns true if `folder` is shared, like /tmp, and `entry` in it is a hard link or belongs to neither this
 // user, root, nor the folder's owner.
 bool safe_path_is_planted(int folder, const struct stat *entry);
+// Returns false if a member of the folder's group may have made `file` in order to own what replaces it.
+bool safe_path_may_inherit(int folder, const struct stat *file);
 
 #endif

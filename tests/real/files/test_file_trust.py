@@ -25,6 +25,11 @@ class FileTrust(fleet_case.FleetCase):
         self.assertIn("d/kept: this file was not requested", self.sh("katydid fetch j", 1))
         self.sh("test ! -e fetched-j/d/kept; katydid fetch j --expect d; test -e fetched-j/d/kept -a ! -e d")
 
+    def test_fetch_knows_the_jobs_name_and_says_when_it_is_removed(self):
+        self.sh("mkdir src/main; touch src/main/j.txt; katydid add j $U --directory $PWD --collect 'src/$KATYDID_JOB.txt' -- true; "
+                "katydid run j --wait; katydid fetch j; test -e fetched-j/src/main/j.txt; katydid rm j")
+        self.assertIn("--expect", self.sh("katydid fetch j", fleet.NOT_FOUND))
+
     def test_a_download_follows_no_downloaded_link(self):
         self.sh("ln -s d/kept src/file; ln -s d src/folder; katydid cp $U a:$PWD/src/. .")
         for path in "file", "folder/kept":
@@ -40,6 +45,11 @@ class FileTrust(fleet_case.FleetCase):
             self.assertIn("another user", self.sh(f"katydid cp $U {operands}", 1))
         self.sh("grep old src/d/kept; test ! -s tmp/f -a ! -e got; rmdir tmp/d; katydid cp $U f a:$PWD/home/; katydid cp $U a:$PWD/tmp/f got")
         self.assertEqual((self.here / "home/f").owner(), "nobody")
+        self.sh("mkdir -m 775 team; touch team/f; chown nobody team/f; katydid cp $U f a:$PWD/team/")
+        self.assertIn("not a regular file", self.sh("katydid cp $U a:/proc/mounts .", 1))
+        self.assertEqual((self.here / "team/f").owner(), "root")
+        self.sh("katydid add j $U --directory $PWD/home/link --collect '*' -- true; katydid run j --wait || true")
+        self.assertIn("another user", self.sh("katydid fetch j", 1))
 
     def test_the_network_process_sees_no_copied_file(self):
         sent, received, attached = (os.urandom(16).hex().encode() for _ in range(3))

@@ -12,6 +12,7 @@
 #include "node/cli/output/task_rows.h"
 #include "node/ledger/collection_failure.h"
 #include "node/ledger/run_outcome.h"
+#include "node/runner/exec/environment.h"
 #include "proto/base/text.h"
 #include "proto/reason/reason.h"
 
@@ -33,6 +34,19 @@ static int read_rows(struct client *client, const char *job, const char *run, st
     return status == COMMAND_PARTIAL ? COMMAND_DONE : status;
 }
 
+// Replaces $KATYDID_JOB in a pattern. Any other variable stands for one name, but this one has a slash.
+static const char *insert_job(const char *pattern, const char *job, struct arena *arena)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    for (char name[NAME_SIZE]; *pattern;) {
+        const size_t size = environment_read_reference(pattern, name);
+        const bool is_job = size && strcmp(name, ENVIRONMENT_PREFIX "JOB") == 0;
+        buffer_add(&text, is_job ? job : pattern, is_job ? strlen(job) : 1);
+        pattern += is_job ? size : 1;
+    }
+    return arena_text(arena, buffer_view(&text));
+}
+
 // Expects what the user has typed, or else what the job's signed definition collects.
 static int expect_files(struct fetching *fetching, const char *job)
 {
@@ -45,8 +59,12 @@ static int expect_files(struct fetching *fetching, const char *job)
     for (const char *glob; (glob = command_line_find_nth(fetching->line, "expect", typed_count));
          typed_count++)
         expected_add(expected, glob, fetching->arena);
+    if (!typed_count && !fetching->session->view.row)
+        return print_status(COMMAND_NOT_FOUND,
+                            "job %s was removed; name the files that it collected with --expect GLOB",
+                            name_short_job(job));
     for (size_t i = 0; !typed_count && i < files->collect_count; i++)
-        expected_add(expected, files->collect[i], fetching->arena);
+        expected_add(expected, insert_job(files->collect[i], job, fetching->arena), fetching->arena);
     fetching->destination.key = definition_seals_files(definition) ? &fetching->key : NULL;
     return fetching->destination.key ? copy_key_load(fetching->session, job, &fetching->key) : COMMAND_DONE;
 }
@@ -167,7 +185,8 @@ int commands_fetch(const struct command_line *line)
                   document_number(fetching.empty_count)),
         print_line("fetched %s to %s", print_count(fetching.destination.file_count, "file").text, path));
     if (fetching.destination.has_unexpected)
-        print_notice("if the job's --collect has changed since the run, give the old patterns with --expect; "
+        print_notice("if the job's --collect has changed since the run, or has a variable that holds a path, "
+                     "name the files with --expect; "
                      "otherwise distrust the node");
     if (fetching.empty_count)
         print_notice("%s collected no files", print_count(fetching.empty_count, "task").text);
