@@ -136,3 +136,11 @@ void job_yaml_print_brief(const struct definition *definition, const char *name,
 {
     job_yaml_print_beside(definition, definition, name, out);
 }
+
+bool job_yaml_is_same(const struct definition *a, const struct definition *b)
+{
+    CLEANUP(buffer_deinit) struct buffer first = {0}, second = {0};
+    job_yaml_print_beside(a, b, a->name, &first);
+    job_yaml_print_beside(b, a, b->name, &second);
+    return bytes_equal(buffer_view(&first), buffer_view(&second));
+}

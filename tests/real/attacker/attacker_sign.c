@@ -60,6 +60,9 @@ static struct definition definition_of(char **words)
     if (sscanf(slash + 1, "%63[^,],%63[^=]=%63s", definition.name, where.key, where.value) == 3)
         definition.where = (struct labels){&where, 1};
     definition.is_upgrade = getenv("ATTACKER_UPGRADE_FLAG") != NULL;
+    static const char *const LABELS[] = {"marker"};
+    if (getenv("ATTACKER_PATH_WITHOUT_CONTENT")) // no job file can say this
+        definition.files = (struct definition_files){.sources = LABELS, .source_count = 1};
     snprintf(definition.user, sizeof definition.user, "%s", words[2]);
     return definition;
 }

@@ -7,6 +7,7 @@ import subprocess
 
 import fleet
 import fleet_case
+import needs
 
 
 class Gate(fleet_case.FleetCase):
@@ -63,6 +64,22 @@ class Gate(fleet_case.FleetCase):
         self.assertEqual(self.answer(b"y", "set", "job", "--note", "x"), fleet.DONE)
         self.refused("bob planted", "revert", "job")
         node.run("revert", "job", *accept)
+
+    def test_version_number_that_two_keys_have_used(self):
+        bob = ("--operator", self.node.operator("bob"))
+        self.node.run(*bob, "rm", "job")
+        self.node.add("job", *bob, "--", "echo", "planted")
+        self.node.run(*bob, "set", "job", "--note", "x")
+        self.refused("bob planted", "revert", "job", "1")
+
+    @needs.attacker
+    def test_an_unedited_export_takes_over_no_job(self):
+        key, path = self.node.operator("guest", "--namespace", "lab", *fleet.USER), self.fleet.path("record")
+        number = str(self.node.status()["authority_number"])
+        for words in ["sign", path, key, "own", number, "lab/odd", fleet.LOGIN, "true"], ["put", self.node.directory, path]:
+            subprocess.run([fleet.ATTACKER, *words], env={**self.fleet.environment, "ATTACKER_PATH_WITHOUT_CONTENT": "1"}, timeout=120, check=True)
+        self.node.run("apply", "-", stdin=self.node.run("export").stdout)
+        self.assertEqual(self.node.ask("show", "lab/odd")["definition"]["by"], "guest")
 
     def test_hidden_revocation(self):
         self.node.run("--operator", self.node.operator("bob"), "set", "job", "--env", "MARK=planted")

@@ -21,7 +21,7 @@ static bool is_meant(const struct job_view *present, const struct change *change
     const struct definition *now = &present->signed_.definition;
     struct definition job;
     if (change->entry.role != AUDIT_VERSION || change->entry.envelope.kind != ENVELOPE_DEFINITION ||
-        audit_entry_is_redacted(&change->entry) ||
+        !change->is_verified || audit_entry_is_redacted(&change->entry) ||
         definition_decode(change->entry.envelope.body, &arena, &job))
         return false;
     if (wanted && strlen(wanted) >= RECORD_DIGIT_COUNT_MIN)
@@ -51,6 +51,17 @@ static const struct change *find_change(const struct change_list *list, const ch
             (!change || outranks(list->items[i], change)))
             change = list->items[i];
     return change;
+}
+
+// Returns true if `wanted` also fits a record of another key, as after that key has removed and added the
+// job.
+static bool is_ambiguous(const struct change_list *list, const struct change *change, const char *wanted)
+{
+    for (size_t i = 0; wanted && i < list->count; i++)
+        if (!node_id_equal(&list->items[i]->entry.envelope.signer, &change->entry.envelope.signer) &&
+            is_meant(&list->session->view, list->items[i], wanted))
+            return true;
+    return false;
 }
 
 // Returns the job's last incarnation, or 0 if the agent may be hiding a later version. A deletion names no
@@ -96,8 +107,8 @@ static int print_version(const struct change_list *list, const struct change *ch
     // The signer of the present version, who may be a thief, can name any version as the one before.
     const bool skips =
         !wanted && session->view.row && job->version + 1 != session->view.signed_.definition.version;
-    ret_origin->is_unproven =
-        !ret_origin->is_named && (skips || job->incarnation != proven_incarnation(list));
+    ret_origin->is_unproven = !ret_origin->is_named && (skips || is_ambiguous(list, change, wanted) ||
+                                                        job->incarnation != proven_incarnation(list));
     print_notice("%s: taking version %llu, by %s", name, (unsigned long long)job->version,
                  ret_origin->author);
     if (job->webhook.gateways && !session->view.signed_.definition.webhook.gateways)

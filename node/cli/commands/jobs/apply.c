@@ -257,7 +257,8 @@ static int plan_job(void *context, const struct job_view *view)
     if (!is_same) { // the job may differ only by the limits that this key writes into it
         RETURN_IF_ERROR(sign_fit_definition(&plan->session.signer, &job->definition, &plan->set.arena));
         RETURN_IF_ERROR(nodes_fit_pin(&plan->session, &job->definition));
-        is_same = may_stay && job_change_is_signed(definition, base, view->signed_.body);
+        is_same = may_stay && (job_change_is_signed(definition, base, view->signed_.body) ||
+                               job_yaml_is_same(definition, base));
     }
     enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
     if (kind == STEP_CHANGED)

@@ -127,7 +127,8 @@ static bool is_unchanged(const struct editing *editing, const struct definition 
 {
     const struct trust_definition *before = &editing->view->signed_;
     bool is_same =
-        before->permission == PERMISSION_GRANTED && job_change_is_none(definition, &before->definition);
+        before->permission == PERMISSION_GRANTED && (job_change_is_none(definition, &before->definition) ||
+                                                     job_yaml_is_same(definition, &before->definition));
     if (is_same)
         print_result(editing, &before->definition, false);
     return is_same;

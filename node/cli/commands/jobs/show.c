@@ -220,7 +220,11 @@ static int add_job(void *context, const struct job_view *view)
         return COMMAND_DONE;
     }
     const struct gate_origin origin = gate_origin_of_job(&exporting->session->trust, &view->signed_);
-    gate_warn(&origin);
+    if (gate_warn(&origin))
+        buffer_add_format(exporting->yaml,
+                          "  # warning: check the next job before you apply it: it is outdated, or %s may no "
+                          "longer define it\n",
+                          origin.author);
     job_yaml_print_brief(&view->signed_.definition, name_short_job(view->job), exporting->yaml);
     return COMMAND_DONE;
 }
