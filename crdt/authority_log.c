@@ -40,13 +40,6 @@ bool authority_log_revocation_index(const struct authority_log *log, const struc
     return sorted_find(SORTED(log->revocations, log->revocation_count, sorted_by_node), id, ret_at);
 }
 
-static const struct public_key *find_other_key(const struct authority_log *log, const struct node_id *id)
-{
-    size_t at;
-    return sorted_find(SORTED(log->keys, log->key_count, sorted_by_node), id, &at) ? &log->keys[at].key
-                                                                                   : NULL;
-}
-
 // Finds an entry by record id alone, which avoids decoding an unverified entry to get its number.
 static const struct authority_log_entry *entry_find_id(const struct authority_log *log, const struct hash *id)
 {
@@ -79,8 +72,8 @@ static void entry_index(struct authority_log *log, const struct authority_log_en
     if (entry->entry.change == AUTHORITY_CHECKPOINT) {
         key_add(log, &entry->entry.checkpoint.keys.root);
         key_add(log, &entry->entry.checkpoint.keys.recovery);
-    } else if (entry->is_void && entry->entry.change == AUTHORITY_OPERATOR) {
-        key_add(log, &entry->entry.operator_.key); // so that the history can show what it has signed
+    } else if (entry->entry.change == AUTHORITY_OPERATOR) {
+        key_add(log, &entry->entry.operator_.key);
     } else if (!entry->is_void && authority_log_entry_revokes(entry)) {
         authority_log_apply_revocation(log, entry);
     }
@@ -190,7 +183,8 @@ static int entry_read(const struct authority_log *log, struct authority_log_entr
         return AUTHORITY_LOG_MALFORMED;
     entry->number = entry->entry.number;
     // Between unranked keys the first revocation stands, whatever parent the revoked key names afterwards.
-    if (!root_keys_in_force(log) && !root_keys_may_sign(log, &entry->signer))
+    const struct node_id signer = node_id_of(&entry->signer);
+    if (!root_keys_in_force(log) && authority_log_find_revocation(log, &signer))
         return AUTHORITY_LOG_VOID;
     const int outcome = entry_link(log, entry, ret_needed);
     return outcome ? outcome : root_keys_admit(log, entry);
@@ -252,7 +246,7 @@ int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *r
         return AUTHORITY_LOG_MALFORMED;
     if (envelope.body.size > LIMIT_AUTHORITY_SIZE_MAX)
         return AUTHORITY_LOG_MALFORMED;
-    const struct public_key *key = find_other_key(log, &envelope.signer);
+    const struct public_key *key = authority_log_find_key(log, &envelope.signer);
     if (!key)
         return AUTHORITY_LOG_NOT_ROOT;
     struct record_id id = envelope_id(&envelope, &log->fleet, key);
@@ -270,6 +264,7 @@ int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *r
     buffer_add(&entry->envelope, input.data, input.size);
     int outcome = entry_read(log, entry, ret_needed);
     if (outcome) {
+        log->has_rival |= root_keys_is_rival(log, entry);
         authority_log_entry_free(entry);
         return outcome;
     }
@@ -408,8 +403,9 @@ const struct authority_log_grant *authority_log_find_grant(const struct authorit
 
 const struct public_key *authority_log_find_key(const struct authority_log *log, const struct node_id *id)
 {
-    const struct authority_log_operator *operator_ = authority_log_find_operator(log, id);
-    return operator_ ? &operator_->key : find_other_key(log, id);
+    size_t at;
+    return sorted_find(SORTED(log->keys, log->key_count, sorted_by_node), id, &at) ? &log->keys[at].key
+                                                                                   : NULL;
 }
 
 bool authority_log_has_voided(const struct authority_log *log, const struct node_id *id)

@@ -68,7 +68,7 @@ struct authority_log_operator {
     bool is_revoked;
 };
 
-struct authority_log_key { // a present or former root key, or a key that a void entry grants
+struct authority_log_key { // a present or former root key, or a key that any entry grants
     struct node_id id;     // must be the first member
     struct public_key key;
 };
@@ -98,6 +98,7 @@ struct authority_log {
     const char *min_version;                      // the setting AUTHORITY_MIN_VERSION, or NULL
     uint64_t generation;                          // counts the added entries
     uint64_t rewind_count; // counts the checkpoints that took back entries which had been in effect
+    bool has_rival;        // see root_keys_is_rival(); stays set until the next checkpoint, and is not stored
     bool has_fork;
 };
 

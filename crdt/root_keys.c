@@ -52,6 +52,33 @@ static bool is_by_recovery_key(const struct authority_log *log, const struct aut
     return keys && public_key_equal(&entry->signer, &keys->recovery);
 }
 
+static const struct authority_log_entry *checkpoint_before(const struct authority_log_entry *entry)
+{
+    return entry->previous ? entry->previous->checkpoint : NULL;
+}
+
+// A void entry from before the ranking is in effect for a moment when the log is replayed, and could then bar
+// the key that has ranked. So it is stored only if that key has signed it.
+static bool could_bar_ranking(const struct authority_log *log, const struct authority_log_entry *entry)
+{
+    if (!entry->is_void || keys_of(log, checkpoint_before(entry)))
+        return false;
+    const struct authority_log_entry *ranking = log->checkpoint;
+    while (checkpoint_before(ranking))
+        ranking = checkpoint_before(ranking);
+    return !is_by_recovery_key(log, entry) || !public_key_equal(&entry->signer, &ranking->signer);
+}
+
+bool root_keys_is_rival(const struct authority_log *log, const struct authority_log_entry *entry)
+{
+    if (entry->entry.change != AUTHORITY_CHECKPOINT || root_keys_may_sign(log, &entry->signer))
+        return false;
+    for (const struct authority_log_entry *at = log->checkpoint; at; at = checkpoint_before(at))
+        if (public_key_equal(&at->signer, &entry->signer))
+            return true;
+    return !log->genesis.is_ranked && is_among(log, NULL, &entry->signer);
+}
+
 // `before` holds the keys as of the checkpoint's parent, or is NULL.
 static int admit_checkpoint(const struct authority_log *log, const struct root_keys *before,
                             struct authority_log_entry *entry)
@@ -65,9 +92,9 @@ static int admit_checkpoint(const struct authority_log *log, const struct root_k
     entry->is_void = rival && (entry->number == rival->number ? memcmp(&entry->id, &rival->id, HASH_SIZE) < 0
                                                               : entry->number < rival->number);
     // The log is replayed in ascending order, in which a loser that replaces its signer would bar the winner.
-    return entry->is_void && !public_key_equal(&entry->signer, &entry->entry.checkpoint.keys.recovery)
-               ? AUTHORITY_LOG_VOID
-               : 0;
+    const bool bars =
+        entry->is_void && !public_key_equal(&entry->signer, &entry->entry.checkpoint.keys.recovery);
+    return bars || could_bar_ranking(log, entry) ? AUTHORITY_LOG_VOID : 0;
 }
 
 enum term_share { SHARE_OF_VOID, SHARE_OF_REVOCATIONS, SHARE_OF_OTHERS };
@@ -91,19 +118,20 @@ static size_t count_alike(const struct authority_log *log, const struct authorit
 
 int root_keys_admit(const struct authority_log *log, struct authority_log_entry *entry)
 {
-    entry->checkpoint = entry->previous ? entry->previous->checkpoint : NULL;
+    entry->checkpoint = checkpoint_before(entry);
     entry->is_void = entry->checkpoint != log->checkpoint;
     const struct root_keys *before = keys_of(log, entry->checkpoint);
     if (!is_among(log, before, &entry->signer))
         return AUTHORITY_LOG_NOT_ROOT;
     if (entry->entry.change == AUTHORITY_CHECKPOINT)
         return admit_checkpoint(log, before, entry);
+    if (could_bar_ranking(log, entry))
+        return AUTHORITY_LOG_VOID;
     if (is_by_recovery_key(log, entry))
         return 0;
     const size_t count = count_alike(log, entry);
-    // In a replay, an entry from before the ranking could revoke the key that has ranked.
     if (entry->is_void)
-        return before && count < LIMIT_AUTHORITY_VOID_COUNT_MAX ? 0 : AUTHORITY_LOG_VOID;
+        return count < LIMIT_AUTHORITY_VOID_COUNT_MAX ? 0 : AUTHORITY_LOG_VOID;
     const bool revokes = entry->entry.change == AUTHORITY_REVOKE;
     return count < (revokes ? LIMIT_AUTHORITY_REVOKE_COUNT_MAX : LIMIT_AUTHORITY_COUNT_MAX)
                ? 0
@@ -148,7 +176,7 @@ void root_keys_apply(struct authority_log *log, struct authority_log_entry *chec
     }
     assert(!ancestor);
     log->checkpoint = checkpoint;
-    log->has_fork = false;
+    log->has_fork = log->has_rival = false;
     log->rewind_count += has_changed;
     drop_surplus(log);
 }
@@ -157,8 +185,7 @@ void root_keys_apply(struct authority_log *log, struct authority_log_entry *chec
 
 static bool is_listed(const struct authority_log *log, const struct authority_log_entry *entry)
 {
-    for (const struct authority_log_entry *at = log->checkpoint; at;
-         at = at->previous ? at->previous->checkpoint : NULL) {
+    for (const struct authority_log_entry *at = log->checkpoint; at; at = checkpoint_before(at)) {
         const size_t count = at->entry.checkpoint.voided_count;
         if (count == LIMIT_AUTHORITY_VOIDED_COUNT_MAX && entry->number < at->number)
             return true;

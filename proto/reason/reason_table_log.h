@@ -283,6 +283,9 @@
     ROW(FINDING_AUTHORITY_VOID, OTHER, \
         "a root key was used behind the back of its replacement; void entries of the authority log: " \
         "{count:number}|; see `katydid key log`") \
+    ROW(FINDING_AUTHORITY_RIVAL, OTHER, \
+        "a replaced key has named other root keys, and the nodes that it reached first obey those|; compare " \
+        "`katydid key log` on each node, and expel those that differ") \
     ROW(FINDING_BELOW_MIN_VERSION, OTHER, \
         "node {node} runs katydid {version}, but the fleet needs {minimum} or later|; upgrade it") \
     ROW(FINDING_JOB_OVERDUE, OTHER, "job {job:job}: {problem:reason}; see `katydid doctor {job}`") \

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "crdt/root_keys.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/remote_agent.h"
 #include "node/cli/keys/keystore.h"
@@ -80,8 +81,18 @@ static int fetch_log(struct client *client, const struct pin *pin, struct trust 
 int trust_remember_head(const struct trust *trust)
 {
     const struct authority_log_head head = authority_log_get_head(&trust->log);
-    const struct keystore_seen seen = {.fleet = trust->log.fleet, .number = head.number, .id = head.id.hash};
+    struct keystore_seen seen = {.fleet = trust->log.fleet, .number = head.number, .id = head.id.hash};
+    if (root_keys_in_force(&trust->log))
+        seen.term = trust->log.checkpoint ? trust->log.checkpoint->id.hash : trust->log.fleet.hash;
     return keystore_exists(trust->keys) ? keystore_save_seen(trust->keys, &seen) : COMMAND_DONE;
+}
+
+bool trust_log_covers(const struct authority_log *log, const struct keystore_seen *seen)
+{
+    const uint64_t term = seen->number - seen->number % LIMIT_AUTHORITY_TERM_SPAN;
+    return authority_log_has(log, seen->number, &seen->id) ||
+           (log->checkpoint && log->checkpoint->number > seen->number &&
+            authority_log_has(log, term, &seen->term));
 }
 
 // Checks that the authority log contains the newest entry that this user has seen before, so that an agent
@@ -96,7 +107,7 @@ static int compare_seen(const struct trust *trust)
     if (!is_new && !hash_equal(&seen.fleet.hash, &trust->log.fleet.hash))
         return print_failure("the keys in %s belong to another fleet; choose the right ones with --keys",
                              trust->keys);
-    if (!is_new && !authority_log_has(&trust->log, seen.number, &seen.id))
+    if (!is_new && !trust_log_covers(&trust->log, &seen))
         return print_failure("the agent's authority log lacks entry %llu, which was seen before; do not "
                              "trust it, or remove %s/seen",
                              (unsigned long long)seen.number, trust->keys);

@@ -27,6 +27,10 @@ struct trust {
 // Fetches the agent's authority log and verifies it. Returns a command_status and prints errors to stderr.
 int trust_open(const struct command_line *line, struct client *client, struct trust *ret_trust) WARN_UNUSED;
 void trust_close(struct trust *trust); // safe on a zeroed struct
+struct keystore_seen;
+// Returns true if the log has the entry that the user has seen, or the recovery key of that time has voided
+// it.
+bool trust_log_covers(const struct authority_log *log, const struct keystore_seen *seen);
 // Saves the log's last entry as one that every agent must have from now on. Returns a command_status.
 int trust_remember_head(const struct trust *trust) WARN_UNUSED;
 

@@ -32,8 +32,9 @@ void key_check_all(struct doctor_context *doctor, const struct trust *trust)
     if (!keys) {
         report_add(&doctor->report, &FINDING,
                    "the root keys are not ranked, so the thief of either can take the fleet for good; when "
-                   "all nodes are upgraded, make the spare the recovery key");
-        report_command(&doctor->report, "katydid key rotate root --root " KEYSTORE_SPARE_FILE);
+                   "all nodes are upgraded, make the spare the recovery key (with --root FILE if you have "
+                   "moved it)");
+        report_command(&doctor->report, "katydid key rotate root");
     } else if (!doctor->client.is_elsewhere) {
         find_recovery_key(doctor, trust->keys, keys);
     }

@@ -339,6 +339,7 @@ int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen)
             !find_value(text, "number", number, sizeof number))
             return print_failure("%s: damaged; remove it to trust the agent's current authority log", path);
         seen.number = strtoull(number, NULL, 10);
+        (void)find_hex(text, "term", seen.term.b, HASH_SIZE); // since 1.1.1
     }
     *ret_seen = seen;
     return COMMAND_DONE;
@@ -348,8 +349,9 @@ int keystore_save_seen(const char *directory, const struct keystore_seen *seen)
 {
     AUTO_FREE char *path = keystore_path(directory, SEEN_FILE);
     char text[KEYSTORE_FILE_SIZE];
-    snprintf(text, sizeof text, "fleet %s\nnumber %llu\nentry %s\n", print_hex(&seen->fleet, HASH_SIZE).text,
-             (unsigned long long)seen->number, print_hex(&seen->id, HASH_SIZE).text);
+    snprintf(text, sizeof text, "fleet %s\nnumber %llu\nentry %s\nterm %s\n",
+             print_hex(&seen->fleet, HASH_SIZE).text, (unsigned long long)seen->number,
+             print_hex(&seen->id, HASH_SIZE).text, print_hex(&seen->term, HASH_SIZE).text);
     int error = write_file(path, text, true);
     if (error == -ENOSPC || error == -EDQUOT || error == -EROFS) { // must not block a revocation
         print_notice(

@@ -51,6 +51,7 @@ struct keystore_seen {
     struct fleet_id fleet;
     uint64_t number; // number of the authority log entry, or 0 for the genesis record
     struct hash id;
+    struct hash term; // id of the checkpoint or ranked genesis record that opens the entry's term, or zero
 };
 
 #define KEYSTORE_ROOT_FILE     "root.key"

@@ -608,6 +608,8 @@ static void find_authority_problems(const struct api *api, struct problem_list *
         void_count += root_keys_is_unreviewed(log, log->entries[i]);
     if (log->has_fork)
         problem_add(found, problem_about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
+    if (log->has_rival)
+        problem_add(found, problem_about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_RIVAL));
     if (void_count)
         problem_add(found, problem_about(CONTROL_OF_FLEET, ""),
                     reason_make(REASON_FINDING_AUTHORITY_VOID, void_count));

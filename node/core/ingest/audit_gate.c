@@ -79,6 +79,27 @@ static void describe_command(const struct envelope *envelope, struct buffer *out
         buffer_add_format(out, " %s", job.argv[i]);
 }
 
+static void log_authority(struct self *self, const struct envelope *envelope, const char *id,
+                          const char *signer)
+{
+    static const char *const ACTIONS[] = {[AUTHORITY_OPERATOR] = "granted ",
+                                          [AUTHORITY_REVOKE] = "revoked ",
+                                          [AUTHORITY_VOTERS] = "chose voters",
+                                          [AUTHORITY_SETTING] = "set ",
+                                          [AUTHORITY_CHECKPOINT] = "replaced a root key"};
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct authority_entry entry;
+    char key[2 * NODE_ID_SIZE + 1] = "";
+    if (authority_entry_decode(envelope->body, &arena, &entry) || entry.revoke.more)
+        return;
+    const struct node_id subject =
+        node_id_of(entry.change == AUTHORITY_REVOKE ? &entry.revoke.key : &entry.operator_.key);
+    if (entry.change <= AUTHORITY_REVOKE)
+        hex_encode(&subject, 4, key);
+    outbox_notice(&self->outbox, EFFECT_INFO, "audit: record %.32s: root key %.8s %s%s%s %s", id, signer,
+                  ACTIONS[entry.change], key, entry.setting.key, entry.operator_.name);
+}
+
 void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, const struct record_id *id)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0}, command = {0};
@@ -89,8 +110,7 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
     hex_encode(&envelope->signer, NODE_ID_SIZE, key);
     hex_encode(id, HASH_SIZE, hash);
     if (envelope->kind == ENVELOPE_AUTHORITY)
-        outbox_notice(&self->outbox, EFFECT_INFO,
-                      "audit: record %.32s: root key %.8s changed keys or settings", hash, key);
+        log_authority(self, envelope, hash, key);
     if (!signer || !audit_entry_read(envelope->raw, &scratch, &entry) ||
         (entry.is_routine && !is_repetition(&self->table, &signer->id, id)))
         return;
@@ -105,4 +125,7 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
     outbox_notice(&self->outbox, EFFECT_INFO, "audit: %s %.32s: %s (key %.8s) %s%s%.*s",
                   audit_entry_is_redacted(&entry) ? "input" : "record", hash, signer->name, key,
                   action_of(&entry), entry.subject, COMMAND_SIZE_MAX, (const char *)command.data);
+    for (size_t at = COMMAND_SIZE_MAX; at + 1 < command.size; at += COMMAND_SIZE_MAX)
+        outbox_notice(&self->outbox, EFFECT_INFO, "audit: continued %.32s: %.*s", hash, COMMAND_SIZE_MAX,
+                      (const char *)command.data + at);
 }

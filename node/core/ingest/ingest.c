@@ -255,6 +255,10 @@ static int add_outline(struct ingest *ingest, const struct envelope *envelope, e
 // reported only if the signature is its own.
 static bool is_refused_from_worker(struct ingest *ingest, const struct envelope *envelope)
 {
+    // Another operator can register an operator's key as a worker, which must not silence it.
+    if (envelope->kind != ENVELOPE_ADMISSION &&
+        authority_log_find_operator(&ingest->self->authority, &envelope->signer))
+        return false;
     if (worker_rule_from(ingest->fleet, &envelope->signer, WORKER_SIGNED_RECORD, envelope->kind) !=
         WORKER_REFUSED)
         return false;
@@ -269,6 +273,9 @@ static bool is_refused_from_worker(struct ingest *ingest, const struct envelope 
 static int add_record(struct ingest *ingest, const struct envelope *envelope, enum ingest_origin origin,
                       struct ingest_result *result)
 {
+    // Only the log judges its entries. A thief can register a root key as an expired operator or as a worker.
+    if (envelope->kind == ENVELOPE_AUTHORITY)
+        return add_authority(ingest, envelope, result);
     // Reject a local client's record if its key has expired, whatever date the record carries. Records from
     // peers are not rejected here, as they may have been signed before the key expired.
     if (origin == INGEST_CLIENT &&
@@ -285,8 +292,6 @@ static int add_record(struct ingest *ingest, const struct envelope *envelope, en
         if (authority_log_init(&ingest->self->authority, envelope->raw, &ingest->self->fleet))
             return refuse(result, "the genesis record belongs to another fleet");
         return 0;
-    case ENVELOPE_AUTHORITY:
-        return add_authority(ingest, envelope, result);
     case ENVELOPE_INVITE:
     case ENVELOPE_ADMISSION:
     case ENVELOPE_KEYS:

@@ -7,8 +7,9 @@
 #include "node/ledger/audit_entry.h"
 #include "proto/base/time_units.h"
 
-#define GAPS "SELECT CAST(share || key AS BLOB) FROM audit_gap"
-#define KEPT " FROM meta WHERE key = '" AUDIT_META "'"
+#define ERASED_META "audit-erased"
+#define GAPS        "SELECT CAST(share || key AS BLOB) FROM audit_gap"
+#define KEPT        " FROM meta WHERE key = '" AUDIT_META "'"
 // While this key exists, the log may lack the rows of `record` up to its value.
 #define UNCOPIED_META "audit-uncopied"
 #define UNCOPIED      " FROM meta WHERE key = '" UNCOPIED_META "'"
@@ -229,6 +230,16 @@ static int begin(struct database *database)
     return outcome ? outcome : audit_table_copy(database);
 }
 
+// A worker keeps no entries. The time of the erasure stays, and is a gap if the node becomes a peer again.
+static int erase(struct database *database)
+{
+    const int outcome =
+        database_execute(database, "DELETE FROM audit; DELETE FROM audit_gap; DELETE" UNCOPIED);
+    return outcome ? outcome
+                   : database_run(database, "INSERT OR REPLACE INTO meta VALUES ('" ERASED_META "', ?1)",
+                                  SQL_VALUES(SQL_NUMBER(database->wall_ms)));
+}
+
 static int copy_before_drop(struct database *database, const struct effect_write *write)
 {
     static const char sql[] =
@@ -277,9 +288,7 @@ int audit_table_on_write(struct database *database, const struct effect_write *w
         if (strcmp(write->key, AUDIT_META) != 0)
             return 0;
         database->is_audit_report_due = true;
-        return write->value.size
-                   ? begin(database)
-                   : database_execute(database, "DELETE FROM audit; DELETE FROM audit_gap; DELETE" UNCOPIED);
+        return write->value.size ? begin(database) : erase(database);
     default:
         return 0;
     }
@@ -403,7 +412,10 @@ static int list_page(struct result_set *set, const char *sql, const struct effec
 static int list_gaps(struct result_set *set, const struct effect_query *query)
 {
     int64_t lost_ms = 0;
-    const int outcome = database_number(set->database, "SELECT lost_at FROM state", NULL, &lost_ms);
+    const int outcome = database_number(
+        set->database,
+        "SELECT max(lost_at, ifnull((SELECT value FROM meta WHERE key = '" ERASED_META "'), 0)) FROM state",
+        NULL, &lost_ms);
     const struct audit_gap loss = {.last = audit_key_at(stamp_of_wall_ms(lost_ms))};
     if (lost_ms)
         result_set_emit_list(set, bytes_of(&loss, sizeof loss));

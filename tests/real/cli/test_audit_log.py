@@ -227,6 +227,10 @@ class History(fleet_case.FleetCase):
                                          if path.is_file()), 120, "the worker has erased the history")
         two.run("revert", "old", "2")
         self.assertIn("audited0 ", two.run("export").stdout)
+        two.run("role", "one", "peer")
+        fleet.wait_until(lambda: (one.ask("history", status=None) or {}).get("gaps"), 60, "the erasure is noted")
+        two.add("padded", "--shell", 600 * " " + "echo beyond-one-line")
+        self.assertIn("beyond-one-line", two.log_text())
 
 
 if __name__ == "__main__":

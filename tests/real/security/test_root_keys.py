@@ -111,6 +111,7 @@ class RootKeys(Desk):
         self.one.start()
         self.await_recovery(two)
         self.await_status(two, "finding_authority_void")
+        self.as_thief(self.one, "jobs")  # has seen an entry that this node never got
         self.as_thief(two, *thief, "run", "beat", status=fleet.FAILED)
         two.run("key", "rotate", "root", "--root", self.recovery)
         self.await_status(two, "finding_authority_void", False)
@@ -152,7 +153,7 @@ class RootKeys(Desk):
     def test_old_fleet_is_ranked_once_all_nodes_are_upgraded(self):
         old = self.fleet.join("elder", self.one, binary=released.binary("1.1.0"))
         token = self.one.run("invite", "--worker").stdout
-        self.assertIn("key rotate root --root spare-root.key", "".join(self.key_findings()))
+        self.assertIn("key rotate root", "".join(self.key_findings()))
         for command in ("key", "rotate", "root", "--root", self.recovery), ("min-version", "1.1.1"):
             self.assertIn("elder", self.one.run(*command, status=fleet.FAILED).stderr)
         self.one.run("key", "revoke", "root-key", "--root", self.recovery)

@@ -258,6 +258,36 @@ static void a_revoked_unranked_key_can_neither_fork_nor_rank(void **state)
     assert_true(may_sign(&world, SUCCESSOR));
 }
 
+static void a_node_that_the_thief_ranked_first_does_not_look_recovered(void **state)
+{
+    (void)state;
+    CLEANUP(world_deinit) struct world world = {0};
+    const struct item *first = world_init(&world, false),
+                      *theft = sign(&world, ROOT, first, checkpoint(9, ROOT, RECOVERY)),
+                      *ranking = sign(&world, RECOVERY, first, checkpoint(1, SUCCESSOR, RECOVERY));
+    assert_int_equal(add(&world, theft), 0);
+    assert_int_equal(add(&world, ranking), AUTHORITY_LOG_VOID);
+    assert_int_equal(add(&world, sign(&world, RECOVERY, first, support_revoke(ROOT, 1))), AUTHORITY_LOG_VOID);
+    replay(&world);
+    start_node(&world);
+    assert_int_equal(add(&world, first), 0);
+    assert_int_equal(add(&world, ranking), 0);
+    assert_false(world.log.has_rival);
+    assert_int_equal(add(&world, theft), AUTHORITY_LOG_VOID);
+    assert_true(world.log.has_rival);
+}
+
+static void the_history_can_verify_a_key_whose_grant_has_lost_a_fork(void **state)
+{
+    (void)state;
+    CLEANUP(world_deinit) struct world world = {0};
+    const struct item *first = world_init(&world, true), *granted = sign(&world, ROOT, first, grant(OTHER));
+    const struct node_id id = node_id_of(&granted->entry.operator_.key);
+    assert_int_equal(add(&world, granted), 0);
+    assert_int_equal(add(&world, sign(&world, ROOT, first, support_revoke(FRESH, 1))), AUTHORITY_LOG_FORK);
+    assert_true(!may_act(&world, OTHER) && authority_log_find_key(&world.log, &id));
+}
+
 static void a_replaced_recovery_key_is_worthless(void **state)
 {
     (void)state;
@@ -305,6 +335,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_recovery_key_wins_every_fork_in_every_order),
         cmocka_unit_test(a_revoked_unranked_key_can_neither_fork_nor_rank),
+        cmocka_unit_test(a_node_that_the_thief_ranked_first_does_not_look_recovered),
+        cmocka_unit_test(the_history_can_verify_a_key_whose_grant_has_lost_a_fork),
         cmocka_unit_test(a_replaced_recovery_key_is_worthless),
         cmocka_unit_test(a_thief_who_fills_the_log_does_not_block_the_recovery),
     };

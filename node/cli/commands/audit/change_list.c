@@ -22,7 +22,7 @@ const char *change_signer_name(const struct trust *trust, const struct node_id *
         if (entry->change == AUTHORITY_OPERATOR && node_id_equal(&id, signer))
             return entry->operator_.name;
     }
-    return found ? found->name : "(root key)";
+    return found ? found->name : authority_log_find_key(&trust->log, signer) ? "(root key)" : "(unknown key)";
 }
 
 struct place { // in the order of a list
@@ -59,12 +59,9 @@ static int add(struct change_list *list, const struct control_reply *reply, stru
     if (list->is_by_arrival) // an agent of 1.1.0 sends no time
         change->arrived_ms = has_time ? reply->is.log.at_ms : stamp_wall_ms(entry->stamp);
     *ret_place = place_of(change);
-    if (!key) {
-        print_notice("a change is left out, because the authority log lacks the key that signed it");
-        return COMMAND_DONE;
-    }
-    change->is_verified = audit_entry_is_signed(entry, &log->fleet, key, &change->id);
-    if (!change->is_verified && !audit_entry_is_redacted(entry))
+    // A flood of void entries can have pushed the signer's grant out of the log.
+    change->is_verified = key && audit_entry_is_signed(entry, &log->fleet, key, &change->id);
+    if (key && !change->is_verified && !audit_entry_is_redacted(entry))
         return print_failure("the agent's history has a forged record; do not trust it");
     size_t at = list->count;
     while (at && compare(place_of(list->items[at - 1]), place_of(change)) < 0)

@@ -56,8 +56,7 @@ static json_t *row_document(const struct change *change, const struct change_tex
                      document_time(stamp_wall_ms(change->entry.stamp)), "by", name, "key",
                      document_hex(signer, sizeof *signer), "action", text->action, "subject", text->subject,
                      "version", text->version ? document_number(text->version) : json_null(), "record",
-                     audit_entry_is_redacted(&change->entry) ? json_null()
-                                                             : document_hex(&change->id, HASH_SIZE),
+                     hash_is_zero(&change->id.hash) ? json_null() : document_hex(&change->id, HASH_SIZE),
                      "verified", change->is_verified, "second_hand",
                      !change->is_verified && change->entry.class == AUDIT_SECOND_HAND, "detail",
                      document_bytes(buffer_view(&text->detail)), "diff", document_text_or_null(text->diff),
@@ -71,7 +70,7 @@ static void print_row(struct listing *listing, const struct change *change, cons
     const struct print_text version = print_format("%llu", (unsigned long long)text->version),
                             when = time_of(change->arrived_ms);
     const int64_t signed_ms = stamp_wall_ms(change->entry.stamp);
-    AUTO_FREE char *dated = llabs(signed_ms - change->arrived_ms) > LIMIT_STAMP_AHEAD_MS
+    AUTO_FREE char *dated = signed_ms && llabs(signed_ms - change->arrived_ms) > LIMIT_STAMP_AHEAD_MS
                                 ? print_new("(dated %s) ", time_of(signed_ms).text)
                                 : base_copy_text("");
     AUTO_FREE char *subject =
@@ -200,9 +199,9 @@ static json_t *report_gaps(const struct listing *listing)
         json_array_append_new(
             gaps, json_pack("{s:s?, s:s, s:o}", "by", name, "what", what, "until", document_time(until_ms)));
         if (is_loss)
-            print_notice(
-                "this node lost data at %s; earlier changes may be missing, unless another peer had them",
-                time_of(until_ms).text);
+            print_notice("this node lost data or became a worker at %s; earlier changes may be missing, "
+                         "unless another peer had them",
+                         time_of(until_ms).text);
         else
             print_notice(
                 "this node had no space to keep %s's %s up to %s; a peer with a larger disk may have them",

@@ -284,9 +284,11 @@ static void print_rotated(const struct rotation *rotation, const json_t *rows, b
 {
     const char *what = rotation->is_recovery ? "recovery" : "root";
     print_entries(rows);
-    print_line("\nthe old %s key is revoked; the new one is in %s", what, rotation->path);
+    putchar('\n');
+    print_line("the old %s key is revoked; the new one is in %s", what, rotation->path);
     print_line("keep two copies of the recovery key %s, away from the nodes and from the root key",
                rotation->is_recovery ? rotation->path : rotation->signer_path);
+    print_line("make a new backup; restoring an older one would bring the old key back");
     if (has_voided)
         print_line(
             "the void entries are undone, even revocations; `katydid history` shows what the keys that "

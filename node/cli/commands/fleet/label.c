@@ -219,6 +219,8 @@ int commands_role(const struct command_line *line)
     RESULT_SHOW(json_pack("{s:o, s:s}", "node", document_text(node->name), "role", role),
                 print_line("%s is a %s now", node->name, role));
     if (is_worker && !node->is_worker)
-        print_notice("the history and output that %s stored as a peer stay on its disk", node->name);
+        print_notice("the runs and output that %s stored as a peer stay on its disk; it erases its copy of "
+                     "`katydid history`",
+                     node->name);
     return job_view_each(&session.client, &session.trust, report_job, &(struct relabel){node, &record});
 }

@@ -146,7 +146,7 @@ static int check_seen(const struct restoring *restoring)
     if (!hash_equal(&seen.fleet.hash, &restoring->fleet.hash))
         return print_failure("the keys in %s belong to another fleet; choose another directory with --keys",
                              trust->keys);
-    if (!authority_log_has(&trust->log, seen.number, &seen.id))
+    if (!trust_log_covers(&trust->log, &seen))
         return print_failure("keys were granted or revoked, or voters changed, after this backup, and "
                              "restoring would undo that: "
                              "use a newer backup, or remove %s/seen",

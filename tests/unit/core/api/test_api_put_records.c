@@ -166,6 +166,41 @@ static void failed_disk_lets_a_revocation_through(void **state)
     support_record_deinit(&record);
 }
 
+static void assert_added(struct support_record *record)
+{
+    char reason[256];
+    put(record);
+    flush_writes();
+    assert_int_equal(outcome(reason), CONTROL_PUT_ADDED);
+    support_record_deinit(record);
+}
+
+static void a_key_is_not_silenced_by_giving_it_another_role(void **state)
+{
+    (void)state;
+    const struct public_key keys[] = {core->keys.trust.root.key, core->keys.alice.key};
+    const struct scope all = support_scope_all();
+    struct support_record record = {0};
+    for (size_t i = 0; i < COUNT_OF(keys); i++) {
+        CLEANUP(buffer_deinit) struct buffer body = {0};
+        node_record_encode(
+            &(struct node_record){
+                .node_key = keys[i], .name = "decoy", .is_worker = true, .serial = 1, .authority_number = 1},
+            &body);
+        envelope_sign(&core->keys.alice, ENVELOPE_NODE, buffer_view(&body), &record.envelope);
+        assert_added(&record);
+    }
+    record = definition_by(&core->keys.alice, "backup");
+    assert_added(&record);
+    struct authority_entry entries[] = {support_operator(SUPPORT_ROOT, &all),
+                                        support_revoke(SUPPORT_BOB, SUPPORT_STAMP)};
+    entries[0].operator_.not_after_ms = 1000;
+    for (size_t i = 0; i < COUNT_OF(entries); i++) {
+        support_trust_entry(&core->keys.trust, entries[i], &record.envelope);
+        assert_added(&record);
+    }
+}
+
 static void disk_failure_ends_pending_requests(void **state)
 {
     (void)state;
@@ -209,6 +244,7 @@ int main(void)
         SUPPORT_CORE_TEST(full_disk_accepts_only_records_that_stop_jobs),
         SUPPORT_CORE_TEST(bad_clock_or_failed_disk_refuses_changes),
         SUPPORT_CORE_TEST(failed_disk_lets_a_revocation_through),
+        SUPPORT_CORE_TEST(a_key_is_not_silenced_by_giving_it_another_role),
         SUPPORT_CORE_TEST(disk_failure_ends_pending_requests),
         SUPPORT_CORE_TEST(requests_are_refused_while_loading),
         SUPPORT_CORE_TEST(leaving_node_refuses_records),
