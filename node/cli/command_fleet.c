@@ -200,6 +200,9 @@ static const struct command_option KEY[] = {
     {"max-priority", "N", .help = "grant: highest priority of the key's jobs", .default_text = "100"},
     {"expires", "TIME", .help = "grant: when the permission expires", .default_text = "never"},
     {"adopt", NULL, .help = "revoke: re-sign the operator's jobs with your key so that they keep running"},
+    {"force", NULL,
+     .help =
+         "revoke: do it on a worker, although the key's jobs and nodes that it does not know become void"},
     {"head", "ENTRY",
      .help = "rotate: the last entry of `key log` that is yours; later ones and other branches become void",
      .default_text = "the last"},

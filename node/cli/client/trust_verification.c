@@ -87,6 +87,16 @@ int trust_remember_head(const struct trust *trust)
     return keystore_exists(trust->keys) ? keystore_save_seen(trust->keys, &seen) : COMMAND_DONE;
 }
 
+const char *trust_find_lost_revocation(const struct trust *trust)
+{
+    for (size_t i = 0; i < trust->log.operator_count; i++) {
+        const struct authority_log_operator *operator_ = &trust->log.operators[i];
+        if (!operator_->is_revoked && seen_get(trust->seen, seen_key_of_id(SEEN_REVOCATION, &operator_->id)))
+            return operator_->name;
+    }
+    return NULL;
+}
+
 bool trust_log_covers(const struct authority_log *log, const struct keystore_seen *seen)
 {
     const uint64_t term = seen->number - seen->number % LIMIT_AUTHORITY_TERM_SPAN;

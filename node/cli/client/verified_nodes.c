@@ -141,6 +141,11 @@ static int fail_unknown(const struct directory *directory, const char *text)
                         typo_hint(&typo, "`katydid members` lists all nodes").text);
 }
 
+bool nodes_is_outdated(const struct session *session, const struct directory_node *node)
+{
+    return node->serial < seen_get(session->trust.seen, seen_key_of_id(SEEN_NODE, &node->id));
+}
+
 bool nodes_are_partial(const struct session *session)
 {
     const struct directory_node *self = directory_find(&session->directory, &session->trust.node);

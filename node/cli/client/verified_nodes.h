@@ -23,6 +23,9 @@ int nodes_open(const struct command_line *line, struct session *ret_session) WAR
 int nodes_load(struct session *session) WARN_UNUSED;
 // After nodes_load(), returns true on an attached worker, which knows no other workers and only its own jobs.
 bool nodes_are_partial(const struct session *session);
+// Returns true if this user has seen a later record about the node, such as its expulsion, than the agent
+// shows.
+bool nodes_is_outdated(const struct session *session, const struct directory_node *node);
 // Finds a node by name or by id prefix. Current members take precedence over former ones.
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 

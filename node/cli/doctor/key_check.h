@@ -5,7 +5,8 @@
 #include "node/cli/client/trust_verification.h"
 #include "node/cli/doctor/doctor_context.h"
 
-// Reports root keys that are not ranked, and a recovery key in the caller's key directory on a node.
+// Reports a revocation of the caller's that the node lacks, root keys that are not ranked, and a recovery key
+// in the caller's key directory on a node.
 void key_check_all(struct doctor_context *doctor, const struct trust *trust);
 
 #endif

@@ -78,17 +78,16 @@ static bool only_revokes(const struct control_request *request)
 }
 
 // Returns true if the record's author must have seen more than a worker's view. A new job or secret could
-// lose to one of the same name, and a revocation could overlook the jobs and nodes of its key.
+// lose to one of the same name, and an expulsion could overlook nodes. Root keys are exempt, because a thief
+// can make every node a worker.
 static bool needs_whole_table(const struct api *api, struct bytes record)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct envelope envelope;
     struct table_record_fields fields;
-    if (envelope_parse(record, &envelope) || envelope.kind == ENVELOPE_EVENT)
+    if (envelope_parse(record, &envelope) || envelope.kind == ENVELOPE_EVENT ||
+        envelope.kind == ENVELOPE_AUTHORITY)
         return false;
-    struct authority_entry entry; // a stolen root key can have made every node a worker
-    if (envelope.kind == ENVELOPE_AUTHORITY && !authority_entry_decode(envelope.body, &arena, &entry))
-        return entry.change != AUTHORITY_CHECKPOINT;
     if (table_record_read(&envelope, &arena, &fields) || fields.is_secret)
         return true;
     const struct table_job *row = table_find_job(&api->self->table, fields.namespace_name, fields.name);
@@ -103,7 +102,7 @@ static const char *refuse_record(const struct api *api, struct bytes record, boo
     if (answer_is_leaving(api->answers))
         return "this node is leaving the fleet and accepts no changes; use another node";
     if (fleet_is_attached(api->fleet, &api->self->id) && needs_whole_table(api, record))
-        return "this worker holds only its own jobs; add jobs and change secrets, keys or nodes on a peer";
+        return "this worker holds only its own jobs; add jobs and change secrets or nodes on a peer";
     if (!is_urgent && !clock_is_trusted(api->self))
         return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
                "or run `katydid clock trust`";

@@ -131,8 +131,18 @@ class RootKeys(Desk):
         self.assertEqual(self.states()["bob"], "revoked")
         self.one.run("run", "report", "--wait")
 
+    def test_a_key_can_be_revoked_on_a_worker_if_no_peer_is_left(self):
+        self.one.operator("bob")
+        worker = self.fleet.join("worker", self.one, "--worker")
+        self.one.stop()
+        self.assertIn("--force", worker.run("key", "revoke", "bob", status=fleet.FAILED).stderr)
+        worker.run("key", "revoke", "bob", "--force")
+        self.assertIn(("bob", "revoked"), [(row["name"], row["state"]) for row in worker.ask("key", "list")])
+
     def test_stolen_recovery_key(self):
         self.run_procedure("The recovery key was stolen")
+        self.assertEqual([path.read_text() for path in pathlib.Path(self.folder).glob("*.old-*")],
+                         [pathlib.Path(self.stolen, "spare-root.key").read_text()])
         self.as_thief(self.one, "key", "rotate", "recovery", status=fleet.FAILED)
         self.grant_thief(self.one, "--root", f"{self.stolen}/spare-root.key", status=fleet.FAILED)
         self.one.operator("anna")

@@ -84,7 +84,13 @@ class Gate(fleet_case.FleetCase):
     def test_hidden_revocation(self):
         self.node.run("--operator", self.node.operator("bob"), "set", "job", "--env", "MARK=planted")
         self.hide("key revoke bob")
+        self.assertIn("revocation of bob", self.node.run("key", "rotate", "root", status=fleet.FAILED).stderr)
+        self.assertIn("revoked the key of bob", self.node.run("doctor", status=fleet.FAILED).stdout)
         self.refused("bob planted", "set", "job", "--note", "x")
+
+    def test_no_copy_goes_to_a_node_whose_change_is_hidden(self):
+        self.hide("label one trusted=no")
+        self.assertIn("you have seen", self.node.run("cp", *fleet.USER, __file__, ":" + self.fleet.path("to"), status=fleet.FAILED).stderr)
 
     def test_outdated_job(self):
         node = self.node

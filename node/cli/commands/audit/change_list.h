@@ -23,7 +23,8 @@ struct change_list { // set the first three members, and zero the rest
     struct audit_key cursor; // the agent has sent all from this one on; zero at first
     int64_t cursor_ms;       // the `arrived_ms` of that entry
     bool is_complete;
-    struct buffer gaps; // of struct audit_gap
+    size_t searched_bytes; // that change_text.h has read in vain, in search of earlier versions
+    struct buffer gaps;    // of struct audit_gap
     struct arena arena;
 };
 

@@ -93,6 +93,10 @@ static void say_command(struct change_text *out, const struct definition *job)
     out->action = job->is_upgrade ? "upgrade" : job->batch.count ? "submit" : is_copy ? "cp" : "exec";
 }
 
+// A signer can name any base, so the searches of one listing share a budget. After it, a row may show the
+// whole job.
+enum { SEARCHED_BYTES_MAX = 16 * 1024 * 1024 };
+
 // Finds the version that `job` was edited from, and prints it to `out`. Leaves that empty if it is gone.
 static int print_base(struct change_list *list, const struct change *change, const struct definition *job,
                       struct buffer *out)
@@ -100,14 +104,19 @@ static int print_base(struct change_list *list, const struct change *change, con
     CLEANUP(change_list_deinit)
     struct change_list own = {list->session, .subject = change->entry.subject, .cursor = change->entry.key};
     const struct change *base = NULL;
+    size_t size = 0;
     for (size_t i = 0; !base || !hash_equal(&base->id.hash, &job->edited_from); i++) {
         if (i < list->count)
             base = list->items[i];
         else
             RETURN_IF_ERROR(change_list_get(&own, i - list->count, &base));
-        if (!base)
+        size += base && i >= list->count ? base->entry.envelope.raw.size : 0;
+        if (!base || (i > list->count && list->searched_bytes > SEARCHED_BYTES_MAX)) {
+            list->searched_bytes += size;
             return COMMAND_DONE;
+        }
     }
+    list->searched_bytes += size ? size - base->entry.envelope.raw.size : 0;
     if (base->entry.envelope.kind == ENVELOPE_DEFINITION) {
         DECODE(definition, base, before);
         job_yaml_print_brief(&before, name_short_job(change->entry.subject), out);

@@ -7,6 +7,7 @@
 #include "crdt/root_keys.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/session.h"
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/client/verified_secrets.h"
 #include "node/cli/commands/batches/batches.h"
 #include "node/cli/commands/fleet/key.h"
@@ -89,10 +90,29 @@ static void revocation_sign(const struct revocation *revocation, const struct pu
     }
 }
 
+// A worker's list would leave out the jobs and nodes that it does not know, and so make them void.
+static int check_view(struct session *session)
+{
+    RETURN_IF_ERROR(nodes_load(session));
+    return nodes_are_partial(session) ? print_failure("this worker holds only its own jobs, so the key's "
+                                                      "other jobs and nodes would become void; "
+                                                      "use a peer, or `key revoke --force` if none is left")
+                                      : COMMAND_DONE;
+}
+
+static void warn_if_expelled(const struct session *session)
+{
+    const struct directory_node *own = directory_find(&session->directory, &session->trust.node);
+    if (own && own->is_revoked)
+        print_notice(
+            "this node was expelled, so no other node learns of this; repeat it on those that remain");
+}
+
 int key_sign_kept(struct session *session, struct key_root *root, const struct public_key *key)
 {
     const struct node_id id = node_id_of(key);
     struct revocation list = {0};
+    RETURN_IF_ERROR(check_view(session));
     int status = revocation_gather(&session->client, &id, &list);
     if (status == COMMAND_DONE)
         revocation_sign(&list, key, root, session, true);
@@ -502,6 +522,9 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
         return print_failure("the key of %s is already revoked", revoking->name);
     if (!revoking->is_revoked && !revoking->is_root)
         RETURN_IF_ERROR(key_root_open(line, &session->trust, &revoking->root));
+    if (!revoking->is_revoked && !command_line_has(line, "force"))
+        RETURN_IF_ERROR(check_view(session));
+    warn_if_expelled(session);
     bool is_complete = revoking->is_root; // a root key signs no jobs
     if (!is_complete && revoking->adopts) {
         RETURN_IF_ERROR(open_adopter(line, revoking));

@@ -189,7 +189,13 @@ static int save_successor(const struct command_line *line, struct rotation *rota
 static int install_successor(const struct rotation *rotation)
 {
     SUDO_ENTER_KEYS(rotation->path);
-    return rename(rotation->pending_path, rotation->path)
+    // The agent may lose or drop the checkpoint, and nothing could then make up for the old recovery key.
+    const struct node_id id = node_id_of(&rotation->signer.key.public_key);
+    AUTO_FREE char *old = print_new("%s.old-%s", rotation->path, print_hex(&id, 4).text);
+    const bool keeps_old = rotation->is_recovery && access(rotation->path, F_OK) == 0;
+    if (keeps_old)
+        print_notice("keep the old key, %s, until `katydid key log` on another node shows this change", old);
+    return (keeps_old && rename(rotation->path, old)) || rename(rotation->pending_path, rotation->path)
                ? print_failure("the fleet has accepted the new key in %s, but it cannot be moved to %s: %s",
                                rotation->pending_path, rotation->path, strerror(errno))
                : COMMAND_DONE;
@@ -275,7 +281,12 @@ static int try_entries(struct session *session)
                 "a recovery key cannot void the entries from before it was made; choose as --head a "
                 "later entry, and undo the others with `katydid key revoke`");
     }
-    return COMMAND_DONE;
+    const char *revived = trust_find_lost_revocation(&session->trust);
+    return revived ? print_failure(
+                         "this would undo your revocation of %s; name that entry with --keep, or wait until "
+                         "it has reached this node. If a thief signed it on this machine, remove %s/versions",
+                         revived, session->trust.keys)
+                   : COMMAND_DONE;
 }
 
 // ---- the command ----

@@ -158,7 +158,7 @@ int secret_nodes_find(const struct secret_command *command, const struct secret 
             print_notice(
                 "%s is left out: another node joined with the same use of its invite; see `katydid status`",
                 node->name);
-        else if (node->serial < seen_get(command->session.trust.seen, seen_key_of_id(SEEN_NODE, &node->id)))
+        else if (nodes_is_outdated(&command->session, node))
             *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) = (struct secret_node){
                 .node = node, .is_new = true, .doubt = "the agent lacks its expulsion or its latest labels"};
         else
