@@ -5,6 +5,7 @@
 // entry. The entries are added to one log in order and to another in reverse, repeatedly until no more are
 // accepted. Both logs must end up equal. A pair starting with 7 corrupts the previous entry, which must then
 // be rejected. Any remaining bytes are added as a raw envelope.
+#include "crdt/root_keys.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/trust.h"
 
@@ -20,7 +21,6 @@ struct entry {
 };
 
 static struct fleet_id fleet;
-static struct buffer genesis;
 
 __typeof__(crypto_sign_verify_detached) __real_crypto_sign_verify_detached,
     __wrap_crypto_sign_verify_detached;
@@ -113,27 +113,41 @@ static void check_log(const struct authority_log *log)
     }
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void check_orders(const uint8_t *data, size_t size, struct bytes genesis)
 {
     struct entry entries[ENTRY_COUNT_MAX];
     struct authority_log logs[2];
     size_t count;
     uint64_t needed;
-    if (!genesis.size)
-        fleet = trust_genesis(&genesis);
     size_t used = make_entries(data, size, entries, &count);
     for (int i = 0; i < 2; i++) {
-        int outcome = authority_log_init(&logs[i], buffer_view(&genesis), &fleet);
+        int outcome = authority_log_init(&logs[i], genesis, &fleet);
         assert(outcome == 0);
         add_all(&logs[i], entries, count, i);
         check_log(&logs[i]);
     }
     struct hash first = authority_log_summary(&logs[0]), second = authority_log_summary(&logs[1]);
-    assert(hash_equal(&first, &second));
+    const struct public_key *root = logs[0].genesis.root_keys;
+    const bool may_sign = root_keys_may_sign(&logs[0], root);
+    assert(may_sign == root_keys_may_sign(&logs[1], root));
+    // Once an unranked key is revoked, a log accepts nothing more from it, whatever the parent.
+    assert(may_sign ? hash_equal(&first, &second) : !logs[0].genesis.is_ranked);
     assert(authority_log_add(&logs[0], bytes_of(data + used, size - used), &needed) > AUTHORITY_LOG_GAP);
     for (size_t i = 0; i < count; i++)
         buffer_deinit(&entries[i].envelope);
     authority_log_deinit(&logs[0]);
     authority_log_deinit(&logs[1]);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static struct buffer geneses[2];
+    static struct fleet_id fleets[2];
+    for (int is_ranked = 0; is_ranked < 2; is_ranked++) {
+        if (!geneses[is_ranked].size)
+            fleets[is_ranked] = trust_genesis(is_ranked, &geneses[is_ranked]);
+        fleet = fleets[is_ranked];
+        check_orders(data, size, buffer_view(&geneses[is_ranked]));
+    }
     return 0;
 }

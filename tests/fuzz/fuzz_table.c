@@ -31,7 +31,7 @@ static void start(void)
 {
     struct buffer entries[3] = {{0}};
     uint64_t needed;
-    fleet = trust_genesis(&genesis);
+    fleet = trust_genesis(false, &genesis);
     struct hash previous = fleet.hash;
     struct authority_entry all[] = {trust_operator(ALICE), trust_operator(BOB),
                                     trust_revoke(ALICE, REVOKED_STAMP)};

@@ -23,11 +23,16 @@ static inline struct envelope_signer trust_signer(const struct fleet_id *fleet, 
 }
 
 // Appends a genesis record, signed by the root key (seed 1), to `out`. Returns the fleet id.
-static inline struct fleet_id trust_genesis(struct buffer *out)
+static inline struct fleet_id trust_genesis(bool is_ranked, struct buffer *out)
 {
     static const struct fleet_id none;
     struct envelope_signer root = trust_signer(&none, 1);
-    struct genesis genesis = {.root_keys = &root.key, .root_key_count = 1, .threshold = 1, .name = "fuzz"};
+    const struct public_key keys[] = {root.key, trust_signer(&none, 5).key};
+    struct genesis genesis = {.root_keys = keys,
+                              .root_key_count = 1u + is_ranked,
+                              .is_ranked = is_ranked,
+                              .threshold = 1,
+                              .name = "fuzz"};
     struct buffer body = {0};
     genesis_encode(&genesis, &body);
     struct record_id id = envelope_sign(&root, ENVELOPE_GENESIS, buffer_view(&body), out);
