@@ -10,6 +10,7 @@
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
 #include "gossip/gossip.h"
+#include "gossip/members.h"
 #include "node/core/effect.h"
 #include "node/core/ingest/audit_gate.h"
 #include "node/core/ingest/job_compile.h"
@@ -121,7 +122,14 @@ enum { RELOAD_DELAY_MS = 3000 }; // leaves time to answer the operator and to pa
 static void reload(void *context, struct timeout *timer)
 {
     struct ingest *ingest = context;
+    const struct members *members = gossip_members(ingest->fleet->gossip);
     (void)timer;
+    for (size_t i = 0; i < members->all_count; i++) { // an expulsion has erased the node's address on disk
+        const struct members_node *member = members->all[i];
+        if (member->state == MEMBERS_LEFT && !members_is_self(members, member) &&
+            !fleet_is_expelled(ingest->fleet, &member->id))
+            fleet_write_member(ingest->fleet, &member->id, EFFECT_WRITE_MUST, buffer_view(&member->record));
+    }
     outbox_notice(&ingest->self->outbox, EFFECT_WARNING,
                   "the recovery key has made entries of the authority log void; reloading all records");
     ledger_flush(ingest->runs);

@@ -143,6 +143,7 @@ class Passwd(fleet_case.FleetCase):
 
     @suite.slow
     @needs.mounts
+    @released.may_join
     def test_cost_follows_the_memory_and_suits_the_previous_version(self):
         meminfo = pathlib.Path(self.fleet.path("meminfo"))
         self.one.start()
