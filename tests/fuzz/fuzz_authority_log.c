@@ -144,9 +144,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static struct buffer geneses[2];
     static struct fleet_id fleets[2];
     const bool is_ranked = size && data[0] & 0x80;
-        if (!geneses[is_ranked].size)
-            fleets[is_ranked] = trust_genesis(is_ranked, &geneses[is_ranked]);
-        fleet = fleets[is_ranked];
-        check_orders(data, size, buffer_view(&geneses[is_ranked]));
+    if (!geneses[is_ranked].size)
+        fleets[is_ranked] = trust_genesis(is_ranked, &geneses[is_ranked]);
+    fleet = fleets[is_ranked];
+    check_orders(data, size, buffer_view(&geneses[is_ranked]));
     return 0;
 }
