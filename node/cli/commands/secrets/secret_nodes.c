@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/client/verified_nodes.h"
 #include "node/cli/commands/secrets/secret.h"
 #include "node/cli/options/option.h"
 #include "node/cli/output/print.h"
