@@ -48,7 +48,7 @@ class FileTrust(fleet_case.FleetCase):
         self.sh("mkdir -m 775 team; touch team/f; chown nobody team/f; katydid cp $U f a:$PWD/team/")
         self.assertIn("not a regular file", self.sh("katydid cp $U a:/proc/mounts .", 1))
         self.assertEqual((self.here / "team/f").owner(), "root")
-        self.sh("katydid add j $U --directory $PWD/home/link --collect '*' -- true; katydid run j --wait || true")
+        self.sh("katydid add j $U --directory $PWD/home/link --collect '*' -- true; katydid run j --wait", 1)
         self.assertIn("another user", self.sh("katydid fetch j", 1))
 
     def test_the_network_process_sees_no_copied_file(self):
