@@ -131,6 +131,9 @@ void runner_peer_on_progress(struct runner_peer *peer, uint64_t now_ms)
     if (!peer->beat_due_ms || now_ms < peer->beat_due_ms + RUNNER_PEER_BEAT_MS)
         return;
     peer->beat_due_ms = now_ms;
+    // The heartbeat would otherwise wait behind queued frames until this loop iteration ends.
+    if (peer->is_open && link_flush(&peer->link))
+        return; // on_ready() reports it
     runner_peer_send(peer, &(struct frame){.kind = FRAME_HEARTBEAT, .heartbeat.is_idle = peer->is_idle});
 }
 

@@ -209,6 +209,17 @@ static void timeout_does_not_run_before_start(void **state)
     assert_null(lost);
 }
 
+static void long_loop_iteration_is_heard_after_the_socket_was_full(void **state)
+{
+    (void)state;
+    while (!link_wants_write(&peer.link))
+        runner_peer_send(&peer, &(struct frame){.kind = FRAME_RESUME});
+    count_received(FRAME_RESUME);
+    peer.beat_due_ms = 1;
+    runner_peer_on_progress(&peer, 1 + RUNNER_PEER_BEAT_MS);
+    assert_int_equal(count_received(FRAME_HEARTBEAT), 1);
+}
+
 static void long_loop_iteration_still_sends_heartbeats(void **state)
 {
     (void)state;
@@ -224,6 +235,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(long_loop_iteration_still_sends_heartbeats, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(long_loop_iteration_is_heard_after_the_socket_was_full, set_up,
+                                        tear_down),
         TEST(frames_wait_until_the_core_is_ready),
         TEST(slow_frames_let_the_loop_turn),
         TEST(our_frames_reach_the_runner),
