@@ -75,7 +75,11 @@ static void entry_index(struct authority_log *log, const struct authority_log_en
     } else if (entry->entry.change == AUTHORITY_OPERATOR) {
         key_add(log, &entry->entry.operator_.key);
     } else if (!entry->is_void && authority_log_entry_revokes(entry)) {
+        const struct node_id id = node_id_of(&entry->entry.revoke.key);
+        size_t at;
         authority_log_apply_revocation(log, entry);
+        if (find_operator(log, &id, &at))
+            log->operators[at].is_revoked = true;
     }
 }
 
@@ -98,6 +102,7 @@ static void operator_apply(struct authority_log *log, const struct authority_log
             SORTED_INSERT(log->operators, log->operator_count, log->operator_capacity, index);
         added->id = id;
         added->key = entry->entry.operator_.key;
+        added->is_revoked = authority_log_find_revocation(log, &id) != NULL;
     }
     struct authority_log_operator *operator_ = &log->operators[index];
     operator_->name = entry->entry.operator_.name;
@@ -234,8 +239,6 @@ static int entry_apply(struct authority_log *log, struct authority_log_entry *en
         chain_add(log, entry);
     else
         chain_rebuild(log);
-    for (size_t i = 0; i < log->operator_count; i++)
-        log->operators[i].is_revoked = authority_log_find_revocation(log, &log->operators[i].id) != NULL;
     return is_fork ? AUTHORITY_LOG_FORK : 0;
 }
 
