@@ -80,6 +80,7 @@ static const struct {
     {"runner", 2, attacker_runner},
     {"pester", 4, attacker_pester},
     {"sign-needs", 7, attacker_sign_needs},
+    {"sign-part", 5, attacker_sign_part},
     {"sign-node", 6, attacker_sign_node},
     {"sign-admission", 5, attacker_sign_admission},
     {"sign-run", 5, attacker_sign_run},

@@ -41,6 +41,9 @@ int attacker_sign_needs(int argc, char **argv);
 // `sign-secret FILE SIGNER NUMBER READER DIR`: writes the secret lab/TOKEN for all peers and workers. It is
 // sealed to the operator whose key file is READER, and lists the node in DIR as a recipient.
 int attacker_sign_secret(int argc, char **argv);
+// `sign-part FILE ROOT NUMBER PARENT KEY`: replaces the record of KEY in FILE with entry NUMBER of the
+// authority log: an unfinished list that keeps that record.
+int attacker_sign_part(int argc, char **argv);
 // `sign-node FILE SIGNER NUMBER DIR NAME SITE [expel]`: writes a node record that gives the node in DIR a
 // name and the label site=SITE, or expels it.
 int attacker_sign_node(int argc, char **argv);

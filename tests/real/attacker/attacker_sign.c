@@ -89,6 +89,7 @@ int attacker_sign_node(int argc, char **argv)
     const struct envelope_signer signer = signer_of(argv[1]);
     struct label site = {.key = "site"};
     struct node_record record = {.node_key = signer_of(argv[3]).key,
+                                 .runner_key = signer.key,
                                  .labels = {&site, 1},
                                  .weight = 100,
                                  .serial = (uint64_t)clock_wall_ms(),
@@ -100,6 +101,30 @@ int attacker_sign_node(int argc, char **argv)
     node_record_encode(&record, &body);
     envelope_sign(&signer, ENVELOPE_NODE, buffer_view(&body), &envelope);
     write_record(argv[0], &envelope);
+    return 0;
+}
+
+int attacker_sign_part(int argc, char **argv)
+{
+    (void)argc;
+    const struct envelope_signer root = signer_of(argv[1]), author = signer_of(argv[4]);
+    CLEANUP(buffer_deinit) struct buffer body = {0}, out = {0};
+    struct record_prefix kept;
+    struct authority_entry entry = {
+        .number = strtoull(argv[2], NULL, 10),
+        .change = AUTHORITY_REVOKE,
+        .revoke = {.key = author.key, .stamp = 1, .keep = &kept, .keep_count = 1, .more = true}};
+    struct envelope envelope;
+    uint8_t record[4096];
+    FILE *file = fopen(argv[0], "r");
+    if (!file || envelope_parse(bytes_of(record, fread(record, 1, sizeof record, file)), &envelope) ||
+        fclose(file) || !hex_decode(argv[3], entry.previous.b, HASH_SIZE))
+        attacker_fail("invalid record or parent");
+    const struct record_id id = envelope_id(&envelope, &root.fleet, &author.key);
+    memcpy(&kept, &id, sizeof kept);
+    authority_entry_encode(&entry, &body);
+    envelope_sign(&root, ENVELOPE_AUTHORITY, buffer_view(&body), &out);
+    write_record(argv[0], &out);
     return 0;
 }
 

@@ -2,9 +2,11 @@
 import os
 import pathlib
 import shutil
+import subprocess
 
 import fleet
 import fleet_case
+import needs
 import released
 import suite
 from security_guide import Desk
@@ -130,6 +132,36 @@ class RootKeys(Desk):
         self.await_recovery(self.one)
         self.assertEqual(self.states()["bob"], "revoked")
         self.one.run("run", "report", "--wait")
+
+    def attack(self, *words):
+        return subprocess.run([fleet.ATTACKER, *map(str, words)], env=self.fleet.environment, timeout=120).returncode
+
+    @needs.attacker
+    def test_a_thiefs_unfinished_list_does_not_join_the_owners(self):
+        bob, record, part = self.one.operator("bob"), self.fleet.path("record"), self.fleet.path("part")
+        head = self.one.ask("key", "log")[-1]
+        self.add_beat()
+        self.attack("sign-node", record, bob, head["number"], bob, "planted", "lab")
+        self.attack("sign-part", shutil.copy(record, part), f"{self.stolen}/root.key", head["number"] + 1, head["id"], bob)
+        self.assertEqual(self.attack("put", self.one.directory, part), fleet.DONE)
+        self.one.run("key", "revoke", "bob")
+        self.assertEqual(self.attack("put", self.one.directory, record), fleet.FAILED)
+        self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", head["id"][:16], "--keep", self.head())
+        self.await_recovery(self.one)
+        self.assertEqual(self.attack("put", self.one.directory, record), fleet.FAILED)
+
+    @needs.attacker
+    def test_a_runner_key_of_a_revoked_operator_gets_no_secret(self):
+        owner, = self.states()
+        two = self.fleet.join("two", self.one, start=False)
+        bob, anna, record = self.one.operator("bob"), self.one.operator("anna"), self.fleet.path("record")
+        for key, name in (bob, "planted"), (two.directory, "two"):
+            self.attack("sign-node", record, bob, self.one.status()["authority_number"], key, name, "lab")
+            self.assertEqual(self.attack("put", self.one.directory, record), fleet.DONE)
+        self.assertCountEqual(self.one.ask("key", "revoke", "bob")["changed_nodes"], ["planted", "two"])
+        self.one.run("key", "revoke", owner)  # who has added the first node
+        self.one.run("--operator", anna, "secret", "set", "TOKEN", "--all", stdin="marker")
+        self.assertEqual(self.one.ask("secret", "list")["items"][0]["nodes"], ["one"])
 
     def test_a_key_can_be_revoked_on_a_worker_if_no_peer_is_left(self):
         self.one.operator("bob")

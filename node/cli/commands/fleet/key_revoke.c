@@ -26,8 +26,9 @@
 struct revocation {
     struct record_prefix *keep; // owned
     size_t keep_count, keep_capacity;
-    size_t stop_count; // number of deletions, pauses and resumes in `keep`
-    json_t *nodes;     // names of the nodes that this key admitted, or NULL
+    size_t stop_count;     // number of deletions, pauses and resumes in `keep`
+    json_t *nodes;         // names of the nodes that this key admitted, or NULL
+    json_t *changed_nodes; // names of those that it has described without an invite, or NULL
 };
 
 static void add_node(struct revocation *revocation, struct bytes body)
@@ -36,6 +37,18 @@ static void add_node(struct revocation *revocation, struct bytes body)
     struct admission admission;
     if (admission_decode(body, &arena, &admission) == 0)
         json_array_append_new(revocation->nodes, document_text(admission.name));
+}
+
+static void add_changed_node(struct revocation *revocation, struct bytes body)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct node_record record;
+    if (node_record_decode(body, &arena, &record))
+        return;
+    json_t *names = revocation->changed_nodes;
+    json_auto_t *name = document_text(record.name);
+    if (!json_equal(name, json_array_get(names, json_array_size(names) - 1))) // they come node by node
+        json_array_append(names, name);
 }
 
 // Adds a record (its id followed by its signed bytes) to the list of records that stay valid after the
@@ -52,6 +65,8 @@ static bool keep_record(struct revocation *revocation, struct bytes record)
     memcpy(kept->b, record.data, sizeof kept->b);
     if (envelope.kind == ENVELOPE_ADMISSION && revocation->nodes)
         add_node(revocation, envelope.body);
+    if (envelope.kind == ENVELOPE_NODE && revocation->changed_nodes)
+        add_changed_node(revocation, envelope.body);
     revocation->stop_count += envelope.kind == ENVELOPE_PAUSE || envelope.kind == ENVELOPE_DELETE;
     return true;
 }
@@ -72,12 +87,25 @@ static int revocation_gather(struct client *client, const struct node_id *id, st
                : status;
 }
 
+// A list consists of all adjacent parts about its key, so it would take in those that a thief has left at the
+// end of the log. An empty part about another key separates the two, on nodes of any version.
+static void end_foreign_list(struct key_root *root, struct session *session)
+{
+    const struct authority_log *log = &session->trust.log;
+    struct authority_entry empty = {
+        .change = AUTHORITY_REVOKE,
+        .revoke = {.key = root->key.public_key, .stamp = stamp_of_wall_ms(clock_wall_ms()), .more = true}};
+    if (log->chain_count && log->chain[log->chain_count - 1]->entry.revoke.more)
+        key_root_sign(root, &empty, session_add(session));
+}
+
 // Signs the list as entries of the authority log. The last one revokes the key, unless a grant follows.
 static void revocation_sign(const struct revocation *revocation, const struct public_key *key,
                             struct key_root *root, struct session *session, bool precedes_grant)
 {
     size_t count =
         MAX_OF((revocation->keep_count + LIMIT_KEEP_COUNT_MAX - 1) / LIMIT_KEEP_COUNT_MAX, (size_t)1);
+    end_foreign_list(root, session);
     for (size_t i = 0; i < count; i++) {
         size_t first = i * LIMIT_KEEP_COUNT_MAX, left = revocation->keep_count - first;
         struct authority_entry entry = {.change = AUTHORITY_REVOKE,
@@ -507,6 +535,9 @@ static void print_revoked(const struct revoking *revoking)
     print_names("rotate", revoking->rotate,
                 ": the key could read these secrets; change each with `katydid secret set NAME`");
     print_names("admitted", revoking->revocation.nodes, ": they remain in the fleet; see `katydid members`");
+    print_names(
+        "changed", revoking->revocation.changed_nodes,
+        ": the key has added, labelled or expelled these nodes; `katydid expel` any that you do not know");
     if (revoking->revocation.stop_count)
         print_line("kept      its existing pauses, resumes and deletions");
 }
@@ -560,12 +591,13 @@ int key_revoke(const struct command_line *line)
                                 .rotate = json_array(),
                                 .batches = json_array(),
                                 .execs = json_array(),
-                                .revocation.nodes = json_array()};
+                                .revocation = {.nodes = json_array(), .changed_nodes = json_array()}};
     revoking.result =
         json_pack("{s:n, s:n, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o}", "name", "id", "jobs", revoking.jobs,
                   "adopted", revoking.adopts, "not_adopted", revoking.not_adopted, "secrets",
                   revoking.secrets, "rotate", revoking.rotate, "nodes", revoking.revocation.nodes, "batches",
                   revoking.batches, "execs", revoking.execs);
+    json_object_set_new(revoking.result, "changed_nodes", revoking.revocation.changed_nodes);
     int status = run_revocation(line, &revoking);
     json_decref(revoking.result);
     free(revoking.revocation.keep);

@@ -226,10 +226,13 @@ static void sign_again(struct rotation *rotation, const struct authority_log_ent
 {
     AUTO_FREE struct authority_entry *copies = NULL;
     size_t count = 0, capacity = 0;
+    const struct public_key *key =
+        entry->entry.change == AUTHORITY_REVOKE ? &entry->entry.revoke.key : &entry->entry.operator_.key;
     do {
         *APPEND(copies, count, capacity) = entry->entry;
         entry = entry->previous;
-    } while (entry && entry != rotation->accepted && entry->entry.revoke.more);
+    } while (entry && entry != rotation->accepted && entry->entry.revoke.more &&
+             public_key_equal(&entry->entry.revoke.key, key));
     while (count)
         key_root_sign(&rotation->signer, &copies[--count], session_add(&rotation->session));
 }
