@@ -195,6 +195,26 @@ struct permission_request table_record_request(const struct table_record_fields 
                                       fields->authority_number);
 }
 
+static size_t wildcard_bytes_of(const char *const *patterns, size_t count)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < count; i++)
+        bytes += strlen(patterns[i]) - strcspn(patterns[i], "*?");
+    return bytes;
+}
+
+static uint16_t count_wildcard_bytes(const struct definition *definition)
+{
+    size_t bytes = wildcard_bytes_of(definition->selectors, definition->selector_count);
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        bytes += wildcard_bytes_of(trigger->jobs, trigger->job_count) +
+                 wildcard_bytes_of(&trigger->name, trigger->name != NULL);
+    }
+    static_assert(LIMIT_DEFINITION_SIZE_MAX <= UINT16_MAX, "the patterns are part of a definition");
+    return (uint16_t)bytes;
+}
+
 struct table_record *table_record_new(const struct record_id *id, const struct table_record_fields *fields,
                                       struct bytes envelope)
 {
@@ -212,6 +232,8 @@ struct table_record *table_record_new(const struct record_id *id, const struct t
     record->kind = (uint8_t)fields->kind;
     record->size = (uint32_t)envelope.size;
     memcpy(record->envelope, envelope.data, envelope.size);
+    if (fields->kind == TABLE_RECORD_DEFINITION)
+        record->wildcard_bytes = count_wildcard_bytes(&fields->body.definition);
     if (fields->lift_count) {
         record->lifts = base_copy(fields->lifts, fields->lift_count * sizeof *fields->lifts);
         record->lift_count = (uint32_t)fields->lift_count;

@@ -44,6 +44,7 @@ struct table_record {
     uint32_t lift_count;
     uint32_t size;           // size of `envelope` in bytes
     struct secret_page page; // of a secret
+    uint16_t wildcard_bytes; // in the name patterns of a definition, each from its first wildcard on
     uint8_t kind;            // enum table_record_kind
     uint8_t permission;      // enum permission, as of the last check against the authority log
     bool is_live;            // the record is in effect, so it is fingerprinted and synchronized with peers

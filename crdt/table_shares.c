@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-enum { CEILING_FACTOR = 4 };
+enum { CEILING_FACTOR = 4, WILDCARD_FACTOR = 4096 };
 
 struct charge {
     struct tree_node by_owner; // must be the first member
@@ -43,6 +43,13 @@ void table_shares_clear(struct table_shares *shares)
     share_deinit(&shares->superseded);
 }
 
+// name_glob() compares each byte from a wildcard on with at most each byte of a name. Charging for those
+// bytes bounds the work of matching a name against all patterns of a key, however it spreads them over jobs.
+static struct share_amount use_of(const struct table_record *record)
+{
+    return (struct share_amount){1, record->size + (uint64_t)record->wildcard_bytes * WILDCARD_FACTOR};
+}
+
 static void insert(struct table_shares *shares, struct charge *charge)
 {
     struct table_record *record = charge->record;
@@ -52,7 +59,7 @@ static void insert(struct table_shares *shares, struct charge *charge)
     share_charge(charge->is_live ? &shares->live : &shares->superseded, &charge->owner,
                  (struct share_amount){1, record->size});
     if (charge->is_live && !record->is_obsolete)
-        share_charge(&shares->in_use, &charge->owner, (struct share_amount){1, record->size});
+        share_charge(&shares->in_use, &charge->owner, use_of(record));
 }
 
 static struct charge *extract(struct table_shares *shares, struct table_record *record)
@@ -63,7 +70,7 @@ static struct charge *extract(struct table_shares *shares, struct table_record *
     share_release(key.is_live ? &shares->live : &shares->superseded, &key.owner.id,
                   (struct share_amount){1, record->size});
     if (key.is_live && !record->is_obsolete)
-        share_release(&shares->in_use, &key.owner.id, (struct share_amount){1, record->size});
+        share_release(&shares->in_use, &key.owner.id, use_of(record));
     return tree_remove(&shares->charged, &key);
 }
 

@@ -42,6 +42,16 @@ class Shares(fleet_case.FleetCase):
         self.node.run("rm", "lab/j0")
         self.assertNotIn("its share", self.status())
 
+    def test_wildcards(self):
+        self.start()
+        triggers = [f"--after=lab/*{'x' * 49}{i}" for i in range(10, 26)]  # 20 such jobs are a share
+        for i in range(21):
+            done = self.node.run("add", f"lab/j{i}", *self.guest, *fleet.USER, *triggers, "--wait=any", "--", "true", status=int(i == 20))
+        self.assertIn("wildcards", done.stderr)
+        self.expect("key guest", "the job table")
+        self.node.run("rm", "lab/j0", *self.guest)
+        self.apply(["note: x"])
+
     def test_ports(self):
         self.start()
         self.apply(["note: x"] * 9)
