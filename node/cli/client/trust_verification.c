@@ -144,6 +144,14 @@ int trust_open(const struct command_line *line, struct client *client, struct tr
     return compare_seen(ret_trust);
 }
 
+int trust_open_log(struct client *client, struct trust *ret_trust)
+{
+    struct pin pin = {0};
+    *ret_trust = (struct trust){0};
+    RETURN_IF_ERROR(trust_load_pin(client->directory, &pin));
+    return fetch_log(client, &pin, ret_trust);
+}
+
 void trust_close(struct trust *trust)
 {
     authority_log_deinit(&trust->log);

@@ -26,6 +26,8 @@ struct trust {
 
 // Fetches the agent's authority log and verifies it. Returns a command_status and prints errors to stderr.
 int trust_open(const struct command_line *line, struct client *client, struct trust *ret_trust) WARN_UNUSED;
+// The same for a process of the local agent, which has no key directory. Fills in only `log`.
+int trust_open_log(struct client *client, struct trust *ret_trust) WARN_UNUSED;
 void trust_close(struct trust *trust); // safe on a zeroed struct
 struct keystore_seen;
 // Returns true if the log has the entry that the user has seen, or the recovery key of that time has voided

@@ -214,6 +214,12 @@ class Upgrade(fleet_case.FleetCase):
         worker.prefix = []
         self.assertIn(OLD, worker.run("version").stdout)  # root does not execute another user's file
 
+    def test_no_option_goes_below_the_minimum_version(self):
+        folder = self.release((NEW + "\0", "0" + OLD[1:] + "\0"), RUNNER_FAILS)
+        result = self.fleet.first_node().run("upgrade", folder, "--allow-downgrade", status=FAILED)
+        self.assertIn("min-version", result.stdout + result.stderr)
+
+    @released.may_join
     def test_a_downgrade_needs_the_option(self):
         one, older = self.fleet.first_node(), "0" + OLD[1:]
         folder = self.release((NEW, older), RUNNER_FAILS)  # which keeps the trial short

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "node/cli/client/trust_verification.h"
 #include "node/cli/files/content_stream.h"
 #include "node/cli/files/request_order.h"
 #include "node/cli/output/print.h"
@@ -23,6 +24,7 @@
 #include "node/os/clock.h"
 #include "node/os/file.h"
 #include "node/runner/upgrade/hot_upgrade.h"
+#include "proto/base/version.h"
 
 #define LOCK      "upgrade.lock" // in DIR/bin; has the time of the latest request that has succeeded
 #define REHEARSAL "KATYDID_REHEARSAL"
@@ -37,6 +39,7 @@ enum {
 
 struct step {
     struct client client;
+    struct trust trust;
     int folder, lock, socket; // DIR/bin; LOCK; the connection to the runner
     char *program;            // owned; the path of PROGRAM_TRIAL
     struct buffer binary;
@@ -205,7 +208,10 @@ static int rehearse(struct step *step)
     if (oldest > UPGRADE_STATE_FORMAT_MAX || newest < UPGRADE_STATE_FORMAT_MAX || store < old_store)
         return print_failure("%s cannot take over this node's database or running jobs" UNCHANGED,
                              step->version);
-    if (strverscmp(step->version, step->old_version) < 0 && !step->allows_downgrade)
+    if (version_rank(step->version) < version_rank(step->trust.log.min_version))
+        return print_failure("%s is older than the fleet's minimum, %s; see `katydid min-version`" UNCHANGED,
+                             step->version, step->trust.log.min_version);
+    if (version_rank(step->version) < version_rank(step->old_version) && !step->allows_downgrade)
         return print_failure("%s is older than this node's %s; add --allow-downgrade to install it anyway",
                              step->version, step->old_version);
     step->migrates = store > old_store;
@@ -244,6 +250,7 @@ static int switch_program(struct step *step)
 {
     struct control_reply before;
     RETURN_IF_ERROR(client_query_self(&step->client, &before));
+    RETURN_IF_ERROR(trust_open_log(&step->client, &step->trust));
     if (client_connect(step->client.directory, HOT_UPGRADE_SOCKET, SOCK_SEQPACKET, &step->socket) ||
         !*receive(step) || step->message.count < HOT_UPGRADE_OFFER_COUNT)
         return print_failure("the agent is busy with another restart or upgrade; try again");
@@ -279,6 +286,7 @@ static int upgrade(struct step *step)
 static void step_close(struct step *step)
 {
     client_close(&step->client);
+    trust_close(&step->trust);
     file_close_fd(&step->folder);
     file_close_fd(&step->lock);
     file_close_fd(&step->socket);
