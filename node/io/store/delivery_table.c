@@ -11,11 +11,8 @@ enum {
     SKEW_MS = 2000,        // between the clocks of gateway and executor
 };
 
-// A signature without a time stays valid, so the row of a signed hash is dated this many ms ahead and never
-// expires.
-#define LASTING "(1 << 60)"
-
 #define ALL_SERIES   "0x7fffffffffffffff" // forgotten when the job is removed
+#define IDS_OF_JOB   " WHERE job = ?1 AND is_signature = 0"
 #define OF_INBOX     " WHERE job = ?1 AND incarnation = ?2 AND source = ?3"
 #define IN_SPAN      OF_INBOX " AND series = ?4 AND first >= ?5 AND first < ?6"
 #define RANGE(range) SQL_NUMBER((range).series), SQL_NUMBER((range).from), SQL_NUMBER((range).until)
@@ -28,10 +25,9 @@ int delivery_table_add(struct database *database, const char *job, const struct 
 {
     static const char *const STEPS[] = {
         "INSERT OR IGNORE INTO delivery VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, FALSE, ?10)",
-        "INSERT INTO delivery_id VALUES (?1, ?7 >> 16, ?11, ?8)",
-        ("INSERT INTO delivery_id SELECT ?1, (?7 >> 16) + " LASTING
-         ", ?13, ?8 WHERE ?13 > zeroblob(length(?13))"),
-        ("DELETE FROM delivery_id WHERE job = ?1 AND at < (SELECT MIN(stamp) >> 16 FROM delivery" OF_INBOX
+        "INSERT INTO delivery_id VALUES (?1, ?7 >> 16, ?11, ?8, FALSE)",
+        "INSERT INTO delivery_id SELECT ?1, ?7 >> 16, ?13, ?8, TRUE WHERE ?13 > zeroblob(length(?13))",
+        ("DELETE FROM delivery_id" IDS_OF_JOB " AND at < (SELECT MIN(stamp) >> 16 FROM delivery" OF_INBOX
          " AND is_done = 0) - ?12"),
         NULL};
     const struct delivery delivery = delivery_of_row(row);
@@ -48,8 +44,9 @@ int delivery_table_add_retry(struct database *database, const struct ledger_occu
                              const struct ledger_root *root)
 {
     static const char sql[] =
-        "INSERT INTO delivery_id SELECT job, at, id, ?4 FROM delivery_id WHERE job = ?1 AND at = ?2 AND "
-        "cause = ?3 AND NOT EXISTS (SELECT 1 FROM delivery_id WHERE job = ?1 AND at = ?2 AND cause = ?4)";
+        "INSERT INTO delivery_id SELECT job, at, id, ?4, FALSE FROM delivery_id" IDS_OF_JOB
+        " AND at = ?2 AND "
+        "cause = ?3 AND NOT EXISTS (SELECT 1 FROM delivery_id" IDS_OF_JOB " AND at = ?2 AND cause = ?4)";
     return database_run(database, sql,
                         SQL_VALUES(SQL_TEXT(retry->job), SQL_NUMBER(root->time_ms), SQL_ID(root->cause),
                                    SQL_ID(retry->cause)));
@@ -66,7 +63,7 @@ int delivery_table_change(struct database *database, struct bytes encoded)
              " AND NOT is_done AND NOT EXISTS (SELECT 1 FROM item WHERE item.cause = delivery.cause))"},
         [DELIVERY_FORGOTTEN] = {"DELETE FROM delivery" OF_INBOX " AND series <= ?4",
                                 "DELETE FROM settled" OF_INBOX " AND series <= ?4",
-                                ("DELETE FROM delivery_id WHERE job = ?1 AND (at < " LASTING
+                                ("DELETE FROM delivery_id WHERE job = ?1 AND (NOT is_signature"
                                  " OR ?4 = " ALL_SERIES ") AND NOT EXISTS (SELECT 1 FROM "
                                  "delivery WHERE job = ?1 UNION ALL SELECT 1 FROM settled WHERE job = ?1)")}};
     struct delivery_span span;
@@ -75,19 +72,33 @@ int delivery_table_change(struct database *database, struct bytes encoded)
     return database_run_all(database, STEPS[span.state], SQL_VALUES(SPAN(span)));
 }
 
-int delivery_table_limit_ids(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
+// Deletes ids or signatures beyond `count_max`. Small batches keep the largest namespace from falling far
+// below the next. A short batch ends the sweep, because each one reads the whole index.
+static int limit_rows(struct database *database, bool is_signature, int64_t count_max, uint64_t *dropped)
 {
     static const char sql[] =
-        "DELETE FROM delivery_id WHERE rowid IN (SELECT rowid FROM delivery_id WHERE job = (SELECT job FROM "
-        "delivery_id GROUP BY job ORDER BY COUNT(*) DESC LIMIT 1) ORDER BY at % " LASTING " LIMIT ?1)";
-    const int64_t count_max = (int64_t)(size_max_bytes / ID_SHARE_BYTES);
+        "WITH held AS (SELECT job, substr(job, 1, instr(job, '/')) AS space, COUNT(*) AS n FROM delivery_id "
+        "WHERE is_signature = ?1 GROUP BY job) DELETE FROM delivery_id WHERE rowid IN (SELECT d.rowid FROM "
+        "held CROSS JOIN delivery_id d USING (job) WHERE is_signature = ?1 AND space = (SELECT space FROM "
+        "held GROUP BY space ORDER BY SUM(n) DESC LIMIT 1) ORDER BY n DESC, at LIMIT ?2)";
+    // Ids get the space that signatures leave, so both count against their limit.
+    static const char total[] = "SELECT COUNT(*) FROM delivery_id WHERE is_signature OR NOT ?1";
+    const int64_t batch = count_max / 64 + 1;
     int64_t count = 0;
-    int outcome = database_number(database, "SELECT COUNT(*) FROM delivery_id", NULL, &count);
-    if (outcome || count <= count_max)
-        return outcome;
-    outcome = database_run(database, sql, SQL_VALUES(SQL_NUMBER(count - count_max + count_max / 64)));
-    *dropped += (uint64_t)sqlite3_changes(database->connection);
+    int outcome = database_number(database, total, SQL_VALUES(SQL_NUMBER(is_signature)), &count);
+    for (int64_t deleted = batch; !outcome && deleted == batch && count > count_max; count -= deleted) {
+        outcome = database_run(database, sql, SQL_VALUES(SQL_NUMBER(is_signature), SQL_NUMBER(batch)));
+        deleted = sqlite3_changes(database->connection);
+        *dropped += (uint64_t)deleted;
+    }
     return outcome;
+}
+
+int delivery_table_limit_ids(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
+{
+    const int64_t count_max = (int64_t)(size_max_bytes / ID_SHARE_BYTES);
+    const int outcome = limit_rows(database, true, count_max / 2, dropped);
+    return outcome ? outcome : limit_rows(database, false, count_max, dropped);
 }
 
 int delivery_table_load(struct result_set *set)
@@ -147,9 +158,9 @@ static int count_originals(struct database *database, const struct effect_query 
 {
     static const char sql[] =
         "SELECT COUNT(*) FROM delivery_id d INDEXED BY delivery_id_id WHERE id = ?1 AND cause <> ?2 AND "
+        "is_signature AND "
         "(?3 OR EXISTS (SELECT 1 FROM item INDEXED BY item_cause WHERE cause = d.cause AND target = ?4) OR "
-        "(at - " LASTING
-        " < ?5 AND NOT EXISTS (SELECT 1 FROM delivery WHERE cause = d.cause AND NOT is_done)))";
+        "(at < ?5 AND NOT EXISTS (SELECT 1 FROM delivery WHERE cause = d.cause AND NOT is_done)))";
     return database_number(database, sql,
                            SQL_VALUES(SQL_BYTES(bytes_of(query->ids.data + HASH_SIZE, ID_SIZE)),
                                       SQL_ID(query->cause), SQL_NUMBER(hash_is_zero(&query->cause)),
@@ -165,8 +176,9 @@ int delivery_table_find_id(struct result_set *set, const struct effect_query *qu
         "SELECT CASE WHEN COUNT(i.cause) = 0 THEN 1 WHEN ?7 >> MAX(i.status) & 1 AND MAX(i.at) <= ?4 AND "
         "COUNT(DISTINCT i.cause) = COUNT(DISTINCT iif(i.status, i.cause, NULL)) THEN 3 ELSE 2 END AS verdict "
         "FROM delivery_id d INDEXED BY delivery_id_id LEFT JOIN item i INDEXED BY item_cause ON i.cause = "
-        "d.cause AND (?6 OR i.target = ?5) WHERE d.id = ?1 AND d.cause <> ?2 AND d.at > ?3 GROUP BY d.at, "
-        "i.target ORDER BY ?6 OR verdict > 1 DESC, d.at DESC, verdict DESC LIMIT 1";
+        "d.cause AND (?6 OR i.target = ?5) WHERE d.id = ?1 AND d.cause <> ?2 AND d.at > ?3 AND "
+        "NOT is_signature GROUP BY d.at, i.target "
+        "ORDER BY ?6 OR verdict > 1 DESC, d.at DESC, verdict DESC LIMIT 1";
     _Static_assert(DELIVERY_FOLLOWS_UNKNOWN == 1 && DELIVERY_FOLLOWS_FAILURE == 3,
                    "the query has these numbers");
     enum {

@@ -25,8 +25,9 @@ int delivery_table_add_retry(struct database *database, const struct ledger_occu
 int delivery_table_change(struct database *database,
                           struct bytes encoded) WARN_UNUSED; // EFFECT_WRITE_DELIVERIES
 
-// Keeps the delivery ids within an eighth of `size_max_bytes`, at the cost of the job that has most. Adds the
-// number of deleted ids to `*dropped`.
+// Keeps ids and signatures within an eighth of `size_max_bytes`, of which signatures may take half. No id
+// displaces a signature. The largest job of the largest namespace loses its oldest. Adds the number of
+// deleted rows to `*dropped`.
 int delivery_table_limit_ids(struct database *database, uint64_t size_max_bytes,
                              uint64_t *dropped) WARN_UNUSED;
 

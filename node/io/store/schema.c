@@ -184,8 +184,13 @@ static const char *const STEPS[] = {
      " UPDATE audit_share SET size = size - length(old.envelope) - 200 WHERE share = old.share; END;"),
     // Serves EFFECT_QUERY_ENDED. The key omits the job, so that new results share the last page.
     "CREATE INDEX item_ended ON item (at) WHERE status > 0 AND +target = x'';",
-    // The audit log is listed and trimmed by arrival. Copies had none, and get the time in their key.
-    ("UPDATE audit SET arrived = 1 + (SELECT sum(instr('123456789ABCDEF', substr(hex(key), column1, 1)) << "
+    // A row of `delivery_id` can hold the hash of what a sender has signed. That stays valid, and never
+    // expires.
+    ("ALTER TABLE delivery_id ADD is_signature INTEGER NOT NULL DEFAULT 0;"
+     "DROP INDEX delivery_id_at;"
+     "CREATE INDEX delivery_id_at ON delivery_id (job, is_signature, at);"
+     // The audit log is listed and trimmed by arrival. Copies had none, and get the time in their key.
+     "UPDATE audit SET arrived = 1 + (SELECT sum(instr('123456789ABCDEF', substr(hex(key), column1, 1)) << "
      "(48 - 4 * column1)) FROM (VALUES (1), (2), (3), (4), (5), (6), (7), (8), (9), (10), (11), (12))) WHERE "
      "arrived = 0;"
      "DROP INDEX audit_oldest;"
