@@ -131,6 +131,11 @@ uint64_t seen_key_of_id(enum seen_kind kind, const struct node_id *id)
     return seen_key(kind, "", print_hex(id, sizeof *id).text);
 }
 
+uint64_t seen_key_of_node(const struct node_id *node, const struct node_id *signer)
+{
+    return seen_key(SEEN_NODE, print_hex(signer, sizeof *signer).text, print_hex(node, sizeof *node).text);
+}
+
 uint64_t seen_get(const struct seen_versions *seen, uint64_t key)
 {
     uint8_t wanted[NUMBER_SIZE];
@@ -180,7 +185,7 @@ void seen_add_record(struct seen_versions *seen, struct bytes record)
         return;
     if (envelope.kind == ENVELOPE_NODE && !node_record_decode(envelope.body, &arena, &node)) {
         const struct node_id id = node_id_of(&node.node_key);
-        seen_raise(seen, seen_key_of_id(SEEN_NODE, &id), node.serial);
+        seen_raise(seen, seen_key_of_node(&id, &envelope.signer), node.serial);
     } else if (envelope.kind == ENVELOPE_AUTHORITY &&
                !authority_entry_decode(envelope.body, &arena, &entry) && entry.change == AUTHORITY_REVOKE &&
                !entry.revoke.more) {

@@ -15,7 +15,7 @@ enum seen_kind { // the numbers are part of the file's format
     SEEN_DELETION = 2,   // of a job
     SEEN_MANUAL_RUN = 3, // other than a retry
     SEEN_SECRET = 4,     // a value or its deletion
-    SEEN_NODE = 5,       // by node id; the mark is the serial number of a node record
+    SEEN_NODE = 5,       // by node and signer; the mark is the serial number of a node record
     SEEN_REVOCATION = 6, // by key id; the mark is 1
 };
 
@@ -29,6 +29,7 @@ void seen_close(struct seen_versions *seen);
 // These return the key of a mark.
 uint64_t seen_key(enum seen_kind kind, const char *namespace_name, const char *name);
 uint64_t seen_key_of_id(enum seen_kind kind, const struct node_id *id);
+uint64_t seen_key_of_node(const struct node_id *node, const struct node_id *signer);
 
 // Returns the mark as it was at seen_open(), or 0 if there is none.
 uint64_t seen_get(const struct seen_versions *seen, uint64_t key);

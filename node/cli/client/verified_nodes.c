@@ -82,7 +82,10 @@ int nodes_load(struct session *session)
         return print_failure("the agent sent forged or malformed node records; do not trust it");
     directory_resolve_names(&session->directory);
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
-        seen_raise(session->trust.seen, seen_key_of_id(SEEN_NODE, &node->id), node->serial);
+        for (const struct directory_record *record = node->records; record; record = record->next)
+            if (record->kind == ENVELOPE_NODE && record->body.node.serial <= node->serial)
+                seen_raise(session->trust.seen, seen_key_of_node(&node->id, &record->signer),
+                           record->body.node.serial);
     return COMMAND_DONE;
 }
 
@@ -141,9 +144,22 @@ static int fail_unknown(const struct directory *directory, const char *text)
                         typo_hint(&typo, "`katydid members` lists all nodes").text);
 }
 
+static bool was_unrestricted(const struct authority_log_operator *operator_)
+{
+    for (size_t i = 0; i < operator_->grant_count; i++)
+        if (scope_is_unrestricted(&operator_->grants[i].scope))
+            return true;
+    return false;
+}
+
 bool nodes_is_outdated(const struct session *session, const struct directory_node *node)
 {
-    return node->serial < seen_get(session->trust.seen, seen_key_of_id(SEEN_NODE, &node->id));
+    const struct authority_log *log = &session->trust.log;
+    for (size_t i = 0; i < log->operator_count; i++)
+        if (was_unrestricted(&log->operators[i]) &&
+            node->serial < seen_get(session->trust.seen, seen_key_of_node(&node->id, &log->operators[i].id)))
+            return true;
+    return false;
 }
 
 bool nodes_are_partial(const struct session *session)

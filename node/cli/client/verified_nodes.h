@@ -24,7 +24,7 @@ int nodes_load(struct session *session) WARN_UNUSED;
 // After nodes_load(), returns true on an attached worker, which knows no other workers and only its own jobs.
 bool nodes_are_partial(const struct session *session);
 // Returns true if this user has seen a later record about the node, such as its expulsion, than the agent
-// shows.
+// shows. A record does not count once a checkpoint has made its signer's grant void.
 bool nodes_is_outdated(const struct session *session, const struct directory_node *node);
 // Finds a node by name or by id prefix. Current members take precedence over former ones.
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
