@@ -98,7 +98,7 @@ struct authority_log {
     const char *min_version;                      // the setting AUTHORITY_MIN_VERSION, or NULL
     uint64_t generation;                          // counts the added entries
     uint64_t rewind_count; // counts the checkpoints that took back entries which had been in effect
-    bool has_rival;        // see root_keys_is_rival(); stays set until the next checkpoint, and is not stored
+    bool has_rival;        // see root_keys_is_rival(); stays set until the next checkpoint
     bool has_fork;
 };
 

@@ -98,17 +98,22 @@ static void boot(struct core *core, const struct event_boot *boot)
     core->self.is_booted = true;
 }
 
+static void load_record(struct core *core, struct bytes envelope)
+{
+    struct ingest_result result;
+    const struct node_id no_node = {{0}};
+    int outcome = ingest_record(&core->ingest, envelope, INGEST_DISK, &result);
+    if (outcome == INGEST_REFUSED)
+        outbox_notice(&core->self.outbox, EFFECT_WARNING, "ignoring a stored record: %s", result.text);
+    if (outcome == INGEST_SIGNER_UNKNOWN)
+        // Keep the record for later, because the record that authorizes its signer may not be loaded yet.
+        sync_wait(&core->net, &no_node, envelope);
+}
+
 static void load_row(struct core *core, const struct event_row *row)
 {
     if (row->kind == EVENT_ROW_RECORD) {
-        struct ingest_result result;
-        const struct node_id no_node = {{0}};
-        int outcome = ingest_record(&core->ingest, row->envelope, INGEST_DISK, &result);
-        if (outcome == INGEST_REFUSED)
-            outbox_notice(&core->self.outbox, EFFECT_WARNING, "ignoring a stored record: %s", result.text);
-        if (outcome == INGEST_SIGNER_UNKNOWN)
-            // Keep the record for later, because the record that authorizes its signer may not be loaded yet.
-            sync_wait(&core->net, &no_node, row->envelope);
+        load_record(core, row->envelope);
         return;
     }
     ingest_retry(&core->ingest);
@@ -148,6 +153,8 @@ static void load_row(struct core *core, const struct event_row *row)
         core->ledger.audit.is_kept = true;
     else if (strncmp(row->is.meta.key, ENSURED_META_PREFIX, strlen(ENSURED_META_PREFIX)) == 0)
         ensured_load(&core->sources, row->is.meta.key, row->is.meta.value);
+    else if (strcmp(row->is.meta.key, REFUSED_RIVAL_META) == 0)
+        refused_load_rival(&core->ingest.refused, &core->self, row->is.meta.value);
     else if (strcmp(row->is.meta.key, "boot") == 0)
         sources_load(&core->sources, row->is.meta.value);
     else if (strncmp(row->is.meta.key, "clock/", 6) == 0)

@@ -124,6 +124,7 @@ void core_free(struct core *core)
     inquiries_deinit(&core->self.inquiries);
     retired_deinit(&core->ingest.retired);
     held_deinit(&core->ingest.held);
+    refused_deinit(&core->ingest.refused);
     ledger_writer_deinit(&core->ledger.writer);
     timer_queue_deinit(&core->self.timers);
     zones_deinit(&core->self.zones);

@@ -286,6 +286,9 @@
     ROW(FINDING_AUTHORITY_RIVAL, OTHER, \
         "a replaced key has named other root keys, and the nodes that it reached first obey those|; compare " \
         "`katydid key log` on each node, and expel those that differ") \
+    ROW(FINDING_JOB_VOID, OTHER, \
+        "job {job:job} is missing: its last change is no longer authorized, and no valid version is stored|; " \
+        "add it again, and `katydid rm` it then if it is unwanted") \
     ROW(FINDING_BELOW_MIN_VERSION, OTHER, \
         "node {node} runs katydid {version}, but the fleet needs {minimum} or later|; upgrade it") \
     ROW(FINDING_JOB_OVERDUE, OTHER, "job {job:job}: {problem:reason}; see `katydid doctor {job}`") \

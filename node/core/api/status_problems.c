@@ -623,6 +623,20 @@ static void find_authority_problems(const struct api *api, struct problem_list *
     }
 }
 
+static void find_lost_jobs(const struct api *api, struct problem_list *found)
+{
+    const struct refused_records *refused = &api->ingest->refused;
+    if (fleet_is_attached(api->fleet, &api->self->id)) // the valid version may be outside the worker's view
+        return;
+    for (size_t i = 0; i < refused->job_count; i++) {
+        char job[NAME_JOB_SIZE];
+        name_join_job(refused->jobs[i].namespace_name, refused->jobs[i].name, job);
+        if (refused_is_lost(api->self, &refused->jobs[i]))
+            problem_add(found, problem_about(CONTROL_OF_FLEET, ""),
+                        reason_make(REASON_FINDING_JOB_VOID, job));
+    }
+}
+
 void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, struct problems *ret)
 {
     struct problem_list found = {.problems = ret};
@@ -654,6 +668,7 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     find_clones(api, &found);
     find_authority_problems(api, &found);
     // Job problems come last, because there may be thousands and they would crowd out the others.
+    find_lost_jobs(api, &found);
     job_problems_find(api, query, &found);
     problem_list_finish(&found);
 }

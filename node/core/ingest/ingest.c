@@ -10,7 +10,6 @@
 #include "crdt/table_job_merge.h"
 #include "crdt/table_record.h"
 #include "gossip/gossip.h"
-#include "gossip/members.h"
 #include "node/core/effect.h"
 #include "node/core/ingest/audit_gate.h"
 #include "node/core/ingest/job_compile.h"
@@ -122,14 +121,7 @@ enum { RELOAD_DELAY_MS = 3000 }; // leaves time to answer the operator and to pa
 static void reload(void *context, struct timeout *timer)
 {
     struct ingest *ingest = context;
-    const struct members *members = gossip_members(ingest->fleet->gossip);
     (void)timer;
-    for (size_t i = 0; i < members->all_count; i++) { // an expulsion has erased the node's address on disk
-        const struct members_node *member = members->all[i];
-        if (member->state == MEMBERS_LEFT && !members_is_self(members, member) &&
-            !fleet_is_expelled(ingest->fleet, &member->id))
-            fleet_write_member(ingest->fleet, &member->id, EFFECT_WRITE_MUST, buffer_view(&member->record));
-    }
     outbox_notice(&ingest->self->outbox, EFFECT_WARNING,
                   "the recovery key has made entries of the authority log void; reloading all records");
     ledger_flush(ingest->runs);
@@ -238,6 +230,8 @@ static int add_to_table(struct ingest *ingest, const struct envelope *envelope, 
     }
     if (outcome == TABLE_KNOWN)
         return INGEST_KNOWN;
+    if (origin == INGEST_DISK)
+        refused_on_load(&ingest->refused, ingest->self, envelope);
     result->text = table_outcome_text(outcome);
     return outcome == TABLE_SIGNER_UNKNOWN || outcome == TABLE_LOG_BEHIND ? INGEST_SIGNER_UNKNOWN
                                                                           : INGEST_REFUSED;
@@ -386,6 +380,7 @@ int ingest_record(struct ingest *ingest, struct bytes bytes, enum ingest_origin 
                             : add_guarded(ingest, &envelope, origin, ret_result);
     if (outcome == INGEST_REFUSED)
         ingest->self->rejected++;
+    refused_save_rival(&ingest->refused, ingest->self);
     if (outcome || origin == INGEST_DISK)
         return outcome;
     if (origin != INGEST_CLIENT)

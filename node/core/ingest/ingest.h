@@ -8,6 +8,7 @@
 #define NODE_CORE_INGEST_INGEST_H
 
 #include "node/core/ingest/held_records.h"
+#include "node/core/ingest/refused_records.h"
 #include "node/core/query/node_metrics.h"
 #include "node/core/reconcile/retired_schedules.h"
 #include "node/core/state/ingest_outcome.h"
@@ -26,6 +27,7 @@ struct ingest {
     struct takeovers *takeovers;
     struct retired_schedules retired;
     struct held_records held;
+    struct refused_records refused;
     struct timeout sweep_timer;  // of ingest/withdrawals.c
     struct timeout reload_timer; // after a checkpoint has made authority entries void
 

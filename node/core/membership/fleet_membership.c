@@ -248,7 +248,7 @@ bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_rec
     fleet->self->effort.signatures += !is_trusted;
     if (node->is_revoked ||
         (!is_trusted && envelope_verify(&envelope, &fleet->self->fleet, &node->key, NULL)))
-        fleet->self->rejected++;
+        fleet->self->rejected += !node_id_is_zero(&record->from);
     else
         add_member(fleet, &envelope, record);
     return true;

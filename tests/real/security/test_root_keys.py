@@ -8,6 +8,7 @@ import fleet
 import fleet_case
 import needs
 import released
+import store_files
 import suite
 from security_guide import Desk
 
@@ -74,12 +75,16 @@ class RootKeys(Desk):
         process = fleet.wait_until(lambda: pid.exists() and pid.read_text().strip(), 60, "the thief's command runs")
         self.as_thief(self.one, *thief, "expel", "two")
         self.await_status(two, "finding_expelled")
+        self.one.run("label", "one", "seen=yes")  # the owner's command line sees the expulsion
+        self.one.stop()
+        self.one.start()
         history = self.run_procedure("The root key was stolen", ENTRY=entry)[-1]
         self.assertRegex(history, r"(?s)thief +add +miner.*key grant +thief +\(void\)")
         self.await_recovery(self.one, two)
         fleet.wait_until(lambda: not os.path.exists(f"/proc/{process}"), 60, "the thief's command is terminated")
         self.as_thief(two, *thief, "run", "beat", status=fleet.FAILED)
         two.run("show", "miner", status=fleet.NOT_FOUND)
+        self.one.run("cp", *fleet.USER, str(pid), f"two:{self.folder}/copy")
         self.await_status(two, "finding_authority", False)
 
     def test_owner_who_was_locked_out_by_a_fork_returns(self):
@@ -178,6 +183,34 @@ class RootKeys(Desk):
         self.as_thief(self.one, "key", "rotate", "recovery", status=fleet.FAILED)
         self.grant_thief(self.one, "--root", f"{self.stolen}/spare-root.key", status=fleet.FAILED)
         self.one.operator("anna")
+
+    @suite.slow
+    def test_a_rival_is_reported_until_the_next_checkpoint(self):
+        two = self.fleet.join("two", self.one, start=False)
+        self.one.run("key", "rotate", "recovery", "--root", self.recovery)
+        self.one.stop()
+        two.start()
+        self.as_thief(two, "key", "rotate", "recovery")
+        self.one.start()
+        self.await_status(self.one, "finding_authority_rival")
+        two.stop()
+        for is_reported in True, False:
+            self.one.stop()
+            self.one.start()
+            self.assertEqual("finding_authority_rival" in str(self.one.status()), is_reported)
+            self.one.run("key", "rotate", "root", "--root", self.recovery)
+
+    def test_a_job_with_only_a_void_edit_is_reported(self):
+        self.one.add("report", "--", "true")
+        entry, thief = self.head(), self.grant_thief(self.one)
+        self.as_thief(self.one, *thief, "set", "report", "--shell", "false")
+        self.one.run("key", "rotate", "root", "--root", self.recovery, "--head", entry)
+        self.one.stop()
+        store_files.execute(self.one, "DELETE FROM record WHERE row = (SELECT MIN(row) FROM record WHERE kind = 32)")  # as if pruned
+        self.one.start()
+        self.assertIn("finding_job_void", str(self.one.status()))
+        self.one.add("report", "--", "true")
+        self.await_status(self.one, "finding_job_void", False)
 
     def test_lost_recovery_key(self):
         self.one.add("report", "--", "true")

@@ -177,6 +177,7 @@ void support_core_deinit(struct support_core *core)
     inquiries_deinit(&core->self.inquiries);
     retired_deinit(&core->ingest.retired);
     held_deinit(&core->ingest.held);
+    refused_deinit(&core->ingest.refused);
     replication_deinit(&core->ledger.replication);
     anti_entropy_deinit(&core->ledger.anti_entropy);
     catch_up_deinit(&core->ledger.catch_up);

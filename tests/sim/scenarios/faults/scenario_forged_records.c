@@ -515,7 +515,7 @@ static void claims_of_expelled_owner_are_released_at_once(void **state)
     sim_run(fixture.sim, SECONDS(5));
     assert_true(sim_inspect_job(fixture.successor, JOB).is_owner);
     assert_int_equal(count_rows(fixture.successor, "SELECT COUNT(*) FROM meta WHERE key LIKE 'member/%'"),
-                     NODES - 2);
+                     NODES - 1); // the address stays, in case the expulsion becomes void
     assert_on_time(&fixture, MINUTES(1));
     scenario_end(fixture.sim);
 }
