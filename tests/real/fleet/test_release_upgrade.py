@@ -304,6 +304,7 @@ class SmallFleetsOfFirstRelease(SmallFleets):
         node.run("restart")
         node.run("wait", "batch:1")
 
+    @released.may_join
     def test_unseen_old_node_does_not_run_without_input(self):
         new = self.fleet.first_node("new")
         old = self.fleet.join("old", new, binary=self.old, start=False)
