@@ -31,7 +31,7 @@ const struct share_table SHARE_WATCHERS = TABLE(64, 0, "file watchers", "move jo
 const struct share_table SHARE_CONDITIONS = TABLE(64, 0, "condition commands", "make them faster");
 const struct share_table SHARE_AUDIT = // the store sets its budget
     TABLE(0, 0, "the history of changes",
-          "check `katydid history`, then revoke the key or raise `agent --store-size`");
+          "check `katydid history`, then replace the key or raise `agent --store-size` on each peer");
 
 void share_deinit(struct share_accounts *accounts)
 {

@@ -23,7 +23,7 @@ struct audit_key { // names an entry, and sorts by time: stamp, big endian | has
     uint8_t b[8 + 16];
 };
 
-// The classes of a key are trimmed apart, so that many runs push out no edit.
+// A gap names the class of the entries that are missing.
 enum audit_class {
     AUDIT_CHANGES,
     AUDIT_COMMANDS,

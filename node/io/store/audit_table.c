@@ -5,7 +5,6 @@
 
 #include "crdt/hlc_stamp.h"
 #include "node/ledger/audit_entry.h"
-#include "proto/base/time_units.h"
 
 #define ERASED_META "audit-erased"
 #define GAPS        "SELECT CAST(share || key AS BLOB) FROM audit_gap"
@@ -22,7 +21,7 @@ enum {
     STEP_BYTES = BOUND(256 * 1024, 512), // of records that one call of audit_table_copy() reads
 };
 
-enum { WORK_PARTS = 4, STOP_PARTS = 5, CEILING_PARTS = 6, PROTECTED_DAYS = 30, PROTECTED_RUN_DAYS = 7 };
+enum { WORK_PARTS = 4, STOP_PARTS = 5, CEILING_PARTS = 6 };
 
 // --- shares ---
 
@@ -53,43 +52,6 @@ static int note_gap(struct database *database, struct share share, int64_t arriv
                         "INSERT INTO audit_gap VALUES (?1, ?2) ON CONFLICT (share) DO UPDATE SET key = "
                         "max(key, excluded.key)",
                         SQL_VALUES(SQL_SHARE(share), SQL_ID(last)));
-}
-
-// Deletes the oldest unprotected entries of a class, while its key has more than one part and the class more
-// than a quarter of one.
-static int trim(struct database *database, struct share share)
-{
-    static const char oldest[] = "SELECT arrived FROM audit WHERE share = (SELECT share FROM audit_share "
-                                 "WHERE share = ?1 AND size > ?2) ORDER BY arrived LIMIT 1";
-    static const char drop[] =
-        "DELETE FROM audit WHERE row = (SELECT row FROM audit WHERE share = ?1 ORDER BY arrived)";
-    const int64_t protected_ms =
-        database->wall_ms - (share.class == AUDIT_RUNS ? PROTECTED_RUN_DAYS : PROTECTED_DAYS) * DAY_MS;
-    int outcome = 0;
-    for (size_t i = 0; !outcome && database->audit_bytes && i < EXPIRE_COUNT; i++) {
-        int64_t size_bytes = 0, arrived_ms = INT64_MAX;
-        outcome = measure(database, share, &size_bytes);
-        if ((uint64_t)size_bytes > database->audit_bytes)
-            outcome = database_number(database, oldest,
-                                      SQL_VALUES(SQL_SHARE(share), SQL_NUMBER(database->audit_bytes / 4)),
-                                      &arrived_ms);
-        if (arrived_ms >= protected_ms)
-            break;
-        outcome = note_gap(database, share, arrived_ms);
-        outcome = outcome ? outcome : database_run(database, drop, SQL_VALUES(SQL_SHARE(share)));
-    }
-    return outcome;
-}
-
-static int trim_all(struct database *database)
-{
-    sqlite3_stmt *rows = database_prepare(database, "SELECT share FROM audit_share", NULL);
-    int outcome = 0;
-    for (struct share share; !outcome && database_next(database, rows, &outcome);)
-        if (database_column_id(rows, 0, &share, sizeof share))
-            outcome = trim(database, share);
-    sqlite3_reset(rows);
-    return outcome;
 }
 
 int audit_table_report(struct database *database, struct event_store_space *space)
@@ -124,8 +86,7 @@ static int insert(struct database *database, const struct audit_entry *entry, in
 {
     const struct share share = {entry->envelope.signer, (uint8_t)entry->class};
     int64_t size_bytes = 0;
-    int outcome = trim(database, share);
-    outcome = outcome ? outcome : measure(database, share, &size_bytes);
+    const int outcome = measure(database, share, &size_bytes);
     if (outcome)
         return outcome;
     if (is_bounded && database->audit_bytes && (uint64_t)size_bytes >= CEILING_PARTS * database->audit_bytes)
@@ -267,7 +228,6 @@ static int expire(struct database *database, int64_t before_ms)
     int outcome = database_run(database, sql,
                                SQL_VALUES(SQL_ID(key), SQL_NUMBER(before_ms), SQL_NUMBER(AUDIT_VERSION),
                                           SQL_NUMBER(AUDIT_NOTE), SQL_NUMBER(EXPIRE_COUNT)));
-    outcome = outcome ? outcome : trim_all(database);
     database->is_audit_report_due = true;
     return outcome ? outcome
                    : database_run(database, "DELETE FROM audit_gap WHERE key < ?1", SQL_VALUES(SQL_ID(key)));

@@ -1,9 +1,9 @@
 // audit_table.h - the audit log on disk (ledger/audit_entry.h).
 //
-// It copies the operators' records as they are stored, in the same transaction. Each key has a share of its
-// own, measured in parts of `audit_bytes`, and its second-hand entries have another:
+// It copies the operators' records as they are stored, in the same transaction. Entries leave only by age
+// (AUDIT_KEEP_MS), never to make space. Each key has a share of its own, measured in parts of `audit_bytes`,
+// and its second-hand entries have another:
 //
-//   over 1 part   entries go once they are 30 days old (runs and batches: 7), and a gap is noted
 //   4 parts       the core refuses the key's work (core/ingest/audit_gate.h)
 //   5 parts       and also its pauses, cancellations and deletions
 //   6 parts       what the core cannot refuse leaves only a gap

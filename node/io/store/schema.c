@@ -189,7 +189,7 @@ static const char *const STEPS[] = {
     ("ALTER TABLE delivery_id ADD is_signature INTEGER NOT NULL DEFAULT 0;"
      "DROP INDEX delivery_id_at;"
      "CREATE INDEX delivery_id_at ON delivery_id (job, is_signature, at);"
-     // The audit log is listed and trimmed by arrival. Copies had none, and get the time in their key.
+     // The audit log is listed by arrival. Copies had none, and get the time in their key.
      "UPDATE audit SET arrived = 1 + (SELECT sum(instr('123456789ABCDEF', substr(hex(key), column1, 1)) << "
      "(48 - 4 * column1)) FROM (VALUES (1), (2), (3), (4), (5), (6), (7), (8), (9), (10), (11), (12))) WHERE "
      "arrived = 0;"

@@ -130,12 +130,14 @@ class History(fleet_case.FleetCase):
             one.run("set", "old", "--shell", f": audited{number} {'x' * 9000}")
         one.stop()
         store_files.execute(one, "UPDATE audit SET arrived = arrived - 31 * 86400000")
+        store_files.execute(one, "INSERT INTO audit_gap SELECT share, max(key) FROM audit")
         one.start("--store-size", "1M")
         one.run("rm", "old")
         fleet.wait_until(lambda: one.status()["changes_dropped"], 60, "status knows of the gap")
         self.assertIn("a year of changes", one.run("status").stdout)
         listed = one.ask("history", "old")
-        expected = [change["record"] for change in listed["changes"] if change["at"] > listed["gaps"][0]["until"]]
+        expected = [change["record"] for change in listed["changes"]]
+        self.assertEqual((len(expected), len(listed["gaps"])), (11, 1))
         file, phrase = self.fleet.path("backup"), self.fleet.path("phrase")
         pathlib.Path(phrase).write_text("a long passphrase")
         one.run("backup", file, "--history", "--passphrase-file", phrase)

@@ -85,23 +85,20 @@ static void label_node(int64_t at_ms)
     store(1, ENVELOPE_NODE, &body);
 }
 
-static void heavy_use_displaces_only_its_own_old_entries(void **state)
+static void heavy_use_displaces_no_entry(void **state)
 {
     (void)state;
     database.audit_bytes = 10000;
     pause_job(1, "kept", 1);
     pause_job(2, "kept", 2);
-    for (int64_t at_ms = 3; at_ms < 200; at_ms++) {
-        database.wall_ms = at_ms * 2 * DAY_MS;
+    for (int64_t at_ms = 3; at_ms <= 100; at_ms++) {
+        database.wall_ms = at_ms * 3 * DAY_MS;
         pause_job(2, "exec.01234567.tmp000024", database.wall_ms);
     }
     perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE});
     assert_int_equal(number_of("SELECT count(*) FROM audit WHERE subject = 'main/kept'"), 2);
-    assert_in_range(number_of("SELECT sum(length(envelope) + 200) FROM audit WHERE share > x'02'"), 9000,
-                    10000);
-    assert_int_equal(number_of("SELECT count(*) FROM audit_gap"), 1);
-    assert_int_equal(
-        number_of("SELECT count(*) FROM audit a JOIN audit_gap g USING (share) WHERE a.key <= g.key"), 0);
+    assert_int_equal(number_of("SELECT count(*) FROM audit"), 100);
+    assert_int_equal(number_of("SELECT count(*) FROM audit_gap"), 0);
 }
 
 static struct event_store_space report(void)
@@ -111,7 +108,7 @@ static struct event_store_space report(void)
     return space;
 }
 
-static void a_flood_displaces_nothing_and_fills_its_share_for_30_days(void **state)
+static void a_flood_displaces_nothing_and_fills_its_share_for_a_year(void **state)
 {
     (void)state;
     database.audit_bytes = 2000;
@@ -128,12 +125,11 @@ static void a_flood_displaces_nothing_and_fills_its_share_for_30_days(void **sta
         pause_job(2, "backdated", ++count);
     assert_true(report().has_audit_gaps);
     assert_in_range(number_of("SELECT sum(size) FROM audit_share"), 12000, 12500);
+    database.wall_ms += AUDIT_KEEP_MS;
     pause_job(1, "kept", 1);
-    database.wall_ms += 30 * DAY_MS;
-    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE});
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE, .before_ms = 100 * DAY_MS});
     assert_int_equal(number_of("SELECT min(row) FROM audit"), 1);
-    database.wall_ms++;
-    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE});
+    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE, .before_ms = 100 * DAY_MS + 1});
     assert_int_equal(report().full_keys[0].urgency_min, AUDIT_WORK);
     assert_int_equal(number_of("SELECT count(*) FROM audit WHERE subject = 'main/kept'"), 1);
 }
@@ -205,12 +201,10 @@ static void ask(enum effect_query_kind kind, struct bytes ids, struct buffer *ou
 static void a_gap_keeps_only_its_own_share_from_being_fetched(void **state)
 {
     CLEANUP(buffer_deinit) struct buffer want = {0}, reply = {0};
-    database.audit_bytes = 2000;
+    database.audit_bytes = 500;
     database.wall_ms = 20;
     for (int64_t at_ms = 2; at_ms < 20; at_ms++)
         pause_job(2, "flood", at_ms);
-    database.wall_ms = 31 * DAY_MS;
-    perform((struct effect_write){.kind = EFFECT_WRITE_AUDIT_EXPIRE});
     assert_true(report().has_audit_gaps);
     ask(EFFECT_QUERY_AUDIT_KEYS, bytes_of(&(struct audit_key){{0}}, sizeof(struct audit_key)), &want);
     tear_down(state);
@@ -368,7 +362,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_redacted_entry_is_signed_and_lacks_its_salt),
-        cmocka_unit_test_setup_teardown(a_flood_displaces_nothing_and_fills_its_share_for_30_days, set_up,
+        cmocka_unit_test_setup_teardown(a_flood_displaces_nothing_and_fills_its_share_for_a_year, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(each_command_leaves_an_entry_whatever_its_size_and_input, set_up,
                                         tear_down),
@@ -377,7 +371,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_backdated_entry_from_the_redo_log_ages_from_the_restart, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(invented_entries_displace_no_witnessed_one, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(heavy_use_displaces_only_its_own_old_entries, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(heavy_use_displaces_no_entry, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_gap_keeps_only_its_own_share_from_being_fetched, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_version_ages_from_its_replacement, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_page_of_a_secret_leaves_an_entry_without_the_value, set_up,
