@@ -178,8 +178,9 @@ enum effect_query_kind {
     // These return lists from the audit log (ledger/audit_entry.h).
     EFFECT_QUERY_AUDIT,         // a page of the entries about `job` before the key `ids`, newest first
     EFFECT_QUERY_AUDIT_ARRIVED, // the same by arrival, before (`until_ms`, `ids`), as time u64 | entry
-    EFFECT_QUERY_AUDIT_GAPS,    // each struct audit_gap
-    EFFECT_QUERY_AUDIT_KEYS,    // the MESSAGE_AUDIT_WANT that follows the key `ids`
+    EFFECT_QUERY_AUDIT_TIMES, // the arrival of each entry of the authority log in `ids`, as u64; 0 if unknown
+    EFFECT_QUERY_AUDIT_GAPS,  // each struct audit_gap
+    EFFECT_QUERY_AUDIT_KEYS,  // the MESSAGE_AUDIT_WANT that follows the key `ids`
     EFFECT_QUERY_AUDIT_MISSING, // the answer to the MESSAGE_AUDIT_WANT in `ids`
 };
 

@@ -58,7 +58,6 @@ static bool read_definition(struct audit_entry *entry, struct arena *arena, stru
     struct definition job;
     if (definition_decode(entry->envelope.body, arena, &job))
         return false;
-    entry->authority_number = job.authority_number;
     if (!set_job(entry, job.namespace_name, job.name, job.stamp))
         entry->role = AUDIT_VERSION;
     else if (job.batch.count)
@@ -78,7 +77,6 @@ static bool read_secret(struct audit_entry *entry, struct arena *arena, struct b
     struct secret secret;
     if (secret_decode(entry->envelope.body, arena, &secret))
         return false;
-    entry->authority_number = secret.authority_number;
     entry->stamp = secret.stamp;
     secret.page = (struct secret_page){0};
     secret.ephemeral_key = (struct public_key){{1}};
@@ -94,7 +92,6 @@ static bool read_request(struct audit_entry *entry, struct arena *arena)
     struct run_request request;
     if (run_request_decode(entry->envelope.body, arena, &request))
         return false;
-    entry->authority_number = request.authority_number;
     entry->urgency = request.action == RUN_REQUEST_CANCEL ? AUDIT_STOP : AUDIT_WORK;
     if (!set_job(entry, request.namespace_name, request.name, request.stamp))
         entry->class = request.user[0] ? AUDIT_COMMANDS : AUDIT_RUNS;
@@ -123,14 +120,12 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
     case ENVELOPE_PAUSE:
         if (pause_decode(body, &arena, &pause))
             return false;
-        entry->authority_number = pause.authority_number;
         entry->urgency = pause.lift_count ? AUDIT_WORK : AUDIT_STOP;
         set_job(entry, pause.namespace_name, pause.name, pause.stamp);
         return true;
     case ENVELOPE_DELETE:
         if (removal_decode(body, &arena, &removal))
             return false;
-        entry->authority_number = removal.authority_number;
         entry->urgency = AUDIT_STOP;
         entry->stamp = removal.stamp;
         if (!removal.is_secret && !set_job(entry, removal.namespace_name, removal.name, removal.stamp))
@@ -139,7 +134,6 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
     case ENVELOPE_NODE:
         if (node_record_decode(body, &arena, &node))
             return false;
-        entry->authority_number = node.authority_number;
         entry->urgency = node.is_expelled ? AUDIT_REVOCATION : AUDIT_WORK;
         snprintf(entry->subject, sizeof entry->subject, "%s", node.name);
         entry->stamp = stamp_of_wall_ms(node.at_ms);
@@ -148,7 +142,6 @@ static bool read_body(struct audit_entry *entry, struct buffer *redacted)
     case ENVELOPE_INVITE:
         if (invite_decode(body, &arena, &invite))
             return false;
-        entry->authority_number = invite.authority_number;
         entry->urgency = invite.uses ? AUDIT_WORK : AUDIT_REVOCATION;
         entry->stamp = stamp_of_wall_ms(invite.made_ms);
         return true;

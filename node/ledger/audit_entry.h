@@ -43,7 +43,6 @@ struct audit_entry {
     struct envelope envelope;
     struct audit_key key;
     uint64_t stamp;
-    uint64_t authority_number;   // the last entry of the authority log that the signer knew
     char subject[NAME_JOB_SIZE]; // a job without a transient suffix, a node, or "" for the rest
     enum audit_class class;
     enum audit_role role;

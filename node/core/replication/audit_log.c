@@ -264,6 +264,9 @@ void audit_log_on_request(struct audit_log *log, uint64_t client, const struct c
     if (!log->is_kept) {
         reply_last(log, client, 1,
                    "this node is a worker, and only peers keep the history; use one from `katydid members`");
+    } else if (request->record_count && request->arrivals) {
+        start_query(log, (struct audit_query){.client = client},
+                    (struct effect_query){.kind = EFFECT_QUERY_AUDIT_TIMES, .ids = request->records[0]});
     } else if (request->record_count) {
         start_query(
             log, (struct audit_query){.client = client},
@@ -286,7 +289,7 @@ void audit_log_on_row(struct audit_log *log, uint64_t id, struct bytes row)
     assert(query);
     if (query->kind == EFFECT_QUERY_AUDIT)
         reply_record(log, query->client, row);
-    else if (query->kind == EFFECT_QUERY_AUDIT_GAPS || query->kind == EFFECT_QUERY_AUDIT_ARRIVED)
+    else if (query->client)
         reply_log(log, query->client, row, query->kind == EFFECT_QUERY_AUDIT_ARRIVED);
     else
         (void)links_send(log->net, &query->node,

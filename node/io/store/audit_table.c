@@ -382,6 +382,23 @@ static int list_gaps(struct result_set *set, const struct effect_query *query)
     return outcome ? outcome : list_page(set, GAPS, query);
 }
 
+static int list_times(struct result_set *set, struct bytes ids)
+{
+    CLEANUP(buffer_deinit) struct buffer times = {0};
+    for (size_t at = 0; at + HASH_SIZE <= ids.size; at += HASH_SIZE) {
+        int64_t arrived_ms = 0;
+        const int outcome =
+            database_number(set->database, "SELECT arrived FROM record WHERE stamp = 0 AND id = ?1",
+                            SQL_VALUES(SQL_BYTES(bytes_of(ids.data + at, HASH_SIZE))), &arrived_ms);
+        if (outcome)
+            return outcome;
+        buffer_add_u64(&times, (uint64_t)arrived_ms);
+    }
+    if (times.size)
+        result_set_emit_list(set, buffer_view(&times));
+    return 0;
+}
+
 int audit_table_read(struct result_set *set, const struct effect_query *query)
 {
     static const char of_all[] = "SELECT envelope FROM audit WHERE key < ?1 ORDER BY key DESC";
@@ -392,6 +409,8 @@ int audit_table_read(struct result_set *set, const struct effect_query *query)
     switch (query->kind) {
     case EFFECT_QUERY_AUDIT_ARRIVED:
         return list_page(set, by_arrival, query);
+    case EFFECT_QUERY_AUDIT_TIMES:
+        return list_times(set, query->ids);
     case EFFECT_QUERY_AUDIT_KEYS:
         return list_keys(set, query);
     case EFFECT_QUERY_AUDIT_MISSING:

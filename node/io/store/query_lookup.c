@@ -658,6 +658,7 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         return content_table_read(set, query);
     case EFFECT_QUERY_AUDIT:
     case EFFECT_QUERY_AUDIT_ARRIVED:
+    case EFFECT_QUERY_AUDIT_TIMES:
     case EFFECT_QUERY_AUDIT_GAPS:
     case EFFECT_QUERY_AUDIT_KEYS:
     case EFFECT_QUERY_AUDIT_MISSING:

@@ -330,11 +330,12 @@ static uint64_t authority_number_of(struct bytes encoded)
 static int add_record(struct database *database, const struct effect_write *write)
 {
     uint64_t number = write->record_kind == ENVELOPE_AUTHORITY ? authority_number_of(write->envelope) : 0;
-    return database_run(
-        database,
-        "INSERT OR IGNORE INTO record (id, stamp, kind, number, envelope) VALUES (?1, ?2, ?3, ?4, ?5)",
-        SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp), SQL_NUMBER(write->record_kind),
-                   SQL_NUMBER(number), SQL_BYTES(write->envelope)));
+    return database_run(database,
+                        "INSERT OR IGNORE INTO record (id, stamp, kind, number, envelope, arrived) VALUES "
+                        "(?1, ?2, ?3, ?4, ?5, ?6)",
+                        SQL_VALUES(SQL_HASH(write->record), SQL_NUMBER(write->stamp),
+                                   SQL_NUMBER(write->record_kind), SQL_NUMBER(number),
+                                   SQL_BYTES(write->envelope), SQL_NUMBER(number ? database->wall_ms : 0)));
 }
 
 static int add_log_entry(struct database *database, const struct event_log_entry *entry)

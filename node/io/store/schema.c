@@ -195,7 +195,9 @@ static const char *const STEPS[] = {
      "arrived = 0;"
      "DROP INDEX audit_oldest;"
      "CREATE INDEX audit_oldest ON audit (share, arrived);"
-     "CREATE INDEX audit_arrived ON audit (arrived, key);"),
+     "CREATE INDEX audit_arrived ON audit (arrived, key);"
+     // Unix time in ms; only for entries of the authority log, which the audit log does not copy.
+     "ALTER TABLE record ADD COLUMN arrived INTEGER;"),
 };
 
 size_t schema_version(void)

@@ -1,5 +1,6 @@
 # test_audit_log.py - `history` and `revert`, and how peers keep the records behind them.
 import pathlib
+import subprocess
 
 import fleet
 import fleet_case
@@ -60,6 +61,12 @@ class History(fleet_case.FleetCase):
         self.assertEqual([change["action"] for change in listed], ["invite revoke", "setting", "exec", "invite", "key grant"])
         self.assertRegex(listed[2]["detail"], "^on one two .*true$")
         self.assertTrue(listed[4]["at"])
+        self.assertTrue(listed[1]["arrived"])
+        one.stop()
+        store_files.execute(one, "UPDATE record SET arrived = arrived + 86400000 WHERE number = 1")
+        one.start()
+        self.assertEqual(changes(one, "--since", "1h")[1:6], listed)
+        self.assertRegex(one.run("history", "--limit", "1").stdout, "key grant .*dated")
 
     def test_it_shows_each_task_and_each_repetition(self):
         one = self.fleet.first_node()
@@ -109,6 +116,9 @@ class History(fleet_case.FleetCase):
         two.binary = fleet.BINARY
         two.start()
         self.assertEqual(len(changes(two, "old", "--since", "1h")), 2)
+        for node in one, two:  # the new command line, with an old agent and with an old database
+            listed = subprocess.check_output([fleet.BINARY, "--dir", node.directory, "history"], env=self.fleet.environment)
+            self.assertIn(b"key grant", listed)
         for node in one, two:
             self.assertIn("marker", node.run("exec", "--node", "one", *fleet.USER, "--", "cat", stdin="marker").stdout)
             node.run("secret", "set", node.name, "--node", "one", stdin="value")

@@ -13,14 +13,20 @@
 
 enum { LIMIT_DEFAULT = 50, ROW_SPAN_MS = 60 * 1000 };
 
+struct root_change {    // an entry of the authority log
+    size_t index;       // in that log
+    int64_t arrived_ms; // if it was stored before 1.1.1: the time that it claims, or 0
+};
+
 struct listing {
     struct change_list list;
     const char *by; // or NULL
     uint32_t limit;
     int64_t since_ms;
-    size_t authority_count; // entries of the authority log that are yet to be listed
-    struct hash row;        // hash_row() of the last row
-    int64_t row_ms;         // and its time
+    struct root_change *authority; // owned; oldest first
+    size_t authority_count;        // of those, the ones that are yet to be listed
+    struct hash row;               // hash_row() of the last row
+    int64_t row_ms;                // and its time
     bool has_more;
     size_t count; // of the rows
     json_t *rows;
@@ -31,6 +37,7 @@ struct listing {
 static void listing_deinit(struct listing *listing)
 {
     change_list_deinit(&listing->list);
+    free(listing->authority);
     json_decref(listing->rows);
     grid_deinit(&listing->grid);
 }
@@ -101,33 +108,64 @@ static void add_row(struct listing *listing, const struct change *change, const 
     RESULT_ADD(listing->rows, row_document(change, text, name), print_row(listing, change, text, name));
 }
 
-// Returns the stamp that the entry claims, but none before those of its ancestors, or 0 if it has none.
-static uint64_t date_of(const struct authority_log_entry *item)
+// Returns the time that the signer claims, or 0 if this kind of entry has none.
+static int64_t claimed_ms(const struct authority_entry *entry)
 {
-    uint64_t stamp = 0;
-    do {
-        const int64_t at_ms = MAX_OF(item->entry.operator_.granted_ms, item->entry.checkpoint.at_ms);
-        const uint64_t own = MAX_OF(stamp_of_wall_ms(at_ms), item->entry.revoke.stamp);
-        stamp = MAX_OF(stamp, own);
-    } while (stamp && (item = item->previous));
-    return stamp;
+    return entry->change == AUTHORITY_REVOKE ? stamp_wall_ms(entry->revoke.stamp)
+                                             : MAX_OF(entry->operator_.granted_ms, entry->checkpoint.at_ms);
 }
 
-// Lists the entries of the authority log that are newer than `next`, which may be NULL. One without a time
-// counts as newer if the signer of `next` did not know it yet.
+static int compare_arrivals(const void *a, const void *b)
+{
+    const struct root_change *one = a, *other = b;
+    if (one->arrived_ms != other->arrived_ms)
+        return one->arrived_ms < other->arrived_ms ? -1 : 1;
+    return (one->index > other->index) - (one->index < other->index);
+}
+
+// Asks the agent when each entry of the authority log arrived, and sorts the entries by that time.
+static int load_authority(struct listing *listing)
+{
+    struct client *client = &listing->list.session->client;
+    const struct authority_log *log = &listing->list.session->trust.log;
+    CLEANUP(buffer_deinit) struct buffer times = {0}, ids = {0};
+    for (size_t i = 0; i < log->entry_count; buffer_clear(&ids)) {
+        while (i < log->entry_count && ids.size + HASH_SIZE <= LIMIT_RECORD_SIZE_MAX / 2)
+            buffer_add(&ids, &log->entries[i++]->id, HASH_SIZE);
+        const struct bytes asked = buffer_view(&ids);
+        client_send(client,
+                    &(struct control_request){
+                        .kind = CONTROL_AUDIT, .arrivals = true, .records = &asked, .record_count = 1});
+        for (struct control_reply reply; client_next(client, CONTROL_REPLY_LOG, &reply);)
+            buffer_add(&times, reply.is.log.data.data, reply.is.log.data.size);
+        RETURN_IF_ERROR(client_end(client));
+    }
+    struct reader reader = reader_of(buffer_view(&times));
+    listing->authority = base_alloc(log->entry_count, sizeof *listing->authority);
+    listing->authority_count = log->entry_count;
+    for (size_t i = 0; i < log->entry_count; i++) {
+        const uint64_t at_ms = reader_u64(&reader);
+        const bool is_known = at_ms && at_ms <= LIMIT_WALL_MS_MAX;
+        listing->authority[i] =
+            (struct root_change){i, is_known ? (int64_t)at_ms : claimed_ms(&log->entries[i]->entry)};
+    }
+    qsort(listing->authority, log->entry_count, sizeof *listing->authority, compare_arrivals);
+    return COMMAND_DONE;
+}
+
+// Lists the entries of the authority log that are newer than `next`, which may be NULL.
 static void list_authority(struct listing *listing, const struct change *next)
 {
     struct session *session = listing->list.session;
     for (; listing->authority_count && !listing->has_more; listing->authority_count--) {
         CLEANUP(change_text_deinit) struct change_text text = {0};
-        const struct authority_log_entry *item = session->trust.log.entries[listing->authority_count - 1];
-        struct change change = {.id = item->id, .is_verified = true, .entry.stamp = date_of(item)};
-        const uint64_t stamp = change.entry.stamp;
-        change.arrived_ms = stamp_wall_ms(stamp);
-        if (stamp && change.arrived_ms < listing->since_ms)
-            continue;
-        if (next && (stamp ? change.arrived_ms < next->arrived_ms
-                           : item->entry.number <= next->entry.authority_number))
+        const struct root_change *last = &listing->authority[listing->authority_count - 1];
+        const struct authority_log_entry *item = session->trust.log.entries[last->index];
+        struct change change = {.id = item->id,
+                                .arrived_ms = last->arrived_ms,
+                                .is_verified = true,
+                                .entry.stamp = stamp_of_wall_ms(claimed_ms(&item->entry))};
+        if (change.arrived_ms < listing->since_ms || (next && change.arrived_ms < next->arrived_ms))
             return;
         if (item->entry.revoke.more || envelope_parse(buffer_view(&item->envelope), &change.entry.envelope) ||
             !is_wanted(listing, &change.entry.envelope.signer))
@@ -228,8 +266,9 @@ int commands_history(const struct command_line *line)
     RETURN_IF_ERROR(option_count(line, "limit", INT32_MAX, &listing.limit));
     RETURN_IF_ERROR(option_time(line, "since", &context, &listing.since_ms));
     RETURN_IF_ERROR(session_open(line, &session));
-    listing.authority_count = job[0] ? 0 : session.trust.log.entry_count;
     RETURN_IF_ERROR(change_list_refresh(&listing.list));
+    if (!job[0])
+        RETURN_IF_ERROR(load_authority(&listing));
     RETURN_IF_ERROR(list_changes(&listing));
     json_auto_t *gaps = report_gaps(&listing);
     if (job[0] && !listing.list.count)
