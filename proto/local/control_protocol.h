@@ -142,6 +142,7 @@ enum control_request_kind {
     // as RECORD. Without: updates the log from other peers, and sends each audit_gap as LOG and the table's
     // versions of `job`.
     // With a key and `until_ms`: a page in the order of arrival, as LOG with `at_ms`. 1.1.0 ignores that.
+    // Since 1.1.1, a page has at most `limit` entries.
     // With `arrivals`, and ids of authority entries in `records[0]`: one LOG with the Unix time in ms at
     // which each was stored, as u64, or 0. 1.1.0 sends no LOG.
     CONTROL_AUDIT,

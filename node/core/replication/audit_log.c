@@ -272,6 +272,7 @@ void audit_log_on_request(struct audit_log *log, uint64_t client, const struct c
             log, (struct audit_query){.client = client},
             (struct effect_query){.kind = request->until_ms ? EFFECT_QUERY_AUDIT_ARRIVED : EFFECT_QUERY_AUDIT,
                                   .until_ms = request->until_ms,
+                                  .limit = request->limit,
                                   .job = request->job,
                                   .ids = request->records[0]});
     } else {

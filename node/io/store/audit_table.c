@@ -356,8 +356,9 @@ static int list_page(struct result_set *set, const char *sql, const struct effec
         set->database, sql,
         SQL_VALUES(SQL_BYTES(query->ids), SQL_TEXT(query->job), SQL_NUMBER(query->until_ms)));
     int outcome = 0;
-    for (size_t size = 0; size < PAGE_BYTES && database_next(set->database, rows, &outcome);
-         size += row.size) {
+    size_t left = query->limit ? query->limit : SIZE_MAX;
+    for (size_t size = 0; left && size < PAGE_BYTES && database_next(set->database, rows, &outcome);
+         size += row.size, left--) {
         const struct bytes value = database_column_bytes(rows, 0);
         buffer_clear(&row);
         if (sqlite3_column_count(rows) > 1)

@@ -1,9 +1,11 @@
 # test_audit_log.py - `history` and `revert`, and how peers keep the records behind them.
 import pathlib
+import re
 import subprocess
 
 import fleet
 import fleet_case
+import needs
 import released
 import store_files
 import suite
@@ -74,6 +76,24 @@ class History(fleet_case.FleetCase):
         self.assertRegex(changes(one, "--diff")[0]["diff"], "task 1: first\n.*task 2: second")
         one.run("run", one.ask("exec", "-n", *fleet.USER, "--", "true")["name"])
         self.assertEqual([change["action"] for change in changes(one, "exec")], ["run", "exec"])
+
+    def test_the_search_for_missing_versions_is_bounded(self):
+        needs.program("strace").check()
+        one, count, size = self.fleet.first_node(), 30, 30000
+        one.add("job", "--shell", "true")
+        for shell in [": " + "x" * size, "true"] * count:
+            one.run("set", "job", "--shell", shell)
+
+        def bytes_read():
+            trace = subprocess.run(["strace", "-y", "-e", "trace=read,recvfrom,recvmsg", fleet.BINARY, "--dir", one.directory,
+                                    "history", "job", "--since", "1h"], capture_output=True, text=True, env=self.fleet.environment)
+            self.assertIn("job v2 ", trace.stdout)
+            return sum(map(int, re.findall(r"<socket:.* = (\d+)$", trace.stderr, re.M)))
+        self.assertIn(bytes_read(), range(count * size, count * size * 3 // 2))
+        one.stop()
+        store_files.execute(one, f"DELETE FROM audit WHERE length(envelope) < {size}")
+        one.start()
+        self.assertLess(bytes_read(), 2 * count * size + 4.2 * 2**20)  # the list, one entry for each row, and the budget
 
     def test_a_full_share_refuses_work_but_no_revocation(self):
         one = self.fleet.node("one")

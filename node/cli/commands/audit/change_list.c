@@ -104,6 +104,7 @@ int change_list_get(struct change_list *list, size_t index, const struct change 
         const struct place before = cursor;
         const struct control_request request = {.records = &(struct bytes){before.key.b, sizeof before.key},
                                                 .record_count = 1,
+                                                .limit = list->is_search ? (uint32_t)list->count + 1 : 0,
                                                 .until_ms = before.arrived_ms};
         RETURN_IF_ERROR(exchange(list, request, &cursor));
         list->is_complete = compare(cursor, before) >= 0;

@@ -14,10 +14,11 @@ struct change {
     bool is_verified;
 };
 
-struct change_list { // set the first three members, and zero the rest
+struct change_list { // set the first four members, and zero the rest
     struct session *session;
     const char *subject;   // a job, or "" for everything
     bool is_by_arrival;    // instead of by the time that the signer claims
+    bool is_search;        // pages start with one entry and double, as the reader may stop early
     struct change **items; // newest first
     size_t count, capacity;
     struct audit_key cursor; // the agent has sent all from this one on; zero at first

@@ -93,30 +93,31 @@ static void say_command(struct change_text *out, const struct definition *job)
     out->action = job->is_upgrade ? "upgrade" : job->batch.count ? "submit" : is_copy ? "cp" : "exec";
 }
 
-// A signer can name any base, so the searches of one listing share a budget. After it, a row may show the
-// whole job.
-enum { SEARCHED_BYTES_MAX = 16 * 1024 * 1024 };
+// A signer can name any base, so the searches of one listing share a budget. After it, a search reads one
+// entry, and a row may show the whole job.
+enum { SEARCHED_BYTES_MAX = 4 * 1024 * 1024 };
 
 // Finds the version that `job` was edited from, and prints it to `out`. Leaves that empty if it is gone.
 static int print_base(struct change_list *list, const struct change *change, const struct definition *job,
                       struct buffer *out)
 {
     CLEANUP(change_list_deinit)
-    struct change_list own = {list->session, .subject = change->entry.subject, .cursor = change->entry.key};
+    struct change_list own = {list->session, .subject = change->entry.subject, .is_search = true,
+                              .cursor = change->entry.key};
     const struct change *base = NULL;
-    size_t size = 0;
-    for (size_t i = 0; !base || !hash_equal(&base->id.hash, &job->edited_from); i++) {
-        if (i < list->count)
+    for (size_t i = list->count; i-- > 0 && list->items[i] != change;) // the rest of the page
+        if (hash_equal(&list->items[i]->id.hash, &job->edited_from))
             base = list->items[i];
+    for (size_t i = 0; !base; i++) {
+        const struct change *older;
+        RETURN_IF_ERROR(change_list_get(&own, i, &older));
+        if (older && hash_equal(&older->id.hash, &job->edited_from))
+            base = older;
+        else if (older && list->searched_bytes < SEARCHED_BYTES_MAX)
+            list->searched_bytes += older->entry.envelope.raw.size;
         else
-            RETURN_IF_ERROR(change_list_get(&own, i - list->count, &base));
-        size += base && i >= list->count ? base->entry.envelope.raw.size : 0;
-        if (!base || (i > list->count && list->searched_bytes > SEARCHED_BYTES_MAX)) {
-            list->searched_bytes += size;
             return COMMAND_DONE;
-        }
     }
-    list->searched_bytes += size ? size - base->entry.envelope.raw.size : 0;
     if (base->entry.envelope.kind == ENVELOPE_DEFINITION) {
         DECODE(definition, base, before);
         job_yaml_print_brief(&before, name_short_job(change->entry.subject), out);
