@@ -37,7 +37,7 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
     return origin;
 }
 
-static bool has_doubt(const struct gate_origin *origin)
+bool gate_has_doubt(const struct gate_origin *origin)
 {
     return origin->is_denied || origin->is_outdated || origin->is_unproven;
 }
@@ -53,7 +53,7 @@ bool gate_warn(const struct gate_origin *origin)
     if (origin->is_unproven)
         print_notice("warning: the agent chose %s, by %s, which may not be the one that you mean",
                      origin->subject, origin->author);
-    return has_doubt(origin);
+    return gate_has_doubt(origin);
 }
 
 static bool is_accepted(const struct command_line *line, const struct gate_origin *origin)
@@ -70,12 +70,14 @@ static bool is_accepted(const struct command_line *line, const struct gate_origi
 int gate_pass(const struct command_line *line, const struct gate_origin *origin, struct bytes content)
 {
     CLEANUP(buffer_deinit) struct buffer escaped = {0};
-    if (!gate_warn(origin))
+    if (!gate_warn(origin) && !origin->is_adopted)
         return COMMAND_DONE;
+    if (origin->is_adopted)
+        print_notice("adopting %s, by %s", origin->subject, origin->author);
     terminal_escape(content, TERMINAL_MANY_LINES, &escaped);
     if (escaped.size)
         fwrite(escaped.data, 1, escaped.size, stderr);
-    if (command_line_has(line, "dry-run") || is_accepted(line, origin) ||
+    if (!gate_has_doubt(origin) || command_line_has(line, "dry-run") || is_accepted(line, origin) ||
         gate_ask("sign this with your key?"))
         return COMMAND_DONE;
     return print_failure(
@@ -87,7 +89,7 @@ int gate_pass_job(const struct command_line *line, const struct gate_origin *ori
                   const struct definition *definition)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    if (!has_doubt(origin))
+    if (!gate_has_doubt(origin) && !origin->is_adopted)
         return COMMAND_DONE;
     job_yaml_print_brief(definition, definition->name, &text);
     for (size_t i = 0; i < definition->batch.count; i++) {

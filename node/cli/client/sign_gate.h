@@ -18,6 +18,7 @@ struct gate_origin {                  // the verified record that the content wa
     bool is_denied;   // the author's key is revoked, unknown, expired or narrowed
     bool is_outdated; // the user has seen a later record (seen_versions.h)
     bool is_unproven; // only the agent says that this is the record that the user asked for
+    bool is_adopted;  // by the command that revokes its key; no doubt, but the content is shown
     bool is_named;    // an argument of the command is the record's id, so doubts are only printed
 };
 
@@ -30,6 +31,8 @@ struct gate_origin gate_origin_of(const struct trust *trust, const struct node_i
 // Returns the origin for a definition that the agent presents as the current version of its job.
 struct gate_origin gate_origin_of_job(const struct trust *trust, const struct trust_definition *version);
 
+// Returns true if signing content from `origin` needs a confirmation.
+bool gate_has_doubt(const struct gate_origin *origin);
 // Prints the doubts about `origin` to stderr. Returns false if there are none.
 bool gate_warn(const struct gate_origin *origin);
 // Returns COMMAND_DONE if content from `origin` may be signed, or with --dry-run. Otherwise prints an error

@@ -2,6 +2,7 @@
 import os
 import pty
 import re
+import select
 import shutil
 import subprocess
 
@@ -64,6 +65,29 @@ class Gate(fleet_case.FleetCase):
         self.assertEqual(self.answer(b"y", "set", "job", "--note", "x"), fleet.DONE)
         self.refused("bob planted", "revert", "job")
         node.run("revert", "job", *accept)
+
+    def test_adoption_shows_all_and_asks_only_after_the_revocation(self):
+        node, key = self.node, self.node.operator("bob")
+        node.run("--operator", key, "set", "job", "--note", "outdated")
+        node.add("other", "--operator", key, "--", "echo", "planted")
+        self.hide("set job --note later")
+        node.run("drain")  # a running task would take seconds to stop
+        node.run("--operator", key, "submit", *fleet.USER, "--each-line", "-", "--shell", "sleep 600", stdin="marker\n")
+        keyboard, terminal = pty.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        with subprocess.Popen([fleet.BINARY, "--dir", node.directory, "key", "revoke", "bob", "--adopt"], stdin=terminal,
+                              stdout=terminal, stderr=terminal, env=self.fleet.environment) as command:
+            said = b""
+            while b"[y/N]" not in said and select.select([keyboard], [], [], 60)[0]:
+                said += os.read(keyboard, 65536)
+            keys = node.run("key", "list").stdout
+            os.write(keyboard, b"n\n")
+        self.assertRegex(keys, "bob .* revoked")
+        self.assertIn(b"planted", said)
+        self.assertIn(b"marker", os.read(keyboard, 65536))
+        self.assertEqual(command.returncode, fleet.FAILED)
+        self.assertEqual([node.ask("show", job)["definition"]["by"] == "bob" for job in ("job", "other")], [True, False])
 
     def test_version_number_that_two_keys_have_used(self):
         bob = ("--operator", self.node.operator("bob"))

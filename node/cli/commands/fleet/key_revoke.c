@@ -166,14 +166,16 @@ struct revoking {
     bool is_root;    // the key is a root key, not an operator key
     bool is_revoked; // the key was already revoked
     bool adopts;
-    bool has_unconfirmed; // the user has not accepted something that --adopt would have signed
-    json_t *result;       // owned; owns the lists below, and the nodes of `revocation`
-    json_t *jobs;         // names of the jobs whose current definition this key signed
-    json_t *not_adopted;  // names of the jobs that --adopt leaves stopped; they are not in `jobs`
-    json_t *secrets;      // names of the secrets whose current record this key signed
-    json_t *rotate;       // names of the secrets that the key could read
-    json_t *batches;      // names of the batches in which the key has unfinished tasks
-    json_t *execs;        // names of the key's `exec` commands that have not expired
+    bool has_refusal;    // the user or the agent has refused an adoption
+    bool may_ask;        // the revocation is stored, so a question cannot hold it up
+    bool has_postponed;  // an adoption waits for `may_ask`
+    json_t *result;      // owned; owns the lists below, and the nodes of `revocation`
+    json_t *jobs;        // names of the jobs whose current definition this key signed
+    json_t *not_adopted; // names of the jobs that --adopt leaves stopped; they are not in `jobs`
+    json_t *secrets;     // names of the secrets whose current record this key signed
+    json_t *rotate;      // names of the secrets that the key could read
+    json_t *batches;     // names of the batches in which the key has unfinished tasks
+    json_t *execs;       // names of the key's `exec` commands that have not expired
     struct revocation revocation;
     struct adoption *adoptions; // owned; one for each record of the session
     size_t adoption_count, adoption_capacity;
@@ -242,6 +244,16 @@ static bool was_revoked(const struct revoking *revoking)
            seen_get(revoking->session.trust.seen, seen_key_of_id(SEEN_REVOCATION, &revoking->id));
 }
 
+// Prepares `origin` for the gate. Returns false if the gate would ask before the key is revoked.
+static bool prepare_origin(struct revoking *revoking, struct gate_origin *origin)
+{
+    origin->is_denied = was_revoked(revoking);
+    origin->is_adopted = !origin->is_denied;
+    const bool must_wait = !revoking->may_ask && gate_has_doubt(origin);
+    revoking->has_postponed |= must_wait;
+    return !must_wait;
+}
+
 static int adopt(struct revoking *revoking, const struct job_view *view)
 {
     struct signer *signer = &revoking->session.signer;
@@ -262,10 +274,11 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
                      name_short_job(view->job));
     definition.webhook = (struct definition_webhook){0};
     struct gate_origin origin = gate_origin_of_job(signer->trust, &view->signed_);
-    origin.is_denied = was_revoked(revoking);
+    if (!prepare_origin(revoking, &origin))
+        return COMMAND_FAILED;
     struct buffer record = {0};
     if (sign_definition(signer, &definition, &origin, &record, NULL) != COMMAND_DONE) {
-        revoking->has_unconfirmed = true;
+        revoking->has_refusal = true;
         return COMMAND_FAILED;
     }
     *add_adoption(revoking, revoking->jobs, json_array_size(revoking->jobs)) = record;
@@ -342,9 +355,10 @@ static int collect_secrets(struct revoking *revoking)
             continue;
         }
         struct gate_origin origin = secrets_origin(session, entry);
-        origin.is_denied = was_revoked(revoking);
+        if (revoking->adopts && !prepare_origin(revoking, &origin))
+            continue;
         if (revoking->adopts && gate_pass(session->signer.line, &origin, (struct bytes){0})) {
-            revoking->has_unconfirmed = true;
+            revoking->has_refusal = true;
             continue;
         }
         json_array_append_new(revoking->secrets, document_text(name.text));
@@ -388,6 +402,7 @@ static void put_adopted(struct revoking *revoking)
             i--;
         if (put_records(session, i, end - i) == COMMAND_DONE)
             continue;
+        revoking->has_refusal = true;
         json_array_append(revoking->not_adopted, json_array_get(adoption->names, adoption->index));
         json_array_remove(adoption->names, adoption->index);
     }
@@ -472,7 +487,7 @@ static bool collect_one_off(const struct command_line *line, struct revoking *re
     for (void *at = json_object_iter(batches); at; at = json_object_iter_next(batches, at)) {
         const char *batch = json_object_iter_key(at);
         const bool has_failed = batches_adopt(line, batch, &orphans) != COMMAND_DONE;
-        revoking->has_unconfirmed |= has_failed && orphans.adopts && orphans.was_revoked;
+        revoking->has_refusal |= has_failed && orphans.adopts;
         if (has_failed || orphans.count)
             json_array_append_new(has_failed && revoking->adopts ? revoking->not_adopted : revoking->batches,
                                   document_text(name_short_job(batch)));
@@ -559,10 +574,11 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
     bool is_complete = revoking->is_root; // a root key signs no jobs
     if (!is_complete && revoking->adopts) {
         RETURN_IF_ERROR(open_adopter(line, revoking));
-        is_complete = adopt_briefly(revoking);
+        is_complete = !revoking->is_revoked && adopt_briefly(revoking) && !revoking->has_postponed;
     }
     if (!revoking->is_revoked)
         RETURN_IF_ERROR(put_revocation(revoking));
+    revoking->may_ask = true;
     put_adopted(revoking);
     if (!is_complete) {
         is_complete = collect_jobs(revoking);
@@ -576,7 +592,7 @@ static int run_revocation(const struct command_line *line, struct revoking *revo
         print_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "
                      "authorize it with `katydid key grant`, and sign with `--operator FILE`");
     if (is_complete)
-        return revoking->has_unconfirmed ? COMMAND_FAILED : COMMAND_DONE;
+        return revoking->has_refusal ? COMMAND_FAILED : COMMAND_DONE;
     print_notice("the key is revoked, but not all of its jobs and secrets could be listed%s",
                  revoking->adopts ? "; repeat this command to adopt the rest" : "");
     return revoking->adopts ? COMMAND_FAILED : COMMAND_DONE;
