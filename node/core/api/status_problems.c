@@ -431,9 +431,11 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
         if (share_is_used_up(nodes, &nodes->items[i].owner.id, SHARE_DIRECTORY.budget))
             report_key(api, &SHARE_DIRECTORY, &nodes->items[i].owner.id, found);
     for (size_t i = 0; i < EVENT_FULL_KEY_COUNT_MAX; i++) {
-        const struct node_id *key = &api->self->store_space.full_keys[i].key;
-        if (share_owner_of_key(&api->self->authority, key).class != SHARE_RELEASED)
-            report_key(api, &SHARE_AUDIT, key, found);
+        const struct event_full_key *full = &api->self->store_space.full_keys[i];
+        const struct authority_log_operator *holder = authority_log_find_operator(&api->self->authority, &full->key);
+        if (holder && !holder->is_revoked)
+            problem_add(found, problem_about(CONTROL_OF_OPERATOR, holder->name),
+                full->urgency_min ? share_explain(&SHARE_AUDIT, "key", holder->name) : reason_make(REASON_FINDING_AUDIT_FILLING, holder->name));
     }
 }
 

@@ -21,7 +21,7 @@ enum {
     STEP_BYTES = BOUND(256 * 1024, 512), // of records that one call of audit_table_copy() reads
 };
 
-enum { WORK_PARTS = 4, STOP_PARTS = 5, CEILING_PARTS = 6 };
+enum { WARNING_PARTS = 3, WORK_PARTS = 4, STOP_PARTS = 5, CEILING_PARTS = 6 };
 
 // --- shares ---
 
@@ -66,10 +66,11 @@ int audit_table_report(struct database *database, struct event_store_space *spac
     sqlite3_stmt *rows =
         database_prepare(database, sql,
                          SQL_VALUES(SQL_NUMBER(database->audit_bytes), SQL_BYTES(bytes_of(&second_hand, 1)),
-                                    SQL_NUMBER(WORK_PARTS), SQL_NUMBER(EVENT_FULL_KEY_COUNT_MAX)));
+                                    SQL_NUMBER(WARNING_PARTS), SQL_NUMBER(EVENT_FULL_KEY_COUNT_MAX)));
     for (struct event_full_key *full = space->full_keys; database_next(database, rows, &outcome); full++) {
         database_column_id(rows, 0, &full->key, sizeof full->key);
-        full->urgency_min = sqlite3_column_int64(rows, 1) < STOP_PARTS ? AUDIT_STOP : AUDIT_REVOCATION;
+        const int64_t parts = sqlite3_column_int64(rows, 1);
+        full->urgency_min = parts < WORK_PARTS ? AUDIT_WORK : parts < STOP_PARTS ? AUDIT_STOP : AUDIT_REVOCATION;
     }
     if (!outcome)
         outcome = database_number(database, "SELECT 1 FROM audit_gap LIMIT 1", NULL, &has_gaps);
@@ -92,7 +93,7 @@ static int insert(struct database *database, const struct audit_entry *entry, in
     if (is_bounded && database->audit_bytes && (uint64_t)size_bytes >= CEILING_PARTS * database->audit_bytes)
         return note_gap(database, share, arrived_ms);
     database->is_audit_report_due |=
-        (uint64_t)size_bytes + LIMIT_RECORD_SIZE_MAX >= WORK_PARTS * database->audit_bytes;
+        (uint64_t)size_bytes + LIMIT_RECORD_SIZE_MAX >= WARNING_PARTS * database->audit_bytes;
     return database_run(database, "INSERT OR IGNORE INTO audit VALUES (NULL, ?1, ?2, ?3, ?4, ?5, ?6)",
                         SQL_VALUES(SQL_ID(entry->key), SQL_TEXT(entry->subject), SQL_SHARE(share),
                                    SQL_NUMBER(entry->role), SQL_NUMBER(MAX_OF(arrived_ms, INT64_C(1))),

@@ -4,6 +4,7 @@
 // (AUDIT_KEEP_MS), never to make space. Each key has a share of its own, measured in parts of `audit_bytes`,
 // and its second-hand entries have another:
 //
+//   3 parts       `status` warns
 //   4 parts       the core refuses the key's work (core/ingest/audit_gate.h)
 //   5 parts       and also its pauses, cancellations and deletions
 //   6 parts       what the core cannot refuse leaves only a gap

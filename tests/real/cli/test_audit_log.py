@@ -102,10 +102,12 @@ class History(fleet_case.FleetCase):
         ann = ("--operator", one.operator("ann"))
         worker = self.fleet.join("worker", one, "--worker")
         one.run(*ann, "add", "job", *fleet.USER, "--node", "worker", "--", "true")
-        accepted = 0
+        accepted, was_warned = 0, False
         while not (last := one.run(*ann, "set", "job", "--shell", f": {accepted} {'x' * 25000}", status=None)).returncode:
             accepted += 1
+            was_warned |= "finding_audit_filling" in one.run("--json", "status", status=None).stdout
             self.assertLess(accepted, 20)
+        self.assertTrue(was_warned)
         self.assertIn("history of changes", last.stderr)
         self.assertEqual(len(changes(one, "job")), accepted + 1)
         one.stop()
