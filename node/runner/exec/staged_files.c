@@ -18,7 +18,10 @@
 #define FOLDER "files"
 
 enum {
-    HELPER_COUNT = 4,       // at a time and per user: for unpacking the files of one key, and for removing
+    // Helpers at a time and per user
+    HELPER_COUNT = 4,           // for unpacking the files of one key from one source, and for removing
+    UPSTREAM_HELPER_COUNT = 32, // for the upstream files of one key from all sources
+
     REPEAT_MS = 900,        // a problem is also the answer for this long after it was first given
     MISSING_MS = 20 * 1000, // files that no node has may still be on their way to the replicas
     RETRY_BYTES_PER_MS = 1000,
@@ -86,18 +89,30 @@ static bool has_served(const struct staged_copy *copy)
     return copy->state == COPY_USED || copy->state == COPY_CHANGED;
 }
 
-// Counts the helpers of `user` that unpack for `signer`, or if that is NULL, those that remove. A user can
-// hold up its own helpers, and a key can name files that arrive slowly, so neither shares a count.
-static size_t count_helpers(const struct staged_files *staged, uid_t user, const struct node_id *signer)
+static size_t count_removers(const struct staged_files *staged, uid_t user)
 {
     size_t count = 0;
     for (size_t i = 0; i < staged->count; i++) {
         const struct staged_copy *copy = &staged->items[i];
-        if (copy->helper.child && copy->user == user)
-            count +=
-                copy->state == COPY_DISCARDED ? !signer : signer && node_id_equal(signer, &copy->wish.signer);
+        count += copy->helper.child && copy->user == user && copy->state == COPY_DISCARDED;
     }
     return count;
+}
+
+// Returns true if another helper may unpack for `wish`. A user can hold up its own helpers, a key can name
+// files that arrive slowly, and a node can serve them slowly, so each has its own count.
+static bool may_unpack(const struct staged_files *staged, uid_t user, const struct staged_wish *wish)
+{
+    size_t count = 0, upstream_count = 0;
+    for (size_t i = 0; i < staged->count; i++) {
+        const struct staged_copy *copy = &staged->items[i];
+        if (!copy->helper.child || copy->user != user || copy->state == COPY_DISCARDED ||
+            !node_id_equal(&wish->signer, &copy->wish.signer))
+            continue;
+        count += hash_equal(&wish->source, &copy->wish.source);
+        upstream_count += !hash_is_zero(&copy->wish.source);
+    }
+    return count < HELPER_COUNT && (hash_is_zero(&wish->source) || upstream_count < UPSTREAM_HELPER_COUNT);
 }
 
 static void start_helper(struct staged_files *staged, struct staged_copy *copy, const struct account *user,
@@ -162,7 +177,7 @@ static void remove_discarded(struct staged_files *staged, uint64_t now_ms)
         if (unlinkat(staged->directory, name_of(&copy->id).text, AT_REMOVEDIR) == 0 ||
             fstatat(staged->directory, name_of(&copy->id).text, &status, AT_SYMLINK_NOFOLLOW) != 0) {
             *copy = staged->items[--staged->count];
-        } else if (now_ms >= copy->remove_ms && count_helpers(staged, status.st_uid, NULL) < HELPER_COUNT) {
+        } else if (now_ms >= copy->remove_ms && count_removers(staged, status.st_uid) < HELPER_COUNT) {
             if (copy->remove_ms)
                 process_log(EFFECT_WARNING, "cannot remove %s as its owner; remove it by hand",
                             folder_of(staged, &copy->id).text);
@@ -322,8 +337,7 @@ struct staged_answer staged_request(struct staged_files *staged, const struct st
         copy->problem = (struct reason){0};
         copy->answered_ms = 0;
     }
-    if (!copy->problem.packed[0] && !copy->helper.child &&
-        count_helpers(staged, user->user, &wish->signer) < HELPER_COUNT) {
+    if (!copy->problem.packed[0] && !copy->helper.child && may_unpack(staged, user->user, wish)) {
         copy->problem = make_folder(staged, &copy->id, user);
         if (!copy->problem.packed[0])
             start_helper(staged, copy, user, sources);

@@ -75,6 +75,15 @@ static void add_upstreams(struct files_task *task, struct check *check)
         check->files_failure = reason_make(REASON_FILES_WITHOUT_UPSTREAM);
 }
 
+static struct hash hash_upstream_nodes(const struct check *check)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-staged-source");
+    for (size_t i = 0; i < check->upstream_count; i++)
+        hasher_add(&hasher, &check->upstream->results[i]->signer, sizeof(struct node_id));
+    return hasher_finish(&hasher);
+}
+
 // A copy is shared only among the jobs of one key and user, so that knowing a hash gives no access to it. A
 // run that works in its copy has it to itself.
 static struct staged_wish wish_of(const struct check *check, enum files_folder folder,
@@ -98,6 +107,7 @@ static struct staged_wish wish_of(const struct check *check, enum files_folder f
     if (folder == FILES_ATTACHED) {
         hasher_add(&hasher, &definition->files.attached, sizeof definition->files.attached);
     } else {
+        wish.source = hash_upstream_nodes(check);
         hasher_add_text(&hasher, check->occurrence.job);
         hasher_add(&hasher, sources->grants.data, sources->grants.size);
     }

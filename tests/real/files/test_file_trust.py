@@ -78,6 +78,12 @@ class FileTrust(fleet_case.FleetCase):
         self.sh("timeout 40 katydid cp $U f a:$PWD/to")
         self.assertGreaterEqual(self.count_helpers(), 4)
 
+    def test_attached_and_upstream_files_share_no_helpers(self):
+        self.hold_up(4, *fleet.USER)
+        self.sh("katydid add up $U --directory $PWD --collect f -- true; katydid add down $U --after up --upstream-files -- true; katydid run up")
+        fleet.wait_until(lambda: self.a.ended("down", "ok"), 20, "the downstream job runs")
+        self.assertGreaterEqual(self.count_helpers(), 4)
+
     @needs.hooks
     def test_a_helper_without_progress_fails_its_run(self):
         self.a.stop()
