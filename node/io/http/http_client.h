@@ -19,15 +19,17 @@ struct http_client {
     struct http_client *next;
     struct http *http;
     struct http_watcher *watcher;
+    struct http_client **favour; // its place in the server's `favoured`, or NULL
     uv_tcp_t tcp;
     uv_write_t write;
     uv_shutdown_t shutdown;
     llhttp_t parser;
     enum http_state state;
     bool is_trusted, is_being_parsed, has_begun, has_head, is_in_value, is_complete, keep_alive, is_chunked;
-    bool ends_by_close;   // the response is streamed in HTTP/1.0, which has no chunks
-    bool is_paused;       // its socket is not read
-    struct node_id share; // the key of http_charge(), or zero
+    bool ends_by_close; // the response is streamed in HTTP/1.0, which has no chunks
+    bool is_paused;     // its socket is not read
+    bool is_charge_lasting;
+    struct node_id share; // of the last http_charge(), or zero
     uint64_t idle_ms;     // time of the accept or of the last response
     uint64_t deadline_ms; // timeout in the states HTTP_READING and HTTP_CLOSING
     uint64_t progress_ms; // last time the client accepted output or had none pending

@@ -28,13 +28,15 @@ static bool is_overdue(struct http_client *client)
            uv_now(client->tcp.loop) >= client->deadline_ms;
 }
 
-// Returns true if closing the connection would interrupt no valid request.
+// Returns true if closing the connection would interrupt no valid request. Until its headers are complete, a
+// request is charged to no share, and so cannot keep others waiting.
 static bool is_idle(const struct http_client *client)
 {
     int socket = -1;
+    const bool has_request = client->http->is_draining ? client->has_begun : client->has_head;
     if (uv_now(client->tcp.loop) <
             client->idle_ms + (client->is_trusted ? TRUSTED_IDLE_MS : UNTRUSTED_IDLE_MS) ||
-        (client->is_trusted && client->has_begun))
+        (client->is_trusted && has_request))
         return false;
     (void)uv_fileno((const uv_handle_t *)&client->tcp, &socket);
     return client->state == HTTP_CLOSING || recv(socket, &(char){0}, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
@@ -92,20 +94,24 @@ static void accept_client(struct http *http)
         uv_timer_start(&http->sweep, sweep, SWEEP_MS, SWEEP_MS);
 }
 
-bool http_charge(struct http_client *client, const struct node_id *key)
+static bool is_charged(const struct http_client *client)
 {
-    const size_t count_max = client->http->client_count_max;
+    return client->is_trusted &&
+           (client->is_charge_lasting || (client->state == HTTP_READING && client->has_head));
+}
+
+bool http_charge(struct http_client *client, const struct node_id *share, bool is_lasting)
+{
     size_t charged_count = 0, own_count = 0;
-    if (!node_id_is_zero(&client->share))
-        return true;
     for (const struct http_client *other = client->http->clients; other; other = other->next) {
-        charged_count += !node_id_is_zero(&other->share);
-        own_count += node_id_equal(&other->share, key);
+        if (other == client || !is_charged(other))
+            continue;
+        charged_count++;
+        own_count += node_id_equal(&other->share, share);
     }
-    if (charged_count >= count_max / 2 && own_count >= count_max / 16)
-        return false;
-    client->share = *key;
-    return true;
+    client->share = *share;
+    client->is_charge_lasting = is_lasting;
+    return !own_count || own_count + charged_count < client->http->client_count_max;
 }
 
 static void accept_if_room(struct http *http)
@@ -116,22 +122,42 @@ static void accept_if_room(struct http *http)
         uv_timer_start(&http->sweep, sweep, UNTRUSTED_IDLE_MS, SWEEP_MS);
 }
 
-// Returns the oldest client that waits for memory, or NULL.
+static bool is_favoured(const struct http *http, const struct node_id *share)
+{
+    for (size_t i = 0; i < HTTP_FAVOURED_COUNT; i++)
+        if (http->favoured[i] && node_id_equal(&http->favoured[i]->share, share))
+            return true;
+    return false;
+}
+
+// Returns the oldest client that waits for memory while no body of its share is favoured, or NULL.
 static struct http_client *find_oldest_paused(const struct http *http)
 {
     struct http_client *oldest = NULL;
     for (struct http_client *client = http->clients; client; client = client->next)
-        if (client->is_paused && client->state == HTTP_READING && client->body_usage)
+        if (client->is_paused && client->state == HTTP_READING && client->body_usage &&
+            !is_favoured(http, &client->share))
             oldest = client;
     return oldest;
+}
+
+static void choose_favoured(struct http *http)
+{
+    for (size_t i = 0; i < HTTP_FAVOURED_COUNT; i++) {
+        if (http->favoured[i])
+            continue;
+        http->favoured[i] = find_oldest_paused(http);
+        if (!http->favoured[i])
+            return;
+        http->favoured[i]->favour = &http->favoured[i];
+    }
 }
 
 static void run_deferred(uv_idle_t *idle)
 {
     struct http *http = idle->data;
     uv_idle_stop(idle);
-    if (!http->favoured)
-        http->favoured = find_oldest_paused(http);
+    choose_favoured(http);
     if (http->has_connection)
         accept_if_room(http);
     http->accept_count = 0;

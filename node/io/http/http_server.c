@@ -44,8 +44,9 @@ static void release_body(struct http_client *client)
     struct http *http = client->http;
     http->bodies_size -= client->body_usage;
     client->body_usage = 0;
-    if (http->favoured == client)
-        http->favoured = NULL;
+    if (client->favour)
+        *client->favour = NULL;
+    client->favour = NULL;
     if (http->refuse_body)
         http_defer(http);
 }
@@ -212,7 +213,7 @@ static void finish(struct http_client *client)
     if (!is_dropped(client))
         release_body(client);
     client->state = client->keep_alive ? HTTP_READING : HTTP_CLOSING;
-    client->has_begun = client->is_complete = client->keep_alive = false;
+    client->has_begun = client->has_head = client->is_complete = client->keep_alive = false;
     advance(client);
 }
 
@@ -313,7 +314,6 @@ static int on_begin(llhttp_t *parser)
 {
     struct http_client *client = parser->data;
     client->is_in_value = true; // the request target is stored like a header value
-    client->has_head = false;
     buffer_clear(&client->head);
     return 0;
 }
@@ -505,9 +505,9 @@ static size_t head_usage_of(const struct http_client *client)
 static void apply_backpressure(struct http_client *client)
 {
     struct http *http = client->http;
-    const bool must_wait = client->state == HTTP_ANSWERING ||
-                           (client->body_usage >= HTTP_READ_SIZE &&
-                            http->bodies_size >= http->bodies_size_max && http->favoured != client);
+    const bool must_wait =
+        client->state == HTTP_ANSWERING || (client->body_usage >= HTTP_READ_SIZE &&
+                                            http->bodies_size >= http->bodies_size_max && !client->favour);
     if (must_wait == client->is_paused)
         return;
     client->is_paused = must_wait;

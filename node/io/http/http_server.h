@@ -13,7 +13,8 @@
 // A *patient* server is for senders that never repeat a request. It applies backpressure at its limits:
 // - New connections wait in the kernel's queue, until a client has finished or has been idle for a while.
 // - Bodies count from their arrival until the response. When they fill the memory, only the small ones and
-//   the oldest one are read on. The time limit pauses meanwhile, and any body may take 1 s for each 8 kB.
+//   the oldest one of each share are read on. The time limit pauses meanwhile, and any body may take 1 s for
+//   each 8 kB.
 //
 // llhttp does the parsing. Sources: RFC 9110 and 9112.
 #ifndef NODE_IO_HTTP_HTTP_SERVER_H
@@ -32,6 +33,7 @@ enum {
     HTTP_BODY_SIZE_MAX = 256 * 1024,
     HTTP_BODIES_SIZE_MAX = 2 * 1024 * 1024, // total size of the bodies being received, over all clients
     HTTP_UNSENT_SIZE_MAX = 2 * 1024 * 1024, // total size of unsent output, over all clients
+    HTTP_FAVOURED_COUNT = 8,
     HTTP_REQUEST_MS = 10000,
     HTTP_KEEP_ALIVE_MS = 30000,
     HTTP_STALL_MS = 30000,
@@ -72,7 +74,8 @@ struct http {
     struct http_client *clients; // owned; newest first
     size_t client_count, client_count_max, unsent_size, heads_size, bodies_size;
     size_t body_size_max, bodies_size_max; // like client_count_max, these may be changed after http_open
-    struct http_client *favoured;          // may finish its body although the memory is full; or NULL
+    // Clients of different shares that may finish their bodies although the memory is full; or NULL
+    struct http_client *favoured[HTTP_FAVOURED_COUNT];
     bool is_draining;
     bool has_connection;    // libuv holds a connection that we have not accepted
     size_t accept_count;    // connections that arrived in this loop iteration
@@ -110,9 +113,10 @@ const char *http_find_header(const struct http_client *client, const char *wante
 void http_watch(struct http_client *client, struct http_watcher *watcher);
 void http_trust(struct http_client *client); // marks the client as authenticated
 struct node_id;
-// Charges the connection to a restricted key until it closes. Returns false instead if such keys hold half of
-// the connections, and this key a sixteenth.
-bool http_charge(struct http_client *client, const struct node_id *key) WARN_UNUSED;
+// Charges the connection to `share` while this request arrives or, if `is_lasting`, also afterwards. Returns
+// false if the share already holds as many connections as are uncharged: half for the first, a quarter for
+// the next.
+bool http_charge(struct http_client *client, const struct node_id *share, bool is_lasting) WARN_UNUSED;
 size_t http_unsent_size(const struct http_client *client);
 void http_drop(struct http_client *client);
 

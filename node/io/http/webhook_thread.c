@@ -154,12 +154,31 @@ static const struct webhook_endpoint *authenticate(struct http *http, struct htt
     return NULL;
 }
 
+// Charges the request to its job, or to the job's key if that is restricted. Returns false if that share is
+// used up and another webhook needs the port. A job pays only for the time that its senders control, so a
+// burst of complete requests waits instead.
+static bool charge(const struct listener *listener, struct http_client *client,
+                   const struct webhook_endpoint *endpoint)
+{
+    const struct endpoints *all = &listener->thread->endpoints;
+    const bool is_restricted = endpoint->owner.class == SHARE_RESTRICTED;
+    struct node_id share = endpoint->owner.id;
+    if (!is_restricted)
+        memcpy(&share, &endpoint->token, sizeof share); // stands for the job
+    if (http_charge(client, &share, is_restricted))
+        return true;
+    for (size_t i = 0; i < all->count; i++)
+        if (&all->items[i] != endpoint && serves(listener, &all->items[i]))
+            return false;
+    return true;
+}
+
 static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
 {
     const struct webhook_endpoint *endpoint = authenticate(http, client, request);
     if (!endpoint)
         return false;
-    if (endpoint->owner.class == SHARE_RESTRICTED && !http_charge(client, &endpoint->owner.id)) {
+    if (!charge(listener_of(http), client, endpoint)) {
         refuse(http, client, endpoint, WEBHOOK_KEY_BUSY);
         return false;
     }

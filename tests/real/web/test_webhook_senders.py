@@ -1,6 +1,7 @@
 # test_webhook_senders.py - webhooks with what real senders send: signatures, ids, filters, forms and GET.
 import base64
 import concurrent.futures
+import contextlib
 import hmac
 import json
 import os
@@ -220,6 +221,19 @@ class Senders(fleet_case.FleetCase):
             link = self.enterContext(socket.create_connection((parts.hostname, parts.port)))
             link.sendall(f"POST {parts.path} HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n".encode())
         self.assertEqual((post(url), post(own)), ((429, "key_busy"), ACCEPTED))
+
+    def test_slow_uploads_hold_up_only_their_own_job(self):
+        self.node.add("form", "--", "true")
+        url, other = self.node.run("hook", "add", "form").stdout.strip(), self.hook("add")
+        parts = urllib.parse.urlsplit(url)
+        for size in [900_000] * 12 + [0] * 258:  # more memory and more connections than the listener has
+            link = self.enterContext(socket.create_connection((parts.hostname, parts.port)))
+            link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 2 ** 20)
+            link.settimeout(0.1)
+            with contextlib.suppress(TimeoutError):
+                link.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n".encode() + bytes(size))
+        self.assertEqual(post(other, "x" * 900_000), ACCEPTED)
+        self.assertEqual(post(url), (429, "key_busy"))  # so the uploads have not timed out yet
 
     def test_fields_of_json_forms_and_queries(self):
         url = self.hook("add", "--allow-get")

@@ -70,9 +70,8 @@ const struct webhook_response webhook_responses[] = {
     [WEBHOOK_TOO_COMPLEX] =
         {413, "too_complex",
          "reading the request takes too much work; send less, or use fewer and simpler filters and fields"},
-    [WEBHOOK_KEY_BUSY] =
-        {429, "key_busy",
-         "the webhooks of the job's key have used up their share of the gateway; try again later"},
+    [WEBHOOK_KEY_BUSY] = {429, "key_busy",
+                          "the job or its key has used up its share of the gateway; try again later"},
 };
 
 static const struct backoff LOG_INTERVAL = {LOG_INTERVAL_MS_MIN, LOG_INTERVAL_MS_MAX};
