@@ -128,7 +128,7 @@ static const char *find_wildcard(const char *pattern)
     for (; size && (strchr(path, '*') || !file_exists(AT_FDCWD, path)); path[size] = '\0')
         while (--size && path[size] != '/')
             ;
-    return pattern + size + strcspn(pattern + size, "*?[\\");
+    return pattern + size + strcspn(pattern + size, ARCHIVE_WILDCARDS);
 }
 
 static int expand(const char *pattern, glob_t *found)
@@ -153,9 +153,10 @@ static bool add_matches(struct packer *packer, const char *pattern, struct items
     const int outcome = expand(pattern, &found);
     if (outcome && outcome != GLOB_NOMATCH)
         return refuse(packer, pattern, "a folder on this path cannot be read");
-    const char *text = add_item(&normal, pattern)->path, *wildcard = find_wildcard(text);
+    const char *text = add_item(&normal, pattern)->path, *wildcard = text + strcspn(text, ARCHIVE_WILDCARDS);
+    const bool is_named = !*find_wildcard(text);
     const char *kept = *text == '/' ? (const char *)memrchr(text, '/', (size_t)(wildcard - text)) + 1 : text;
-    for (const char *mark = pattern, *end = find_wildcard(pattern);
+    for (const char *mark = pattern, *end = pattern + strcspn(pattern, ARCHIVE_WILDCARDS);
          (mark = strstr(mark, "/./")) && mark < end; mark++)
         kept = text + strlen(text) - strlen(add_item(&normal, mark + 1)->path);
     for (size_t i = 0; i < found.gl_pathc; i++) {
@@ -163,7 +164,7 @@ static bool add_matches(struct packer *packer, const char *pattern, struct items
             continue;
         struct item *item = add_item(items, found.gl_pathv[i]);
         item->name = item->path + (kept - text);
-        item->is_named = !*wildcard;
+        item->is_named = is_named;
         if (!stays_within(item->name, 0))
             return refuse(packer, item->path, PATH_LEAVES);
     }

@@ -16,6 +16,9 @@
 #include "node/cli/files/content_stream.h"
 #include "node/cli/files/expected_files.h"
 
+// For the stored path, these count as wildcards even in a name that exists, so that the node has no choice.
+#define ARCHIVE_WILDCARDS "*?[\\"
+
 enum { ARCHIVE_DEPTH_MAX = 64, ARCHIVE_ERROR_SIZE = 512 };
 
 // A path is stored under its last component; if that is "." or "..", the folder's contents are stored. A

@@ -14,8 +14,8 @@ struct destination {
     // A folder if it is one or ends with a slash, and then created if necessary. Otherwise the new name of
     // the only source.
     const char *path;
-    // NULL, or the last component of an only source that may be a wildcard, such as "[id].js". If the node
-    // has sent other names, it was one, and `path` is a folder.
+    // NULL, or the stored path of an only source that may have a wildcard, such as "[id].js". Unless that is
+    // the first name that the node has sent, `path` is a folder.
     const char *literal;
     const char *subfolder;          // of the folder, or NULL; not trusted
     struct archive_target target;   // with the policy set

@@ -6,8 +6,6 @@
 #include "node/cli/files/archive.h"
 #include "node/runner/exec/environment.h"
 
-#define WILDCARDS "*?[\\"
-
 struct expected_reading {
     const char *const *globs; // one for each component, and then NULL
     bool has_wildcard;
@@ -43,7 +41,7 @@ void expected_add(struct expected_files *expected, const char *pattern, struct a
     }
     // Where the stored path begins. A variable at the start may make the pattern absolute or not.
     const char **kept = *pattern == '/' ? NULL : globs;
-    bool begins_at_wildcard = *pattern == '/' || *pattern == '$', has_star = false;
+    bool begins_at_wildcard = *pattern == '/' || *pattern == '$', is_decided = false;
     AUTO_FREE char *copy = base_copy_text(pattern);
     char *rest = NULL;
     for (const char *next = strtok_r(copy, "/", &rest), *name; (name = next);) {
@@ -53,12 +51,13 @@ void expected_add(struct expected_files *expected, const char *pattern, struct a
             begins_at_wildcard = false;
             continue;
         }
-        const bool has_wildcard = strpbrk(name, WILDCARDS), decides = !has_star && (has_wildcard || !next);
+        const bool has_wildcard = strpbrk(name, ARCHIVE_WILDCARDS),
+                   decides = !is_decided && (has_wildcard || !next);
         if (decides && kept)
             add_reading(expected, kept, has_wildcard, arena);
         if (decides && begins_at_wildcard)
             add_reading(expected, end, has_wildcard, arena);
-        has_star |= strchr(name, '*') != NULL;
+        is_decided |= decides;
         *end++ = replace_variables(name, arena);
     }
 }

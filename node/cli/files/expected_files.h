@@ -1,7 +1,7 @@
 // expected_files.h - the paths that an honest node can send for some `collect` patterns.
 //
 // This mirrors how archive.h names the matches of a glob. Only the node knows whether "[id]" is a name or a
-// wildcard, so both readings count. A $KATYDID_ variable counts as a star.
+// wildcard, so it matches both, at the same place. A $KATYDID_ variable counts as a star.
 #ifndef NODE_CLI_FILES_EXPECTED_FILES_H
 #define NODE_CLI_FILES_EXPECTED_FILES_H
 

@@ -120,7 +120,7 @@ class Attachments(fleet_case.FleetCase):
     def test_a_name_that_exists_is_no_wildcard(self):
         self.sh("mkdir -p i '[id]' all; for f in i.js '[id].js' i/p.js '[id]/p.js' '[id]/q.js' all/a 'all/*'; do echo \"$f\" >\"$f\"; done")
         self.sh('katydid cp $U a:$PWD/{"[id].js","[id]/p.js","[id]/q*","[hi]/p.js","all/*"} to')
-        self.assertEqual(self.tree("to"), {"[id].js": "[id].js", "p.js": "[id]/p.js", "q.js": "[id]/q.js", "i/p.js": "i/p.js",
+        self.assertEqual(self.tree("to"), {"[id].js": "[id].js", "[id]/p.js": "[id]/p.js", "[id]/q.js": "[id]/q.js", "i/p.js": "i/p.js",
                                            "a": "all/a", "*": "all/*"})
         self.sh('katydid cp $U a:$PWD/"[id].js" file && katydid cp $U a:$PWD/"[hi].js" matches && test -f file -a -f matches/i.js')
         self.sh("katydid add j $U --directory $PWD --collect '[id]/p.js' -- true; katydid run j --wait; katydid fetch j got")

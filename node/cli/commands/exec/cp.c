@@ -37,22 +37,19 @@ static struct operand read_operand(const char *text, struct arena *arena)
 }
 
 // Collects `path` without the folders before its first wildcard or last component, and expects that.
-// Only the node knows whether "[id]" is a name or a wildcard, so each candidate gets a "/./".
 static void add_collect(struct command_line *exec, const char *path, struct destination *destination,
                         struct arena *arena)
 {
-    size_t at = strcspn(path, "*?[\\");
+    size_t at = strcspn(path, ARCHIVE_WILDCARDS);
     while (at && !path[at + strspn(path + at, "/")])
         at--;
     while (at && path[at - 1] != '/')
         at--;
-    const char *marked = arena_text(arena, bytes_of(path, at));
-    for (const char *rest = path + at, *next; *rest; rest = next) {
-        const size_t size = strcspn(rest, "/");
-        destination->literal = arena_text(arena, bytes_of(rest, size));
-        next = memchr(rest, '*', size) ? strchr(rest, '\0') : rest + size + strspn(rest + size, "/");
-        marked = arena_text_format(arena, "%s%s%.*s", marked, *marked ? "./" : "", (int)(next - rest), rest);
-    }
+    const char *marked = arena_text_format(arena, "%.*s%s%s", (int)at, path, at ? "./" : "", path + at);
+    size_t end = strlen(path);
+    while (end > at && path[end - 1] == '/')
+        end--;
+    destination->literal = arena_text(arena, bytes_of(path + at, end - at));
     expected_add(&destination->expected, marked, arena);
     exec_add_option(exec, "--collect", marked, arena);
 }

@@ -159,6 +159,8 @@ static void nothing_leaves_the_folder(void **state)
     assert_string_equal(UNPACK(ARCHIVE_REPLACE), "x: not a regular file, folder or link");
     forge('f', ".profile", "");
     assert_string_equal(download("*", NULL), ".profile: this file was not requested");
+    assert_string_equal(download("/srv/pi[12]/.profile", NULL), ".profile: this file was not requested");
+    assert_string_equal(download("pi?/./.profile", NULL), ".profile: this file was not requested");
     LISTS("");
     SHELL("ln -s .. out/d");
     PACK(PATHS("in/d"));
