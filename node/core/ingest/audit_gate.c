@@ -100,6 +100,18 @@ static void log_authority(struct self *self, const struct envelope *envelope, co
                   ACTIONS[entry.change], key, entry.setting.key, entry.operator_.name);
 }
 
+// Events stay out of the audit log: a script may emit thousands a day, and a full share would refuse its key.
+static void log_event(struct self *self, const struct envelope *envelope, const char *id, const char *signer,
+                      const char *key)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct event_record event;
+    if (event_record_decode(envelope->body, &arena, &event) == 0)
+        outbox_notice(&self->outbox, EFFECT_INFO,
+                      "audit: record %.32s: %s (key %.8s) emitted %s/%s with %zu bytes of data", id, signer,
+                      key, event.namespace_name, event.name, event.data.size);
+}
+
 void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, const struct record_id *id)
 {
     CLEANUP(buffer_deinit) struct buffer scratch = {0}, command = {0};
@@ -111,6 +123,8 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
     hex_encode(id, HASH_SIZE, hash);
     if (envelope->kind == ENVELOPE_AUTHORITY)
         log_authority(self, envelope, hash, key);
+    if (signer && envelope->kind == ENVELOPE_EVENT)
+        log_event(self, envelope, hash, signer->name, key);
     if (!signer || !audit_entry_read(envelope->raw, &scratch, &entry) ||
         (entry.is_routine && !is_repetition(&self->table, &signer->id, id)))
         return;

@@ -12,8 +12,9 @@ struct self;
 // Returns true if the record is new and its signer's share is too full for it. That is never so for an entry
 // of the authority log, an expulsion or the revocation of an invite.
 bool audit_gate_refuses(const struct self *self, struct bytes record);
-// Writes a line about a new, verified record to the agent's log, if `history` lists it. Also adds a
-// repetition of one-off work to the audit log, which the store cannot tell from its first start.
+// Writes a line about a new, verified record to the agent's log, if `history` lists it or it is an operator's
+// event. Also adds a repetition of one-off work to the audit log, which the store cannot tell from its first
+// start.
 void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, const struct record_id *id);
 
 #endif

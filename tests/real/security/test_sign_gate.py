@@ -48,6 +48,10 @@ class Gate(fleet_case.FleetCase):
         os.rename(copy, self.node.directory)
         self.node.start()
 
+    def test_an_event_names_its_key_in_the_log(self):
+        self.node.run("--operator", self.node.operator("bob"), "emit", "go", "--data", "marker")
+        fleet.wait_until(lambda: re.search(r"audit: .* bob .* emitted main/go with 6 bytes", self.node.log_text()), 10, "it is logged")
+
     def test_revoked_key(self):
         node = self.node
         bob = ("--operator", node.operator("bob"))
