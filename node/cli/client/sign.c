@@ -5,11 +5,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "crdt/fair_share.h"
 #include "crdt/permission_check.h"
 #include "crdt/scope_match.h"
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/remote_agent.h"
 #include "node/cli/client/ssh_tunnel.h"
+#include "node/cli/files/content_stream.h"
 #include "node/cli/keys/keystore.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
@@ -131,6 +133,7 @@ int sign_open(const struct command_line *line, struct client *client, const stru
     else
         choose_default_user(client, ret_signer);
     ret_signer->line = line;
+    ret_signer->client = client;
     return status;
 }
 
@@ -271,11 +274,54 @@ static void sign_all(const struct signer *signer, struct envelope_draft *drafts,
         signature_cache_add(signer->trust->cache, &drafts[i].id);
 }
 
+static bool discard(void *context, struct bytes data)
+{
+    (void)context;
+    (void)data;
+    return true;
+}
+
+// Fails unless an adopted job can already read the files that it keeps. The jobs of one key share content, so
+// the new signature would give it any of that key's files whose hash its author has named.
+static int check_adopted_files(const struct signer *signer, const struct definition *definition,
+                               const struct gate_origin *origin)
+{
+    CLEANUP(client_close) struct client reader = {0}; // the command's connection may be listing jobs
+    const bool may_read_all =
+        !origin->is_denied &&
+        share_owner_of_key(&signer->trust->log, &origin->key).class == SHARE_UNRESTRICTED;
+    if (may_read_all || !origin->attached.size_bytes ||
+        !content_ref_equal(&origin->attached, &definition->files.attached))
+        return COMMAND_DONE;
+    char job[NAME_JOB_SIZE];
+    name_join_job(definition->namespace_name, definition->name, job);
+    const struct content_stream stream = {.client = &reader, .job = job, .ref = origin->attached};
+    if (signer->client->remote || !client_open_again(signer->client, &reader))
+        return print_failure("%s was not signed again: the files that %s has attached cannot be checked from "
+                             "here; run the command on a peer, or with --url ssh://PEER",
+                             origin->subject, origin->author);
+    reader.wait = signer->client->wait; // keeps the command's deadline
+    reader.wait_context = signer->client->wait_context;
+    const int outcome = content_stream_download(&stream, discard, NULL);
+    if (!outcome)
+        return COMMAND_DONE;
+    return print_failure("%s was not signed again: it cannot read the files that %s has attached (%s); try "
+                         "again, or replace them with `katydid set %s --attach PATH`",
+                         origin->subject, origin->author, content_stream_explain(&reader, outcome),
+                         name_short_job(job));
+}
+
 static int draft_definition(const struct signer *signer, struct definition *definition,
                             const struct gate_origin *origin, struct buffer *out)
 {
     assert(!out->size);
-    RETURN_IF_ERROR(gate_pass_job(signer->line, origin, definition));
+    struct gate_origin source = *origin;
+    source.is_adopted = !node_id_is_zero(&source.key) && !node_id_equal(&source.key, &signer->operator_->id);
+    if (source.is_adopted) {
+        definition->files.seal_key = (struct public_key){{0}}; // it could open a `cp` of the new signer
+        RETURN_IF_ERROR(check_adopted_files(signer, definition, &source));
+    }
+    RETURN_IF_ERROR(gate_pass_job(signer->line, &source, definition));
     definition->authority_number = signer->authority_number;
     definition_encode(definition, out);
     return COMMAND_DONE;

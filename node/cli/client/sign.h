@@ -15,6 +15,7 @@ struct secret;
 struct signer {
     const struct trust *trust;       // borrowed
     const struct command_line *line; // borrowed; NULL after sign_open_with()
+    const struct client *client;     // likewise
     struct envelope_signer key;      // wiped by sign_close
     struct stamp_clock stamps;
     uint64_t authority_number;

@@ -19,6 +19,7 @@ struct gate_origin gate_origin_of(const struct trust *trust, const struct node_i
     // The agent may be hiding a revocation that this user has signed.
     const bool was_revoked = seen_get(trust->seen, seen_key_of_id(SEEN_REVOCATION, signer)) != 0;
     return (struct gate_origin){.author = author ? author->name : "an unknown key",
+                                .key = *signer,
                                 .id = *id,
                                 .is_denied = permission != PERMISSION_GRANTED || was_revoked};
 }
@@ -31,6 +32,7 @@ struct gate_origin gate_origin_of_job(const struct trust *trust, const struct tr
     name_join_job(job->namespace_name, job->name, name);
     snprintf(origin.subject, sizeof origin.subject, "version %llu of %s", (unsigned long long)job->version,
              name_short_job(name));
+    origin.attached = job->files.attached;
     origin.is_outdated =
         job->stamp < seen_get(trust->seen, seen_key(SEEN_DEFINITION, job->namespace_name, job->name)) ||
         job->stamp < seen_get(trust->seen, seen_key(SEEN_DELETION, job->namespace_name, job->name));

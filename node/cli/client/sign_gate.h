@@ -14,12 +14,14 @@ enum { GATE_DIGIT_COUNT_MIN = 16 }; // hex digits of an id that name a record
 struct gate_origin {                  // the verified record that the content was taken from
     char subject[NAME_JOB_SIZE + 48]; // for messages, like "version 3 of backup"
     const char *author;               // borrowed from the authority log
+    struct node_id key;               // the author's; zero for GATE_TYPED
     struct record_id id;
-    bool is_denied;   // the author's key is revoked, unknown, expired or narrowed
-    bool is_outdated; // the user has seen a later record (seen_versions.h)
-    bool is_unproven; // only the agent says that this is the record that the user asked for
-    bool is_adopted;  // by the command that revokes its key; no doubt, but the content is shown
-    bool is_named;    // an argument of the command is the record's id, so doubts are only printed
+    struct content_ref attached; // of a job; zero if the command reads those files anyway
+    bool is_denied;              // the author's key is revoked, unknown, expired or narrowed
+    bool is_outdated;            // the user has seen a later record (seen_versions.h)
+    bool is_unproven;            // only the agent says that this is the record that the user asked for
+    bool is_adopted;             // another key signs it now; no doubt, but the content is shown
+    bool is_named;               // an argument of the command is the record's id, so doubts are only printed
 };
 
 // The origin of content that the user has typed, or supplied in a file.

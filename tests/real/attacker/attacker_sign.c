@@ -63,6 +63,9 @@ static struct definition definition_of(char **words)
     static const char *const LABELS[] = {"marker"};
     if (getenv("ATTACKER_PATH_WITHOUT_CONTENT")) // no job file can say this
         definition.files = (struct definition_files){.sources = LABELS, .source_count = 1};
+    const char *hash = getenv("ATTACKER_CONTENT_HASH"), *size = getenv("ATTACKER_CONTENT_SIZE");
+    if (hash && size && hex_decode(hash, definition.files.attached.hash.b, HASH_SIZE))
+        definition.files.attached.size_bytes = strtoull(size, NULL, 10);
     snprintf(definition.user, sizeof definition.user, "%s", words[2]);
     return definition;
 }

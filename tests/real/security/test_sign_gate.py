@@ -1,5 +1,6 @@
 # test_sign_gate.py - no command signs the content of a revoked key or of an outdated record unasked.
 import os
+import pathlib
 import pty
 import re
 import select
@@ -51,6 +52,28 @@ class Gate(fleet_case.FleetCase):
     def test_an_event_names_its_key_in_the_log(self):
         self.node.run("--operator", self.node.operator("bob"), "emit", "go", "--data", "marker")
         fleet.wait_until(lambda: re.search(r"audit: .* bob .* emitted main/go with 6 bytes", self.node.log_text()), 10, "it is logged")
+
+    @needs.attacker
+    def test_a_new_signer_sees_the_job_and_gives_it_no_files(self):
+        node, file, record, jobs = self.node, *map(self.fleet.path, ("file", "record", "jobs"))
+        key = node.operator("bob", "--namespace", "lab", *fleet.USER)
+        pathlib.Path(file).write_text("private")
+        node.run("set", "job", "--attach", file)
+        content = re.search(r"(?P<ATTACKER_CONTENT_HASH>\w{64})-(?P<ATTACKER_CONTENT_SIZE>\d+)", node.run("export").stdout).groupdict()
+        number = str(node.status()["authority_number"])
+        for words in ["sign", record, key, "own", number, "lab/x", fleet.LOGIN, "echo planted"], ["put", node.directory, record]:
+            subprocess.run([fleet.ATTACKER, *words], env={**self.fleet.environment, **content, "ATTACKER_PATH_WITHOUT_CONTENT": "1"},
+                           timeout=120, check=True)
+        os.mkdir(jobs)
+        pathlib.Path(jobs, "all.yaml").write_text(node.run("export").stdout)
+        commands = ("apply", jobs), ("set", "lab/x", "--note", "x"), ("hook", "add", "lab/x")
+        for command in commands:
+            self.assertIn("cannot read the files", node.run(*command, "--accept", "all", status=fleet.FAILED).stderr)
+        for command in commands[:2]:
+            node.run("--operator", key, "set", "lab/x", "--attach", file, "--note", command[0])
+            pathlib.Path(jobs, "all.yaml").write_text(node.run("export").stdout)
+            self.assertRegex(node.run(*command).stderr, "(?s)lab/x, by bob.*planted")
+        self.assertNotIn("planted", node.run("set", "lab/x", "--note", "own").stderr)
 
     def test_revoked_key(self):
         node = self.node

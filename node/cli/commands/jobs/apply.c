@@ -120,19 +120,23 @@ static struct hash hash_command(const struct definition *job)
 
 // Returns the origin of what `wanted` takes from the job's present version. A file is the user's own, but it
 // inherits the webhook, and may be a copy: from the page, or an export of a command that had been stopped.
-static struct gate_origin find_inherited(const struct plan *plan, const struct definition *wanted,
+static struct gate_origin find_inherited(const struct plan *plan, const struct job_schema_job *job,
                                          const struct job_view *view)
 {
     if (!view->row)
         return *GATE_TYPED;
-    const struct gate_origin origin = gate_origin_of_job(&plan->session.trust, &view->signed_);
+    const struct definition *wanted = &job->definition;
+    struct gate_origin origin = gate_origin_of_job(&plan->session.trust, &view->signed_);
+    if (job->attach_prefix)
+        origin.attached = (struct content_ref){0};
     const struct hash command = hash_command(wanted), before = hash_command(&view->signed_.definition);
     const bool is_copy =
         (origin.is_outdated && plan->replaces) || (origin.is_denied && hash_equal(&command, &before));
     if (wanted->webhook.gateways || (is_copy && !plan->revert))
         return origin;
     gate_warn(&origin);
-    return *GATE_TYPED;
+    origin.is_denied = origin.is_outdated = false;
+    return origin;
 }
 
 static int draft_step(struct plan *plan, struct step *step, const struct job_view *view)
@@ -141,7 +145,7 @@ static int draft_step(struct plan *plan, struct step *step, const struct job_vie
     struct definition *definition = &step->wanted->definition;
     const char *name = name_short_job(step->job);
     const char *source = definition->source;
-    const struct gate_origin inherited = find_inherited(plan, definition, view);
+    const struct gate_origin inherited = find_inherited(plan, step->wanted, view);
     if (plan->revert) // it has two origins
         RETURN_IF_ERROR(gate_pass_job(session->signer.line, &inherited, definition));
     uint64_t stamp = sign_stamp(&session->signer);
