@@ -13,7 +13,7 @@
 #ifndef NODE_CLI_FILES_ARCHIVE_H
 #define NODE_CLI_FILES_ARCHIVE_H
 
-#include "node/cli/files/content_stream.h"
+#include "node/cli/client/content_stream.h"
 #include "node/cli/files/expected_files.h"
 
 // For the stored path, these count as wildcards even in a name that exists, so that the node has no choice.

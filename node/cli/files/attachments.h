@@ -6,8 +6,8 @@
 #ifndef NODE_CLI_FILES_ATTACHMENTS_H
 #define NODE_CLI_FILES_ATTACHMENTS_H
 
+#include "node/cli/client/content_stream.h"
 #include "node/cli/client/session.h"
-#include "node/cli/files/content_stream.h"
 #include "node/cli/jobfile/job_schema_parser.h"
 
 struct attachments { // what one command has uploaded; starts zeroed

@@ -2,8 +2,8 @@
 #ifndef NODE_CLI_COMMANDS_EXEC_EXEC_H
 #define NODE_CLI_COMMANDS_EXEC_EXEC_H
 
+#include "node/cli/client/content_stream.h"
 #include "node/cli/commands/exec/exec_nodes.h"
-#include "node/cli/files/content_stream.h"
 
 struct session;
 

@@ -14,8 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "node/cli/client/content_stream.h"
 #include "node/cli/client/trust_verification.h"
-#include "node/cli/files/content_stream.h"
 #include "node/cli/files/request_order.h"
 #include "node/cli/output/print.h"
 #include "node/io/store/schema.h"

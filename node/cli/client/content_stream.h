@@ -3,8 +3,8 @@
 // The agent is not trusted: a download passes on only bytes that are verified against the reference.
 // Functions print nothing, and return an enum control_content_status or one of the outcomes below. After the
 // former, `client->end` has the agent's message, and names a replica that has failed in `unreachable`.
-#ifndef NODE_CLI_FILES_CONTENT_STREAM_H
-#define NODE_CLI_FILES_CONTENT_STREAM_H
+#ifndef NODE_CLI_CLIENT_CONTENT_STREAM_H
+#define NODE_CLI_CLIENT_CONTENT_STREAM_H
 
 #include "node/cli/client/client.h"
 

@@ -1,4 +1,4 @@
-#include "node/cli/files/content_stream.h"
+#include "node/cli/client/content_stream.h"
 
 #include <string.h>
 #include <unistd.h>
