@@ -147,7 +147,7 @@ class RootKeys(Desk):
         head = self.one.ask("key", "log")[-1]
         self.add_beat()
         self.attack("sign-node", record, bob, head["number"], bob, "planted", "lab")
-        self.attack("sign-part", shutil.copy(record, part), f"{self.stolen}/root.key", head["number"] + 1, head["id"], bob)
+        self.attack("sign-part", shutil.copy(record, part), os.path.join(self.stolen, "root.key"), head["number"] + 1, head["id"], bob)
         self.assertEqual(self.attack("put", self.one.directory, part), fleet.DONE)
         self.one.run("key", "revoke", "bob")
         self.assertEqual(self.attack("put", self.one.directory, record), fleet.FAILED)
