@@ -432,10 +432,12 @@ static void find_full_keys(const struct api *api, struct problem_list *found)
             report_key(api, &SHARE_DIRECTORY, &nodes->items[i].owner.id, found);
     for (size_t i = 0; i < EVENT_FULL_KEY_COUNT_MAX; i++) {
         const struct event_full_key *full = &api->self->store_space.full_keys[i];
-        const struct authority_log_operator *holder = authority_log_find_operator(&api->self->authority, &full->key);
+        const struct authority_log_operator *holder =
+            authority_log_find_operator(&api->self->authority, &full->key);
         if (holder && !holder->is_revoked)
             problem_add(found, problem_about(CONTROL_OF_OPERATOR, holder->name),
-                full->urgency_min ? share_explain(&SHARE_AUDIT, "key", holder->name) : reason_make(REASON_FINDING_AUDIT_FILLING, holder->name));
+                        full->urgency_min ? share_explain(&SHARE_AUDIT, "key", holder->name)
+                                          : reason_make(REASON_FINDING_AUDIT_FILLING, holder->name));
     }
 }
 

@@ -70,7 +70,9 @@ int audit_table_report(struct database *database, struct event_store_space *spac
     for (struct event_full_key *full = space->full_keys; database_next(database, rows, &outcome); full++) {
         database_column_id(rows, 0, &full->key, sizeof full->key);
         const int64_t parts = sqlite3_column_int64(rows, 1);
-        full->urgency_min = parts < WORK_PARTS ? AUDIT_WORK : parts < STOP_PARTS ? AUDIT_STOP : AUDIT_REVOCATION;
+        full->urgency_min = parts < WORK_PARTS   ? AUDIT_WORK
+                            : parts < STOP_PARTS ? AUDIT_STOP
+                                                 : AUDIT_REVOCATION;
     }
     if (!outcome)
         outcome = database_number(database, "SELECT 1 FROM audit_gap LIMIT 1", NULL, &has_gaps);
