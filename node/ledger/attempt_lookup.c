@@ -60,6 +60,23 @@ uint32_t attempts_last_attempt(const struct attempts_row *due)
     return due->attempt_count ? due->attempts[due->attempt_count - 1].number : 0;
 }
 
+static uint32_t rank_of(const struct attempt *attempt)
+{
+    return 4 * attempt->number + 2U * (attempt->status != LEDGER_OPEN) + (attempt->started_ms != 0);
+}
+
+const struct attempt *attempts_find_latest(const struct attempts_row *due, uint32_t number)
+{
+    const struct attempt *latest = NULL;
+    for (size_t i = 0; due && i < due->attempt_count && due->attempts[i].number <= number; i++) {
+        const struct attempt *attempt = &due->attempts[i];
+        const int order = latest ? ORDER_OF(rank_of(attempt), rank_of(latest)) : 1;
+        if (order ? order > 0 : attempts_is_superseded(latest, attempt))
+            latest = attempt;
+    }
+    return latest;
+}
+
 bool attempts_is_rerun(const struct attempt_table *table, const struct attempts_key *key, uint32_t number)
 {
     const struct attempts_row *due = number > 1 ? attempts_find(table, key) : NULL;

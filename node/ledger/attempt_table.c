@@ -215,6 +215,7 @@ void attempts_claim(struct attempt_table *table, const struct ledger_claim *clai
         if (attempt->status == LEDGER_OPEN && (order ? order > 0 : claim->at_ms >= attempt->definition_ms)) {
             attempt->definition = claim->definition;
             attempt->definition_ms = claim->at_ms;
+            attempt->waived_count = (uint8_t)claim->waived_count;
         }
         if (order <= 0)
             continue; // the attempt already has a claim of this epoch or a newer one
@@ -251,6 +252,8 @@ void attempts_result(struct attempt_table *table, const struct ledger_result *re
         attempt->files = result->files.size_bytes ? result->files : attempt->files;
         attempt->has_failed_collection |= collection_failure_find(result->reason) != NULL;
         attempt->awaits_nodes |= reason_code(result->reason) == REASON_ROLLOUT_AWAITS_NODES;
+        attempt->waived_count = (uint8_t)result->waived_count;
+        attempt->started_ms = MAX_OF(attempt->started_ms, ledger_result_started_ms(result, i));
         attempt->has_started |= result->started_ms != 0;
         attempt->ended_ms = MAX_OF(attempt->ended_ms, ledger_result_ended_ms(result, i));
         raise_status(due, result->status, ledger_result_ended_ms(result, i));

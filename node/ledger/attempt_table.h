@@ -41,6 +41,7 @@ struct attempt {
         definition; // the version named by the result or else the latest claim (core/job/run_version.h)
     int64_t definition_ms; // wall time of that claim
     int64_t claimed_ms;
+    int64_t started_ms;       // wall time of the start, if the executor has confirmed one; otherwise 0
     int64_t ended_ms;         // wall time of the result, or 0 if there is none
     struct content_ref files; // what it has collected
     // Nonzero if the job's owner knows that the attempt is running although it has no local process for it.
@@ -51,7 +52,10 @@ struct attempt {
     // The epoch in which this node assigned the attempt to another node, until it sends START; otherwise zero
     struct ledger_epoch unsent;
     uint32_t takeover; // number of takeovers of the job that this node had started when the attempt was added
-    uint32_t dispatch_number;   // on the executor: the highest number of a START for the attempt
+    uint32_t dispatch_number; // on the executor: the highest number of a START for the attempt
+    // On the owner: attempt_table.takeover when it began to wait for the offline executor's word, or 0
+    uint32_t awaited_in;
+    uint8_t waived_count;       // from the result, or else the claim (retry_backoff.h)
     uint8_t loss;               // enum attempts_loss
     bool awaits_nodes;          // the result is that of a rollout that goes on when offline nodes return
     bool has_started;           // the result shows that the command was started
@@ -189,6 +193,9 @@ bool attempts_is_rerun(const struct attempt_table *table, const struct attempts_
 // first one in the row, because claims of the same attempt sort by run id.
 int64_t attempts_first_claimed_ms(const struct attempts_row *due);
 uint32_t attempts_last_attempt(const struct attempts_row *due); // highest attempt number, or 0 if none
+// Returns the attempt with the highest number up to `number`, or NULL. Among several, one with a result goes
+// first, then one that has started, then the latest claim. `due` may be NULL.
+const struct attempt *attempts_find_latest(const struct attempts_row *due, uint32_t number);
 // Counts the attempts that `node` scheduled as the job's owner, plus those that it executed and for which no
 // claim record is known.
 size_t attempts_count_of(const struct attempt_table *table, const struct node_id *node);

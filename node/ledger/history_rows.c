@@ -117,6 +117,7 @@ static void apply_result(struct history_run *run, const struct event_row *row, u
     run->started_ms = ledger_result_started_ms(result, index);
     run->ended_ms = ledger_result_ended_ms(result, index);
     run->status = result->status;
+    run->waived_count = result->waived_count;
     run->exit_code = result->exit_code;
     run->signal = result->signal;
     run->output_bytes = result->output_bytes;

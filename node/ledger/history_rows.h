@@ -21,7 +21,8 @@ struct event_row;
 struct history_run {
     struct run_id run;
     uint32_t attempt;
-    struct node_id owner; // the job's owner that scheduled the run, or zero if unknown
+    uint32_t waived_count; // as in its result
+    struct node_id owner;  // the job's owner that scheduled the run, or zero if unknown
     struct node_id executor;
     int64_t claimed_ms, started_ms, ended_ms;
     // When the run was first scheduled; before claimed_ms if a new owner scheduled it again

@@ -15,6 +15,16 @@ uint32_t retry_attempts_max(const struct definition *definition)
     return 1 + definition->retry_times + RETRY_RERUN_COUNT_MAX;
 }
 
+uint32_t retry_attempts_allowed(const struct definition *definition)
+{
+    return definition->fanout.kind == SPREAD_ROLLING ? LIMIT_ATTEMPT_MAX : retry_attempts_max(definition);
+}
+
+uint32_t retry_counted(uint32_t attempt, uint32_t waived_count)
+{
+    return attempt - MIN_OF(waived_count, attempt);
+}
+
 int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, enum ledger_status status)
 {
     double delay = (double)definition->retry_delay_ms;

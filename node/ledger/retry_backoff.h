@@ -3,6 +3,10 @@
 // Whether a retry is due follows from the definition and the ledger alone: a failed result and no skip record
 // that closes the occurrence. Any owner therefore reaches the same decision after a restart or takeover, and
 // no process has to remember waiting retries.
+//
+// An attempt is *waived*, and does not count, if its executor has confirmed no start or has stopped in an
+// orderly way. It still takes a number, since a command may have started unconfirmed. Each claim and result
+// stores how many attempts were waived so far (core/scheduler/confirmed_starts.h).
 #ifndef NODE_LEDGER_RETRY_BACKOFF_H
 #define NODE_LEDGER_RETRY_BACKOFF_H
 
@@ -19,8 +23,12 @@ struct retry {
     const struct attempt *open; // the retry's attempt if it is already assigned to a node, otherwise NULL
 };
 
-// Returns the maximum number of attempts per occurrence, including reruns of lost attempts.
+// Returns the maximum number of counted attempts per occurrence, including reruns of lost attempts.
 uint32_t retry_attempts_max(const struct definition *definition);
+// The same, but for a rollout LIMIT_ATTEMPT_MAX, because each resume repeats its failed tasks.
+uint32_t retry_attempts_allowed(const struct definition *definition);
+// Returns how many of the attempts up to number `attempt` count. `waived_count` may be a peer's input.
+uint32_t retry_counted(uint32_t attempt, uint32_t waived_count);
 // Returns the backoff in ms between the end of `attempt` and the next start, without jitter and at most a
 // day. It grows with each attempt as the definition specifies, and is 0 after a lost attempt.
 int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, enum ledger_status status);

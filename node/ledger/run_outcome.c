@@ -22,16 +22,24 @@ static bool retry_applies(const struct definition *definition, const struct node
            !(definition->fanout.kind || definition->spread == DEFINITION_SPREAD_ALL);
 }
 
-// Returns true if an attempt that ended with `status` at wall time `ended_ms` should be retried.
-static bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum ledger_status status,
-                            int64_t ended_ms)
+struct ending { // what decides whether an attempt is retried
+    uint32_t attempt, waived_count;
+    enum ledger_status status;
+    int64_t ended_ms;
+};
+
+static bool retry_is_wanted(const struct definition *definition, struct ending ending)
 {
-    if (definition->retry_since && ended_ms < stamp_wall_ms(definition->retry_since))
+    const uint32_t attempt = retry_counted(ending.attempt, ending.waived_count);
+    const enum ledger_status status = ending.status;
+    if (ending.attempt >= LIMIT_ATTEMPT_MAX)
+        return false;
+    if (definition->retry_since && ending.ended_ms < stamp_wall_ms(definition->retry_since))
         return false;
     if (definition_is_service(definition)) // its next start is a new run
         return false;
     if (status == LEDGER_LOST)
-        return definition->on_lost == DEFINITION_ON_LOST_RERUN &&
+        return (definition->on_lost == DEFINITION_ON_LOST_RERUN || !attempt) &&
                definition->guarantee != DEFINITION_AT_MOST_ONCE && attempt < retry_attempts_max(definition);
     // Retry a run of an alert job that one node's runner refused to start, because another node's runner may
     // allow it.
@@ -60,8 +68,10 @@ static bool find_orphan_retry(const struct definition *definition, const struct 
     *ret = (struct retry){.attempt = open->number,
                           .open = open,
                           .since_ms = claimed_ms,
-                          .start_ms = claimed_ms +
-                                      retry_wait_ms(definition, &due->key, open->number - 1, LEDGER_FAILED)};
+                          .start_ms =
+                              claimed_ms + retry_wait_ms(definition, &due->key,
+                                                         retry_counted(open->number - 1, open->waived_count),
+                                                         LEDGER_FAILED)};
     return true;
 }
 
@@ -80,10 +90,15 @@ static bool retry_find(const struct definition *definition, const struct attempt
     // definition->retry_since or an edit has since spread the job over all nodes.
     bool applies = retry_applies(definition, &due->key.target) || (open && !definition->fanout.kind);
     int64_t ended_ms = open ? INT64_MAX : ended->ended_ms;
-    bool is_wanted = applies && retry_is_wanted(definition, ended->number, ended->status, ended_ms);
+    bool is_wanted =
+        applies && retry_is_wanted(definition, (struct ending){ended->number, ended->waived_count,
+                                                               ended->status, ended_ms});
     if (!is_wanted && !(open && definition->fanout.kind == SPREAD_ROLLING))
         return false;
-    int64_t wait_ms = is_wanted ? retry_wait_ms(definition, &due->key, ended->number, ended->status) : 0;
+    int64_t wait_ms = is_wanted
+                          ? retry_wait_ms(definition, &due->key,
+                                          retry_counted(ended->number, ended->waived_count), ended->status)
+                          : 0;
     *ret = (struct retry){.attempt = open ? open->number : ended->number + 1,
                           .open = open,
                           .since_ms = ended->ended_ms,
@@ -92,23 +107,24 @@ static bool retry_find(const struct definition *definition, const struct attempt
     return true;
 }
 
-static bool is_retried(const struct definition *definition, const struct node_id *target, uint32_t attempt,
-                       enum ledger_status status, int64_t ended_ms)
+static bool is_retried(const struct definition *definition, const struct node_id *target,
+                       struct ending ending)
 {
-    return definition && retry_applies(definition, target) &&
-           retry_is_wanted(definition, attempt, status, ended_ms);
+    return definition && retry_applies(definition, target) && retry_is_wanted(definition, ending);
 }
 
 bool run_result_is_final(const struct definition *definition, const struct ledger_result *result)
 {
-    return !is_retried(definition, &result->occurrence.target, MAX_OF(result->attempt, 1U), result->status,
-                       result->ended_ms);
+    return !is_retried(
+        definition, &result->occurrence.target,
+        (struct ending){MAX_OF(result->attempt, 1U), result->waived_count, result->status, result->ended_ms});
 }
 
 bool run_retry_is_withdrawn(const struct definition *definition, const struct attempt *failed)
 {
     return ledger_status_is(failed->status, LEDGER_IS_COMMAND_FAILURE) &&
-           !retry_is_wanted(definition, failed->number, failed->status, INT64_MAX);
+           !retry_is_wanted(definition,
+                            (struct ending){failed->number, failed->waived_count, failed->status, INT64_MAX});
 }
 
 enum ledger_status run_status_so_far(const struct attempts_row *row)
@@ -141,7 +157,8 @@ struct run_task run_task_of_history(const struct definition *definition, const s
     if (history_has_open_attempt(row))
         return (struct run_task){.is_retrying = last->attempt > 1};
     bool is_retrying =
-        is_retried(definition, &row->key.target, last->attempt, last->status, last->ended_ms) &&
+        is_retried(definition, &row->key.target,
+                   (struct ending){last->attempt, last->waived_count, last->status, last->ended_ms}) &&
         llabs(now_ms - last->ended_ms) < RETRY_CLAIM_MS;
     return (struct run_task){.status = is_retrying ? LEDGER_OPEN : status, .is_retrying = is_retrying};
 }

@@ -298,6 +298,7 @@
     FIELD(21, U64, step_ms, NULL) \
     FIELD(23, U64, jitter_ms, "jitter_ms") /* planned delay after the due time, or 0 if none or unknown */ \
     FIELD(6, U32, attempt, "attempt") \
+    FIELD(1000, U32, waived_count, NULL) /* in live updates: as in struct ledger_result */ \
     FIELD(7, TEXT_OR_NULL, owner, "owner") \
     FIELD(8, TEXT_OR_NULL, node, "node") \
     FIELD(9, OUTCOME, status, "outcome") \

@@ -67,7 +67,8 @@ static void start(struct wire *wire, struct frame *frame)
     WIRE_BYTES(wire, start->member.node.b);
     WIRE_NUMBER(wire, start->member.generation, 8);
     WIRE_NUMBER(wire, start->member.incarnation, 8);
-    WIRE_NUMBER(wire, start->attempt, 2);
+    WIRE_NUMBER(wire, start->attempt, 1);
+    WIRE_NUMBER(wire, start->waived_count, 1);
     WIRE_NUMBER(wire, start->generation, 8);
     WIRE_NUMBER(wire, start->sent_boottime_ns, 8);
     wire_check(wire, start->trigger < LIMIT_TRIGGER_COUNT_MAX || start->trigger == FRAME_TRIGGER_MANUAL);

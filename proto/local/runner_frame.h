@@ -152,7 +152,8 @@ struct frame_start {
     struct hash cause_record;
     // For a membership trigger, the change that fired it; `cause_record` is its hash
     struct frame_member member;
-    uint16_t attempt; // 1, 2, ...
+    uint16_t attempt;     // 1 to 255
+    uint8_t waived_count; // from the claim; the journal keeps it for the result
     uint64_t generation;
     uint64_t sent_boottime_ns; // clock_boottime_ns() when sent
     // Encoded only in START: the network process's estimate of this machine's clock error.

@@ -347,6 +347,8 @@ enum message_dispatch_kind {
     MESSAGE_DISPATCH_REFUSED,
     // The run lacks votes, and will not start until the owner repeats MESSAGE_DISPATCH_START.
     MESSAGE_DISPATCH_DEFERRED,
+    // From the executor to the replicas: the command started at `since_ms`.
+    MESSAGE_DISPATCH_STARTED,
 };
 
 struct message_dispatch {

@@ -46,11 +46,15 @@
     ROW(ZONE_INVALID, OTHER, "time zone {zone} is unknown on this machine: {error}") \
     ROW(ZONE_NAME_TOO_LONG, OTHER, "the time zone's name is too long") \
     ROW(QUARANTINED, OTHER, \
-        "{node} and {other} went down while the job ran: it is suspended for an hour, or until it is run " \
-        "manually") \
+        "{node} and {other} went down while the job ran: it is suspended for up to an hour|; `katydid resume` lets " \
+        "it go on") \
     ROW(QUARANTINED_ON_NODE, OTHER, \
-        "{node} went down {count:number} times while the job ran: it is suspended for an hour, or until it " \
-        "is run manually") \
+        "{node} went down {count:number} times while the job ran: it is suspended for up to an hour|; `katydid " \
+        "resume` lets it go on") \
+    ROW(START_UNKNOWN, OTHER, \
+        "a run waits for {node}, which is offline and alone knows whether it has started|; bring the node back, or " \
+        "give the run up with `katydid cancel`") \
+    ROW(WAITS_FOR_GUARD, OTHER, "the poison-job guard") \
     ROW(UPSTREAM_ARRIVED_LATE, OTHER, \
         "the result of {upstream:job} arrived {late:duration} after it ended, beyond the catch-up window") \
     ROW(UPSTREAM_EXPIRED, OTHER, "no node could start it within the catch-up window after {upstream:job} ended") \

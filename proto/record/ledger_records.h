@@ -92,7 +92,8 @@ struct ledger_claim { // kind 0x40: assigns an attempt of an occurrence to a nod
     struct run_id run;       // id of the run; if the claim covers several due times, of the first run
     struct node_id executor;
     uint64_t executor_generation;
-    uint32_t attempt; // 1..LIMIT_ATTEMPT_MAX
+    uint32_t attempt;      // 1..LIMIT_ATTEMPT_MAX
+    uint32_t waived_count; // earlier attempts that do not count against the retries (ledger/retry_backoff.h)
     struct ledger_epoch epoch;
     struct ledger_epoch prev_epoch; // the previous ownership term of the job, or zero if none
     struct hash definition;
@@ -131,6 +132,7 @@ struct ledger_result { // kind 0x42: the result of a run, signed by its executor
     struct ledger_root root; // see ledger_root_of()
     struct run_id run;
     uint32_t attempt;
+    uint32_t waived_count;     // as in the claim, plus one if this attempt does not count either
     enum ledger_status status; // not LEDGER_OPEN
     const char *reason;        // packed reason (proto/reason/reason.h), or ""
     int64_t started_ms;        // 0 if the command never started

@@ -14,6 +14,7 @@
 #include "node/core/job/services.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/condition_wait.h"
+#include "node/core/scheduler/confirmed_starts.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/scheduler/vote_wait.h"
@@ -114,7 +115,11 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
         reason_append(ret, job->vote_problem);
         return blocked_ms;
     }
-    int64_t since_ms = live_runs_find_problem(schedule->jobs, job, ret);
+    int64_t since_ms = poison_guard_find_problem(schedule, job, ret);
+    if (!since_ms)
+        since_ms = starts_find_problem(schedule, job, ret);
+    if (!since_ms)
+        since_ms = live_runs_find_problem(schedule->jobs, job, ret);
     if (!since_ms)
         since_ms = permits_find_problem(schedule->permits, job, ret);
     if (!since_ms)

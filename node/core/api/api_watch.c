@@ -121,6 +121,7 @@ static bool is_retrying(const struct api *api, const struct control_run *run)
     const struct job *job = run->has_run ? jobs_find(api->jobs, run->job) : NULL;
     const struct ledger_result result = {.occurrence.target = run->target,
                                          .attempt = run->attempt,
+                                         .waived_count = run->waived_count,
                                          .status = run->status,
                                          .ended_ms = run->ended_ms};
     return job && job->row && !run_result_is_final(jobs_definition(api->jobs, job), &result);

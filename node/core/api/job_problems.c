@@ -22,6 +22,9 @@ static struct control_problem about_job(const struct job *job)
 static bool has_next_step(const char *problem)
 {
     static const enum reason_code CODES[] = {REASON_SELF_PAUSED,
+                                             REASON_QUARANTINED,
+                                             REASON_QUARANTINED_ON_NODE,
+                                             REASON_START_UNKNOWN,
                                              REASON_SIGNER_REVOKED,
                                              REASON_SIGNER_EXPIRED,
                                              REASON_SIGNER_POSTDATED,

@@ -210,8 +210,8 @@ static enum reason_code why_waiting(const struct pass *pass, const struct backlo
     const struct backlog_source *source = source_of(pass->schedule, row);
     if (!schedule_can_claim(pass->schedule, pass->job))
         return REASON_WAITS_FOR_NODE;
-    if (pass->state && pass->state->warning && poison_guard_suspects(pass->schedule, pass->job))
-        return REASON_WAITS_FOR_NODE; // the guard would skip the whole backlog
+    if (pass->state && pass->job->pending.count && pass->job->pending.items[0].parked_for)
+        return REASON_WAITS_FOR_NODE;
     if (pass->schedule->self->wall_ms < row->not_before_ms)
         return REASON_WAITS_FOR_TIME;
     if (source->is_durable && (pass->job->suspension || pass->job->spec.is_paused))

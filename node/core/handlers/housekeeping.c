@@ -143,7 +143,6 @@ static void lower(uint64_t *next_ms, uint64_t at_ms)
 static void maintain_job(struct core *core, struct job *job)
 {
     JOBS_WORK_ON(&core->jobs, job);
-    poison_guard_review(&core->schedule, job);
     live_reports_review(&core->schedule, job);
     if (job->row && job->spec.is_service)
         remote_dispatch_cancel_superseded(&core->schedule, job);

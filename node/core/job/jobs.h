@@ -79,6 +79,10 @@ struct jobs_pending {
     uint8_t cause; // enum frame_cause
     // This node was already chosen as the executor when the attempt was claimed (scheduler/remote_dispatch.h)
     bool is_placed;
+    // Why the owner gives the attempt to no node (enum reason_code), or 0; and when it looks again
+    // (monotonic)
+    uint16_t parked_for;
+    uint64_t parked_until_ms;
     struct attempt_progress progress;
     int64_t start_ms;          // wall time to start at: the due time, or later for a retry
     uint64_t step_ms;          // interval to the next due time if the job runs every few seconds, otherwise 0

@@ -209,7 +209,10 @@ static bool allows_attempt(const struct subject *of, const struct definition *re
         return true;
     bool is_added =
         of->current->retry_times > replaced->retry_times && run_version_is_of_schedule(of->job, of->key);
-    return of->attempt <= (is_added ? 1 + replaced->retry_times : retry_attempts_max(replaced));
+    const struct attempt *last =
+        attempts_find_latest(attempts_find(&of->job->attempts, of->key), of->attempt);
+    return retry_counted(of->attempt, last ? last->waived_count : 0) <=
+           (is_added ? 1 + replaced->retry_times : retry_attempts_max(replaced));
 }
 
 // Returns true if the edit has changed the start conditions, and the run can follow. An operator who drops a

@@ -10,6 +10,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/ownership/takeover.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/scheduler/confirmed_starts.h"
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/vote_deferral.h"
@@ -275,9 +276,12 @@ bool executor_receive(struct takeovers *takeovers, const struct node_id *from, s
         !is_valid_claim(job, claim))
         return true;
     if (!is_request) {
-        if (node_id_equal(from, &claim->executor) &&
-            worker_is_heard(takeovers->jobs, from, MESSAGE_DISPATCH, job->name) &&
-            remote_dispatch_on_reply(takeovers->schedule, job, &message))
+        if (!node_id_equal(from, &claim->executor) ||
+            !worker_is_heard(takeovers->jobs, from, MESSAGE_DISPATCH, job->name))
+            return true;
+        if (message.kind == MESSAGE_DISPATCH_STARTED)
+            starts_on_confirmed(takeovers->schedule, job, &message);
+        else if (remote_dispatch_on_reply(takeovers->schedule, job, &message))
             takeover_repeat(takeovers, job);
         return true;
     }

@@ -156,7 +156,7 @@ static void add_executors(struct takeovers *takeovers, struct job *job)
         const struct attempts_row *due = &job->attempts.items[i];
         for (size_t k = 0; k < due->attempt_count; k++) {
             const struct attempt *attempt = &due->attempts[k];
-            if (attempt->status == LEDGER_OPEN && attempts_is_remote(attempt) &&
+            if (attempt->status == LEDGER_OPEN && (attempts_is_remote(attempt) || attempt->awaited_in) &&
                 takeover_is_unsettled(takeovers, job, due))
                 add_peer_up_to(takeovers, job, &attempt->executor, LIMIT_MEMBER_COUNT_MAX);
         }

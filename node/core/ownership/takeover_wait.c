@@ -6,6 +6,7 @@
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/membership/stall.h"
+#include "node/core/scheduler/confirmed_starts.h"
 #include "node/core/scheduler/remote_dispatch.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/net.h"
@@ -83,7 +84,8 @@ static bool relies_on(const struct takeovers *takeovers, const struct job *job, 
         for (size_t k = 0; k < due->attempt_count; k++) {
             const struct attempt *attempt = &due->attempts[k];
             if (attempt->status == LEDGER_OPEN && node_id_equal(&attempt->executor, id) &&
-                ledger_epoch_compare(&attempt->running, &job->ownership.epoch) == 0 &&
+                (starts_is_awaited(job, attempt) ||
+                 ledger_epoch_compare(&attempt->running, &job->ownership.epoch) == 0) &&
                 (!jobs_is_task(job, &due->key.target) || takeover_is_unsettled(takeovers, job, due)))
                 return true;
         }

@@ -54,8 +54,9 @@ struct run {
     struct attempt_progress progress;
     struct timeout timer; // runs while the run waits for anything but the runner (scheduler/run_events.c)
     int64_t started_ms;
-    uint64_t sent_ms;      // monotonic time at which the runner was asked to start the run
-    bool is_reported;      // a node that took the job over was told that the run is in progress here
+    uint64_t confirm_ms; // monotonic time at which its start is next confirmed (scheduler/confirmed_starts.h)
+    uint64_t sent_ms;    // monotonic time at which the runner was asked to start the run
+    bool is_reported;    // a node that took the job over was told that the run is in progress here
     int64_t share_wait_ms; // wall time since which its condition command has had no room, or 0
     bool output_ended;
     bool is_cancelled;

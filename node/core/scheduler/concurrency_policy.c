@@ -253,6 +253,11 @@ bool concurrency_has_room(const struct schedule *schedule, const struct job *job
                        !other->key.due_ms && !attempt_has_failed_round(&other->progress) &&
                        (other->attempt == 1 || other->start_ms <= schedule->self->wall_ms);
     }
+    // After a death, nobody could tell whether a run that was claimed ahead had started.
+    if (definition->on_lost == DEFINITION_ON_LOST_REPORT && !job->spec.is_at_most_once &&
+        !job->spec.is_per_node)
+        return ahead_count + schedule_count_active(schedule, job) <
+               definition_parallel_count(definition) + job->pending.queued_count;
     // Once a claim is being written, a parallel job adds some more, which share its signature and its sync.
     const uint32_t parallel_count = definition_parallel_count(definition);
     const uint32_t extra_count = schedule->ledger->writer.claim_count ? MIN_OF(parallel_count - 1, 16U) : 0;

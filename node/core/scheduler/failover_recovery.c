@@ -16,6 +16,7 @@
 #include "node/core/job/start_time_jitter.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/run/local_runs.h"
+#include "node/core/scheduler/confirmed_starts.h"
 #include "node/core/scheduler/fanout.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/schedule.h"
@@ -89,9 +90,6 @@ struct plan { // how to recover one due time
     bool is_lost;     // the node that was executing the unfinished attempt is dead
     bool may_have_run;
     bool is_voted; // the unfinished attempt needed votes, so it keeps its number and the voters decide
-    // This due time seems to crash its nodes, so it is not run again (poison_guard.h)
-    bool is_quarantined;
-    struct crash_evidence crashed;
     bool is_after_loss;
     int64_t queued_ms;    // wall time at which the attempt was first queued here, or 0 if never
     bool is_beyond_limit; // the next attempt would start after the total time limit
@@ -128,7 +126,7 @@ static bool is_lost(const struct schedule *schedule, const struct job *job, cons
     if (attempt->unsent.number && ledger_epoch_compare(&attempt->unsent, &attempt->epoch) == 0)
         return false;
     return !is_local && (fleet_is_offline(schedule->fleet, &attempt->executor) ||
-                         jobs_awaits_reply(job, &attempt->executor) ||
+                         starts_is_awaited(job, attempt) || jobs_awaits_reply(job, &attempt->executor) ||
                          stall_of(schedule->fleet, &attempt->executor) == MEMBER_STALL_RUNNER);
 }
 
@@ -233,13 +231,16 @@ static bool may_repeat(const struct schedule *schedule, const struct job *job, c
                        const struct plan *plan)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
+    const uint32_t last = attempts_last_attempt(due);
     struct hash version;
     if (plan->is_voted)
         return run_version_find(schedule->jobs, job, &plan->key, plan->attempt, &version) &&
                is_at_most_once(schedule, &version);
     return !job->spec.is_at_most_once && !job->spec.is_service &&
            definition->on_lost != DEFINITION_ON_LOST_REPORT &&
-           attempts_last_attempt(due) < retry_attempts_max(definition);
+           retry_counted(last, starts_waived_before(schedule, job, due, last + 1)) <
+               retry_attempts_max(definition) &&
+           last < LIMIT_ATTEMPT_MAX;
 }
 
 // Returns why a time that was claimed ahead is not due after all, or NULL: its schedule no longer applied
@@ -276,8 +277,6 @@ static enum ledger_status closing_status(const struct schedule *schedule, const 
     if (recovery_is_cancelled(schedule, job, due,
                               began_ms ? MIN_OF(began_ms, plan->since_ms) : plan->since_ms))
         return LEDGER_CANCELLED;
-    if (plan->is_quarantined)
-        return LEDGER_LOST;
     if (plan->may_have_run && (is_too_late || !may_repeat(schedule, job, due, plan)))
         return LEDGER_LOST;
     if (!plan->may_have_run && plan->attempt == 1 && why_not_due(job, &plan->key))
@@ -307,13 +306,6 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
         reason = reason_make(REASON_RETRY_CANCELLED, plan->attempt);
     else if (status == LEDGER_SKIPPED)
         reason_append(&reason, why_not_due(job, &plan->key));
-    else if (plan->is_quarantined && node_id_equal(&plan->crashed.ids[0], &plan->crashed.ids[1]))
-        reason = reason_make(REASON_RETRY_QUARANTINED_ON_NODE,
-                             fleet_node_name(schedule->fleet, &plan->crashed.ids[0]), CRASH_REPEAT_COUNT);
-    else if (plan->is_quarantined)
-        reason =
-            reason_make(REASON_RETRY_QUARANTINED, fleet_node_name(schedule->fleet, &plan->crashed.ids[0]),
-                        fleet_node_name(schedule->fleet, &plan->crashed.ids[1]));
     else if (status == LEDGER_MISSED && plan->is_beyond_limit)
         reason = reason_make(REASON_RETRY_AFTER_TOTAL_LIMIT, plan->attempt);
     else if (status == LEDGER_MISSED && start_time_is_expired(schedule->jobs, job, &plan->key))
@@ -543,9 +535,10 @@ static int64_t claim_time_ms(const struct schedule *schedule, const struct attem
     return has_time && at_ms > now_ms ? now_ms - 1 : plausible_ms(schedule, at_ms);
 }
 
-void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
+// Fills in the attempt that the due time needs, and its times. Returns false if it needs none.
+static bool begin_plan(const struct schedule *schedule, const struct job *job, const struct attempts_row *due,
+                       struct plan *ret_plan)
 {
-    reopen_if_blocked_early(schedule, job, due);
     const struct attempt *ended = attempts_last_ended(due);
     struct plan plan = {.key = due->key};
     bool has_time = due->key.due_ms && run_kind_of_key(&due->key) != RUN_BACKFILL;
@@ -572,10 +565,19 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         plan.first_ms =
             MIN_OF(plan.start_ms, start_time_first_ms(schedule->jobs, job, &due->key, plan.since_ms));
     } else {
-        return;
+        return false;
     }
     assert(plan.attempt > 0);
-    if (delivery_runs_await(schedule, job, due))
+    *ret_plan = plan;
+    return true;
+}
+
+void recovery_of_due(struct schedule *schedule, struct job *job, const struct attempts_row *due)
+{
+    reopen_if_blocked_early(schedule, job, due);
+    const struct attempt *ended = attempts_last_ended(due);
+    struct plan plan;
+    if (!begin_plan(schedule, job, due, &plan) || delivery_runs_await(schedule, job, due))
         return;
     // The catch-up window is unknown while the zone loads. A per-node job is recovered again once it is
     // compiled.
@@ -600,15 +602,17 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         plan.queued_ms = due->queued_ms;
     if (jobs_is_task(job, &due->key.target) && !plan_task(schedule, job, ended != NULL, &plan))
         return;
-    if (awaits_reboot(schedule, job, due, &plan)) {
+    const bool is_awaited = plan.is_lost && plan.first_ms <= schedule->self->wall_ms &&
+                            starts_may_await(schedule, job, due, plan.open) &&
+                            closing_status(schedule, job, due, &plan) == LEDGER_OPEN;
+    if (plan.open)
+        attempts_find_attempt(due, &plan.open->run)->awaited_in = is_awaited ? job->attempts.takeover : 0;
+    if (is_awaited || awaits_reboot(schedule, job, due, &plan)) {
         owner_recheck_later(schedule->jobs, job);
         return;
     }
     plan.may_have_run = plan.is_lost && plan.first_ms <= schedule->self->wall_ms;
     plan.is_voted = plan.may_have_run && is_at_most_once(schedule, &plan.open->definition);
-    plan.crashed = poison_guard_evidence(schedule);
-    plan.is_quarantined =
-        crash_evidence_of_due(&job->attempts, due, plan.may_have_run ? plan.open : NULL, &plan.crashed);
     execute_plan(schedule, job, due, &plan);
 }
 

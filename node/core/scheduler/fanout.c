@@ -185,9 +185,10 @@ static void claim_tasks(struct fanout *fanout, size_t count)
                                        .cause = FRAME_QUEUED,
                                        .start_ms = MAX_OF(schedule->self->wall_ms, fanout->key.due_ms)};
         pending.key.target = fanout->rest[i].target;
-        if (remote_dispatch_place(schedule, fanout->job, &pending))
+        const enum remote_dispatch_place place = remote_dispatch_place(schedule, fanout->job, &pending);
+        if (place == REMOTE_DISPATCH_GONE)
             continue;
-        pending.is_placed = true;
+        pending.is_placed = place == REMOTE_DISPATCH_HERE;
         schedule_attempt(schedule, fanout->job, &pending);
     }
 }

@@ -92,6 +92,9 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
                                       .attempt = (uint16_t)pending->attempt,
                                       .generation = generation,
                                       .may_decline = !job->spec.is_per_node};
+    const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
+    const struct attempt *claimed = due ? attempts_find_attempt(due, &id) : NULL;
+    run->start.waived_count = claimed ? claimed->waived_count : 0;
     (void)run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition);
     if (run_kind_of_key(&run->key) == RUN_BACKFILL)
         run->start.cause = FRAME_BACKFILL;

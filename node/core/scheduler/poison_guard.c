@@ -7,69 +7,77 @@
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
 #include "node/ledger/attempt_table.h"
+#include "node/ledger/crash_evidence.h"
 #include "node/ledger/occurrence_id.h"
 #include "proto/reason/reason.h"
+#include "proto/record/definition.h"
 
 // A reported death is refuted if the same agent is still running. Silence is refuted once the node has been
 // back, because it then reports what became of its runs.
-static bool is_refuted(const void *context, const struct attempt *attempt)
+static int64_t died_ms(const void *context, const struct attempt *attempt)
 {
     const struct fleet *fleet = context;
     const struct members_node *member = gossip_find(fleet->gossip, &attempt->executor);
     if (fleet_is_expelled(fleet, &attempt->executor))
-        return true;
+        return 0;
     if (attempt->status != LEDGER_OPEN)
-        return member && members_is_trusted(member) && member->generation == attempt->generation;
-    return !fleet_is_offline(fleet, &attempt->executor) ||
-           (member && member->generation > attempt->generation);
+        return member && members_is_trusted(member) && member->generation == attempt->generation
+                   ? 0
+                   : attempt->ended_ms;
+    if (!fleet_is_offline(fleet, &attempt->executor) || (member && member->generation > attempt->generation))
+        return 0;
+    return MAX_OF(fleet->self->wall_ms - (int64_t)fleet_silent_ms(fleet, &attempt->executor),
+                  attempt->started_ms);
 }
 
-struct crash_evidence poison_guard_evidence(const struct schedule *schedule)
+// Judges the occurrence `row`, or the whole job if that is NULL. Returns the wall time of a death, or 0.
+static int64_t judge(const struct schedule *schedule, const struct job *job, const struct attempts_row *row,
+                     struct reason *ret)
 {
-    return (struct crash_evidence){.is_refuted = is_refuted, .context = schedule->fleet};
-}
-
-static bool is_suspect(const struct schedule *schedule, const struct job *job,
-                       struct crash_evidence *evidence)
-{
-    int64_t since_ms =
-        MAX_OF(schedule->self->wall_ms - POISON_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
-    return !job->spec.is_service && crash_evidence_of_job(&job->attempts, since_ms, evidence);
+    if (job->spec.is_service || job->ownership.role != OWNER_STATE_OWNER)
+        return 0;
+    const struct attempts_row *rows = row ? row : job->attempts.items;
+    const size_t count = row ? 1 : job->attempts.count;
+    struct crash_evidence evidence = {.died_ms = died_ms,
+                                      .context = schedule->fleet,
+                                      .is_serial = true,
+                                      .since_ms = MAX_OF(schedule->self->wall_ms - POISON_PAUSE_MS,
+                                                         stamp_wall_ms(job->row->active->stamp))};
+    if (!crash_evidence_find(rows, count, &evidence)) // nearly always, which saves decoding the definition
+        return 0;
+    evidence.since_ms = MAX_OF(evidence.since_ms, jobs_resumed_ms(job));
+    evidence.is_serial =
+        !job->spec.fanout_kind && definition_parallel_count(jobs_definition(schedule->jobs, job)) == 1;
+    if (!crash_evidence_find(rows, count, &evidence))
+        return 0;
+    const char *node = fleet_node_name(schedule->fleet, &evidence.ids[0]);
+    *ret = node_id_equal(&evidence.ids[0], &evidence.ids[1])
+               ? reason_make(REASON_QUARANTINED_ON_NODE, node, CRASH_REPEAT_COUNT)
+               : reason_make(REASON_QUARANTINED, node, fleet_node_name(schedule->fleet, &evidence.ids[1]));
+    return evidence.last_ms;
 }
 
 bool poison_guard_suspects(const struct schedule *schedule, const struct job *job)
 {
-    struct crash_evidence evidence = poison_guard_evidence(schedule);
-    return is_suspect(schedule, job, &evidence);
+    struct reason unused;
+    return job->trigger_count && judge(schedule, job, NULL, &unused);
 }
 
-bool poison_guard_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+bool poison_guard_holds(const struct schedule *schedule, const struct job *job,
+                        const struct jobs_pending *pending, bool may_be_suspect, struct reason *ret)
 {
-    struct crash_evidence evidence = poison_guard_evidence(schedule);
-    if (schedule_is_admitted(job, pending) || pending->key.trigger == OCCURRENCE_RUN_REQUEST ||
-        run_kind_of_key(&pending->key) == RUN_BACKFILL || !is_suspect(schedule, job, &evidence))
-        return false;
-    if (pending->progress.caused_ms && !pending->entry && !schedule_is_unblocked(schedule, job, pending))
-        return false; // a run ahead of it may still succeed, which lifts the guard
-    const char *node = fleet_node_name(schedule->fleet, &evidence.ids[0]);
-    const struct reason reason =
-        node_id_equal(&evidence.ids[0], &evidence.ids[1])
-            ? reason_make(REASON_QUARANTINED_ON_NODE, node, CRASH_REPEAT_COUNT)
-            : reason_make(REASON_QUARANTINED, node, fleet_node_name(schedule->fleet, &evidence.ids[1]));
-    schedule_skip(schedule, job, pending, reason.packed);
-    if (pending->key.trigger < job->trigger_count)
-        (void)jobs_set_warning(&job->triggers[pending->key.trigger], reason.packed);
-    return true;
+    const struct attempts_key *key = &pending->key;
+    if (jobs_is_task(job, &key->target) || key->trigger == OCCURRENCE_RUN_REQUEST ||
+        run_kind_of_key(key) == RUN_BACKFILL)
+        return pending->attempt > 1 && judge(schedule, job, attempts_find(&job->attempts, key), ret);
+    return may_be_suspect && judge(schedule, job, NULL, ret);
 }
 
-void poison_guard_review(const struct schedule *schedule, struct job *job)
+int64_t poison_guard_find_problem(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
-    for (size_t i = 0; i < job->trigger_count; i++) {
-        const char *warning = job->triggers[i].warning;
-        enum reason_code code = warning ? reason_code(warning) : REASON_NONE;
-        if (code != REASON_QUARANTINED && code != REASON_QUARANTINED_ON_NODE)
-            continue;
-        if (!job->row || job->ownership.role == OWNER_STATE_NONE || !poison_guard_suspects(schedule, job))
-            (void)jobs_set_warning(&job->triggers[i], "");
-    }
+    int64_t since_ms = job->trigger_count ? judge(schedule, job, NULL, ret) : 0;
+    for (size_t i = 0; !since_ms && i < job->pending.count; i++)
+        if (job->pending.items[i].parked_for == REASON_WAITS_FOR_GUARD)
+            since_ms = judge(schedule, job, attempts_find(&job->attempts, &job->pending.items[i].key), ret);
+    return since_ms;
 }

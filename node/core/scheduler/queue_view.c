@@ -245,7 +245,9 @@ static uint32_t emit_outside_queue(const struct schedule *schedule, const struct
         if (!is_held_back(job, pending))
             continue;
         emit_held(schedule, view, job, pending,
-                  pending->cause == FRAME_QUEUED ? WAITS_FOR[pending->progress.hold] : REASON_WAITS_FOR_TIME);
+                  pending->parked_for              ? (enum reason_code)pending->parked_for
+                  : pending->cause == FRAME_QUEUED ? WAITS_FOR[pending->progress.hold]
+                                                   : REASON_WAITS_FOR_TIME);
         count++;
     }
     for (size_t i = 0; i < count_lanes(job); i++) {

@@ -193,26 +193,37 @@ static void close_unplaced(struct schedule *schedule, struct job *job, const str
                    reason.packed);
 }
 
-bool remote_dispatch_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+// A due time is followed by the next, and a run that asks for particular nodes reports their absence.
+static bool may_await_node(const struct schedule *schedule, const struct job *job,
+                           const struct attempts_key *key)
+{
+    return run_kind_of_key(key) != RUN_CALENDAR && run_target_of(&key->target) != RUN_ONE_NODE &&
+           job->spec.fanout_kind != SPREAD_NODES && !placement_find_request(schedule->jobs, key);
+}
+
+enum remote_dispatch_place remote_dispatch_place(struct schedule *schedule, struct job *job,
+                                                 const struct jobs_pending *pending)
 {
     struct node_id node = schedule->self->id;
     if (pending->is_placed && jobs_runs_on(schedule->jobs, job, &node))
-        return false;
+        return REMOTE_DISPATCH_HERE;
     const struct placement_request request = {.key = &pending->key};
     if (placement_is_needed(schedule->jobs, job, &pending->key, pending->attempt)) {
         if (!remote_dispatch_choose_executor(schedule, job, request, &node)) {
+            if (may_await_node(schedule, job, &pending->key))
+                return REMOTE_DISPATCH_LATER;
             close_unplaced(schedule, job, pending);
-            return true;
+            return REMOTE_DISPATCH_GONE;
         }
     } else if (placement_avoids(schedule->jobs, job, &pending->key, &node)) {
         (void)remote_dispatch_choose_executor(schedule, job, request, &node); // or else it stays here
     }
     if (node_id_equal(&node, &schedule->self->id)) {
         placement_commit(schedule->jobs, job, &pending->key, &node);
-        return false;
+        return REMOTE_DISPATCH_HERE;
     }
     remote_dispatch_to(schedule, job, pending, &node);
-    return true;
+    return REMOTE_DISPATCH_GONE;
 }
 
 // --- replies to offers and dispatches ---

@@ -77,9 +77,14 @@ struct remote_dispatch {
 
 void remote_dispatch_deinit(struct remote_dispatch *remote);
 
-// Chooses the node that executes an attempt that is ready to start. Returns false if this node should run it.
-// Returns true if it was sent to another node, or ended without a run because no node is eligible.
-bool remote_dispatch_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+enum remote_dispatch_place {
+    REMOTE_DISPATCH_HERE,
+    REMOTE_DISPATCH_GONE,  // it was sent to another node, or has ended because no node is eligible
+    REMOTE_DISPATCH_LATER, // no node is eligible now, and no later due time would make up for the run
+};
+// Chooses the node that executes an attempt that is ready to start.
+enum remote_dispatch_place remote_dispatch_place(struct schedule *schedule, struct job *job,
+                                                 const struct jobs_pending *pending);
 // Claims an attempt that is not in the run queue for another node, and sends it there once the replicas have
 // the claim.
 void remote_dispatch_to(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,

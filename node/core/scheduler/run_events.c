@@ -12,6 +12,7 @@
 #include "node/core/run/local_runs.h"
 #include "node/core/run/output_log.h"
 #include "node/core/scheduler/condition_wait.h"
+#include "node/core/scheduler/confirmed_starts.h"
 #include "node/core/scheduler/exit_policy.h"
 #include "node/core/scheduler/files_wait.h"
 #include "node/core/scheduler/launch_request.h"
@@ -154,6 +155,7 @@ static struct ledger_result result_of(const struct run *run, enum ledger_status 
     return (struct ledger_result){.occurrence = attempts_occurrence(run->job, run->incarnation, &run->key),
                                   .run = run->id,
                                   .attempt = run->attempt,
+                                  .waived_count = MIN_OF((uint32_t)run->start.waived_count, run->attempt - 1),
                                   .status = status,
                                   .reason = reason,
                                   .started_ms = run->started_ms,
@@ -201,6 +203,7 @@ static void finish_run(struct schedule *schedule, struct run *run)
         result.root = cause_root(schedule->sources, job, &key);
         if (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE))
             result.receipt = ended->result.receipt;
+        starts_waive(schedule, job, &result);
         ensured_on_result(schedule->sources, job, &result);
         ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     }
@@ -229,6 +232,8 @@ static void plan_check(struct schedule *schedule, struct run *run)
     if (state == ATTEMPT_REFUSED || state == ATTEMPT_ENDED || run->log.unsent_count ||
         (!run->output_ended && log_can_release(schedule->runs, &run->log)))
         timer_start(&self->timers, &run->timer, next_ms, check_run, schedule);
+    if (state == ATTEMPT_RUNNING && starts_confirm(schedule, run))
+        timer_start(&self->timers, &run->timer, run->confirm_ms, check_run, schedule);
     const uint64_t save_ms = log_save_ms(schedule->runs, &run->log);
     if (save_ms != UINT64_MAX)
         timer_start(&self->timers, &run->timer, MAX_OF(save_ms, next_ms), check_run, schedule);
@@ -275,6 +280,7 @@ static void report_abandoned(struct schedule *schedule, const struct run *run, s
     result.root = cause_root(schedule->sources, job, &run->key);
     result.cause_record = cause_find_record(schedule->sources, &run->key);
     result.ended_ms = schedule->self->wall_ms;
+    starts_waive(schedule, job, &result);
     ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
     subscriptions_result(&schedule->answers->watch, job, &result);
@@ -435,9 +441,9 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
     if (!attempt_is_starting(&run->progress))
         return;
     attempt_move(&run->progress, ATTEMPT_RUNNING);
-    plan_check(schedule, run);
     keep_cause_record(schedule, run);
     record_start(schedule, run, frame->started_ms);
+    plan_check(schedule, run);
     const struct ledger_result so_far = result_of(run, LEDGER_OPEN, REASON_CONST(RUNNING));
     subscriptions_result(&schedule->answers->watch, job_of(schedule, run), &so_far);
     // Repeat earlier signals, which may have arrived before the runner knew about the run.

@@ -294,8 +294,7 @@ static bool is_inherited_line(const struct schedule *schedule, const struct job 
 }
 
 // Checks whether a pending attempt may still start. If not, records its outcome and returns true.
-static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
-                              bool may_be_poison)
+static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     const struct attempts_key *key = &pending->key;
     const char *blackout = cause_blackout_reason(schedule->sources, job, key);
@@ -316,8 +315,6 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         schedule_skip(schedule, job, pending, job->suspension->reason);
     else if (blackout)
         schedule_skip(schedule, job, pending, blackout);
-    else if (may_be_poison && poison_guard_skip(schedule, job, pending))
-        return true;
     else if (start_time_is_expired(schedule->jobs, job, key))
         schedule_close_expired(schedule, job, key);
     else if (is_too_late(schedule, job, pending) || is_overtaken(schedule, job, pending))
@@ -331,6 +328,32 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
     return true;
 }
 
+// Keeps an attempt at its place in line, on no node, for another second.
+static void park(struct schedule *schedule, struct job *job, struct jobs_pending *pending,
+                 enum reason_code why)
+{
+    jobs_leave_queue(schedule->jobs, job, pending);
+    pending->cause = FRAME_QUEUED;
+    pending->parked_for = (uint16_t)why;
+    pending->parked_until_ms = timer_next_second_ms(schedule->self->now_ms);
+}
+
+// Parks an attempt for the poison-job guard. Returns false after closing a due time that is not to be caught
+// up.
+static bool hold_back(struct schedule *schedule, struct job *job, struct jobs_pending *pending,
+                      const char *why)
+{
+    const struct attempts_key *key = &pending->key;
+    park(schedule, job, pending, REASON_WAITS_FOR_GUARD);
+    if (run_kind_of_key(key) != RUN_CALENDAR || jobs_is_task(job, &key->target) ||
+        !(recovery_is_superseded(schedule, job, key) ||
+          schedule_is_too_late(schedule, job, key, FRAME_CATCH_UP, 1) ||
+          job->pending.count > SCHEDULE_QUEUE_MAX))
+        return true;
+    schedule_close(schedule, job, key, pending->attempt > 1 ? LEDGER_LOST : LEDGER_SKIPPED, why);
+    return false;
+}
+
 // Passes on an attempt that is ready to start: splits it into tasks, sends it to another node, or puts it in
 // this node's run queue. Returns false if it is no longer pending on this node.
 static bool admit(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
@@ -342,10 +365,13 @@ static bool admit(struct schedule *schedule, struct job *job, struct jobs_pendin
         fanout_begin(job, &pending->key);
         return false;
     }
-    if (!job->ownership.is_executor && remote_dispatch_place(schedule, job, pending))
-        return false;
-    admission_enter(schedule, job, pending);
-    return true;
+    const enum remote_dispatch_place place =
+        job->ownership.is_executor ? REMOTE_DISPATCH_HERE : remote_dispatch_place(schedule, job, pending);
+    if (place == REMOTE_DISPATCH_HERE)
+        admission_enter(schedule, job, pending);
+    else if (place == REMOTE_DISPATCH_LATER)
+        park(schedule, job, pending, REASON_WAITS_FOR_NODE);
+    return place != REMOTE_DISPATCH_GONE;
 }
 
 // Moves one pending attempt towards its start. Returns false if it is no longer pending, because it ended
@@ -358,7 +384,8 @@ static bool advance_pending(struct schedule *schedule, struct job *job, struct j
         jobs_leave_queue(schedule->jobs, job, pending);
         return true;
     }
-    if (close_if_obsolete(schedule, job, pending, may_be_poison)) {
+    pending->parked_for = REASON_NONE;
+    if (close_if_obsolete(schedule, job, pending)) {
         jobs_leave_queue(schedule->jobs, job, pending);
         return false;
     }
@@ -367,6 +394,9 @@ static bool advance_pending(struct schedule *schedule, struct job *job, struct j
         pending->cause = FRAME_QUEUED;
         return true;
     }
+    struct reason why;
+    if (poison_guard_holds(schedule, job, pending, may_be_poison, &why))
+        return hold_back(schedule, job, pending, why.packed);
     enum start_decision decision = pending->entry ? START_LATER : concurrency_decide(schedule, job, pending);
     return decision == START_NOW ? admit(schedule, job, pending) : decision == START_LATER;
 }
@@ -394,10 +424,11 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
     assert(at < job->pending.count);
     if (!schedule_may_start(schedule, job) || !jobs_runs_on(schedule->jobs, job, &schedule->self->id) ||
         job->pending.items[at].start_ms > schedule->self->wall_ms ||
-        jobs_is_held(job, &job->pending.items[at])) {
+        jobs_is_held(job, &job->pending.items[at]) ||
+        poison_guard_holds(schedule, job, &job->pending.items[at], true, &(struct reason){0})) {
         jobs_leave_queue(schedule->jobs, job, &job->pending.items[at]);
     } else {
-        bool is_over = close_if_obsolete(schedule, job, &job->pending.items[at], true);
+        bool is_over = close_if_obsolete(schedule, job, &job->pending.items[at]);
         const struct jobs_pending pending = jobs_pop_pending(schedule->jobs, job, at);
         run = is_over ? NULL : launch_run(schedule, job, &pending);
         if (!run)

@@ -8,6 +8,7 @@
 #include "node/core/replication/ledger_writer.h"
 #include "node/core/run/coalesce_results.h"
 #include "node/core/run/skip_writer.h"
+#include "node/core/scheduler/confirmed_starts.h"
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
@@ -35,6 +36,7 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .executor = schedule->self->id,
         .executor_generation = schedule->self->generation,
         .attempt = attempt,
+        .waived_count = starts_waived_before(schedule, job, due, attempt),
         .epoch = job->ownership.epoch,
         .definition = definition,
         .is_rerun = attempts_is_rerun(&job->attempts, key, attempt),
@@ -161,6 +163,8 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     result.count = 1;
     result.generation = attempt->generation;
     result.definition = attempt->definition;
+    result.waived_count = attempt->waived_count;
+    starts_waive(schedule, job, &result);
     ledger_writer_apply_result(schedule->jobs, job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
     subscriptions_result(&schedule->answers->watch, job, &result);
@@ -195,8 +199,7 @@ static bool drops_files(const struct schedule *schedule, const struct job *job,
     enum reason_code code = reason_code(fields->reason);
     return fields->status == LEDGER_SKIPPED && run_kind_of_key(key) == RUN_EVENT && !job->suspension &&
            cause_kind(schedule->sources, job, key) == FRAME_FILE &&
-           code != REASON_SCHEDULE_CHANGED_AFTER_CLAIM && code != REASON_QUARANTINED &&
-           code != REASON_QUARANTINED_ON_NODE;
+           code != REASON_SCHEDULE_CHANGED_AFTER_CLAIM;
 }
 
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct attempts_key *key,

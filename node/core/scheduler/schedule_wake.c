@@ -13,12 +13,14 @@
 #include "node/core/job/run_version.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/scheduler/confirmed_starts.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/vote_deferral.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/table_sync.h"
 #include "node/ledger/circuit_breaker.h"
+#include "node/ledger/occurrence_id.h"
 #include "node/ledger/rollout_batches.h"
 #include "proto/base/timer_heap.h"
 #include "proto/record/definition.h"
@@ -163,8 +165,15 @@ static bool follows_cause(const struct definition *definition, const struct job 
         return false;
     for (size_t i = 0; definition_parallel_count(definition) == 1 && i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
+        if (other->parked_for == REASON_WAITS_FOR_GUARD && pending->key.trigger == OCCURRENCE_RUN_REQUEST)
+            continue; // an operator's trial run
         if (other->progress.caused_ms && !attempt_has_failed_round(&other->progress) &&
             !other->key.due_ms == !pending->key.due_ms && schedule_is_before(job, other, pending))
+            return true;
+    }
+    if (definition->on_lost == DEFINITION_ON_LOST_REPORT && definition_parallel_count(definition) == 1) {
+        const struct attempts_row *awaited = starts_find_awaited(job);
+        if (awaited && !awaited->key.due_ms && awaited->earliest_claim_ms <= claimed_ms(job, pending))
             return true;
     }
     return backlog_has_undecided(job, pending->progress.caused_ms);
@@ -211,6 +220,8 @@ int64_t schedule_ready_ms(const struct schedule *schedule, const struct job *job
                           const struct jobs_pending *pending)
 {
     const int64_t wall_ms = schedule->self->wall_ms;
+    if (pending->parked_until_ms > schedule->self->now_ms)
+        return wall_ms + (int64_t)(pending->parked_until_ms - schedule->self->now_ms);
     const int64_t awake_ms = (int64_t)schedule->self->now_ms - schedule->fleet->contacts.awake_ms;
     if (awake_ms < SYNC_RETURN_MS && (pending->attempt > 1 || pending->progress.caused_ms) &&
         claimed_ms(job, pending) < wall_ms - awake_ms - SYNC_RETURN_MS &&
@@ -229,7 +240,8 @@ static int64_t next_check_ms(const struct schedule *schedule, const struct job *
                              const struct jobs_pending *pending)
 {
     const int64_t ready_ms = schedule_ready_ms(schedule, job, pending);
-    if (!pending->entry && (pending->cause != FRAME_QUEUED || schedule_is_unblocked(schedule, job, pending)))
+    if (!pending->entry && (pending->cause != FRAME_QUEUED || pending->parked_for ||
+                            schedule_is_unblocked(schedule, job, pending)))
         return ready_ms;
     int64_t deadline_ms = start_time_deadline_ms(schedule->jobs, job, &pending->key);
     if (deadline_ms < schedule->self->wall_ms && start_time_is_expired(schedule->jobs, job, &pending->key))

@@ -69,8 +69,10 @@ static bool is_handled(const struct definition *definition, const struct attempt
         status == LEDGER_TIMEOUT || status == LEDGER_CANCELLED || (due && due->skip == LEDGER_CANCELLED))
         return true;
     bool was_lost = batch == FRAME_BATCH_STARTED || status == LEDGER_LOST;
-    return was_lost && (definition->on_lost == DEFINITION_ON_LOST_REPORT ||
-                        (due && attempts_last_attempt(due) >= retry_attempts_max(definition)));
+    const struct attempt *last = attempts_find_latest(due, LIMIT_ATTEMPT_MAX);
+    return was_lost &&
+           (definition->on_lost == DEFINITION_ON_LOST_REPORT ||
+            (last && retry_counted(last->number, last->waived_count) >= retry_attempts_max(definition)));
 }
 
 static void list_batch(struct schedule *schedule, struct job *job, const struct frame *frame)

@@ -40,5 +40,5 @@ bool check_may_skip_sync(const struct check *check)
     struct ledger_occurrence previous = check->occurrence;
     previous.due_ms -= (int64_t)trigger->period_ms;
     const struct replay_guard_key key = replay_guard_key_of(&previous);
-    return replay_guard_is_own(check->context->replay_guard, &key);
+    return replay_guard_count_own(check->context->replay_guard, &key);
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "node/calendar/due_times.h"
+#include "node/ledger/retry_backoff.h"
 #include "node/runner/authorize/start_check.h"
 #include "proto/base/text.h"
 #include "proto/record/transient_job.h"
@@ -93,7 +94,8 @@ static int64_t earlier_attempts_ms(const struct check *check)
     int64_t limit_ms = definition_time_limit_ms(definition);
     int64_t grace_ms = definition->grace_ms ? (int64_t)definition->grace_ms : DEFINITION_GRACE_MS_DEFAULT;
     int64_t delay_ms = (int64_t)definition->retry_delay_ms, sum_ms = 0;
-    for (unsigned attempt = 1; attempt < check->start->attempt && sum_ms < REPLAY_GUARD_AGE_MS; attempt++) {
+    const unsigned last = MIN_OF((unsigned)check->start->attempt, retry_attempts_allowed(definition));
+    for (unsigned attempt = 1; attempt < last && sum_ms < REPLAY_GUARD_AGE_MS; attempt++) {
         sum_ms += MIN_OF(limit_ms, DAY_MS * 8) + MIN_OF(grace_ms, DAY_MS) + MIN_OF(delay_ms, DAY_MS * 8) +
                   MIN_OF((int64_t)definition->retry_jitter_ms, DAY_MS);
         if (definition->retry_is_linear)

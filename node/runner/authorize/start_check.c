@@ -1,5 +1,6 @@
 #include "node/runner/authorize/start_check.h"
 
+#include "node/ledger/retry_backoff.h"
 #include <string.h>
 #include <unistd.h>
 
@@ -11,8 +12,6 @@
 #include "node/runner/watch/line_secrets.h"
 #include "proto/record/incarnation.h"
 #include "proto/record/transient_job.h"
-
-enum { RERUN_COUNT_MAX = 2 }; // extra attempts allowed after a lost run, on top of the configured retries
 
 // --- inputs of the rules ---
 
@@ -357,11 +356,12 @@ static bool was_early(const struct check *check)
 static int verify_attempt(struct check *check)
 {
     unsigned attempt = check->start->attempt;
-    // A rollout may use up to LIMIT_ATTEMPT_MAX attempts, because each resume retries its failed tasks.
-    bool is_rolling = check->definition.fanout.kind == SPREAD_ROLLING;
-    unsigned max = is_rolling ? LIMIT_ATTEMPT_MAX : 1 + check->definition.retry_times + RERUN_COUNT_MAX;
+    const unsigned max = retry_attempts_allowed(&check->definition);
+    // The runner cannot verify that attempts were waived, so it bounds its own starts instead.
+    const size_t own_max = (size_t)max * (check_is_manual(check) ? check_task_count(check) : 1);
+    const bool may_waive = replay_guard_count_own(check->context->replay_guard, &check->key) < own_max;
     unsigned last = was_early(check) ? 0 : replay_guard_attempt(check->context->replay_guard, &check->key);
-    if (attempt > max || attempt > LIMIT_ATTEMPT_MAX)
+    if (attempt > max + (may_waive ? check->start->waived_count : 0U) || attempt > LIMIT_ATTEMPT_MAX)
         return check_deny(check, REASON_ATTEMPT_LIMIT, attempt, MIN_OF(max, (unsigned)LIMIT_ATTEMPT_MAX));
     if (last >= attempt)
         return check_deny(check, REASON_ATTEMPT_REPEATED, last);

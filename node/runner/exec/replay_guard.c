@@ -211,7 +211,7 @@ static struct replay_guard_entry *put(struct replay_guard *guard, struct replay_
 void replay_guard_add(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,
                       int64_t at_ms)
 {
-    put(guard, *key, attempt, at_ms)->is_inherited = false;
+    put(guard, *key, attempt, at_ms)->own_count++;
     if (guard->count > guard->evict_at_count)
         replay_guard_expire(guard, at_ms);
 }
@@ -219,7 +219,7 @@ void replay_guard_add(struct replay_guard *guard, const struct replay_guard_key 
 void replay_guard_restore(struct replay_guard *guard, const struct replay_guard_key *key, uint16_t attempt,
                           int64_t at_ms)
 {
-    put(guard, *key, attempt, at_ms)->is_inherited = true;
+    put(guard, *key, attempt, at_ms);
 }
 
 // --- queries ---
@@ -235,10 +235,10 @@ uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct rep
     return entry ? task_attempt(entry, key->occurrence[0]) : 0;
 }
 
-bool replay_guard_is_own(const struct replay_guard *guard, const struct replay_guard_key *key)
+uint16_t replay_guard_count_own(const struct replay_guard *guard, const struct replay_guard_key *key)
 {
     const struct replay_guard_entry *entry = find(guard, key);
-    return entry && !entry->is_inherited;
+    return entry ? entry->own_count : 0;
 }
 
 bool replay_guard_was_early(const struct replay_guard *guard, const struct replay_guard_key *key,

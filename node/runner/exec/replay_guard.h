@@ -64,10 +64,10 @@ struct replay_guard_entry {
     int64_t at_ms; // wall time of the last attempt
     // Owned; the last attempt of each task, by the first byte of its key. NULL while only one has started.
     uint8_t *attempts;
-    uint32_t shared;   // index into the guard's `shared`
-    uint8_t dating;    // enum replay_guard_dating
-    uint8_t attempt;   // the last attempt of the task in `occurrence`; 0 marks an entry that is being removed
-    bool is_inherited; // an earlier runner made the start
+    uint32_t shared; // index into the guard's `shared`
+    uint8_t dating;  // enum replay_guard_dating
+    uint8_t attempt; // the last attempt of the task in `occurrence`; 0 marks an entry that is being removed
+    uint16_t own_count; // starts by this runner, not an earlier one
 };
 
 // A zeroed struct is an empty guard with the default bounds.
@@ -102,8 +102,9 @@ void replay_guard_deinit(struct replay_guard *guard); // safe on a zeroed struct
 
 // Returns the number of the last attempt that started, or 0 if none.
 uint16_t replay_guard_attempt(const struct replay_guard *guard, const struct replay_guard_key *key);
-// Returns true if this runner, not an earlier one, started the occurrence.
-bool replay_guard_is_own(const struct replay_guard *guard, const struct replay_guard_key *key);
+// Counts the starts of the occurrence by this runner, not an earlier one. The tasks of a run request count
+// together.
+uint16_t replay_guard_count_own(const struct replay_guard *guard, const struct replay_guard_key *key);
 // Returns true if the occurrence was started too early: its recorded start time, corrected by the clock
 // offset `offset_ms`, is more than REPLAY_GUARD_EARLY_MS before the due time. The clock was wrong at that
 // start, so the occurrence must still run at its real due time.

@@ -13,7 +13,8 @@ import fleet_case
 import needs
 
 FLEETS = {"busy": ["--nodes", "5", "--nat", "1"],
-          "quiet": ["--nodes", "7", "--nat", "2", "--faults", "switch_off", "power_cut"]}
+          "quiet": ["--nodes", "7", "--nat", "2", "--faults", "switch_off", "power_cut"],
+          "backlog": ["--nodes", "7", "--minutes", "1", "--faults", "site_power_cut"]}
 
 
 def first_execution(evidence, job):
@@ -31,6 +32,8 @@ class Chaos(unittest.TestCase):
             cls.statuses = {load: run.wait() for load, run in runs.items()}
             with open(os.path.join(folder, "busy", "evidence.json"), encoding="utf-8") as file:
                 cls.original = json.load(file)
+            with open(os.path.join(folder, "backlog", "evidence.json"), encoding="utf-8") as file:
+                cls.original["backlog"] = json.load(file)["backlog"]
 
     def setUp(self):
         self.evidence = copy.deepcopy(self.original)
@@ -52,7 +55,7 @@ class Chaos(unittest.TestCase):
         self.evidence["executions"] = [execution for execution in self.evidence["executions"] if execution["job"] != job]
 
     def test_all_rules_hold(self):
-        self.assertEqual(self.statuses, {"busy": 0, "quiet": 0})
+        self.assertEqual(self.statuses, dict.fromkeys(FLEETS, 0))
 
     def test_a_repeat_is_excused_only_by_a_fault_within_ten_seconds(self):
         first, repeat = self.repeat_a_run()
@@ -80,6 +83,12 @@ class Chaos(unittest.TestCase):
     def test_a_lost_request_or_dependent_run_is_found(self):
         for job in ("on-request", "third-step", "voted-event", "voted-step"):
             self.check_found(chaos_rules.lost_requests, lambda: self.forget(job))
+
+    def test_abandoned_repeated_or_overtaken_work_is_found(self):
+        task, *_, older, last = self.evidence["backlog"]
+        self.check_found(chaos_rules.overtaken_requests, lambda: last.update(starts=[-1]))
+        for falsify in task["ends"].clear, last["starts"].clear, lambda: older["starts"].append(0):
+            self.check_found(chaos_rules.abandoned_work, falsify)
 
     def test_false_history_is_found(self):
         view = self.evidence["views"]["n2"]

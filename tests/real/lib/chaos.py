@@ -5,6 +5,7 @@ A busy fleet has jobs that are due every few seconds. A quiet fleet has only dai
 dependent jobs, and is left alone between faults until its links have closed. Both have ordinary and at-most-once jobs.
 A fleet with services has two workers, and must run exactly one copy of each service 15 s after each heal.
 A fleet with workers has three peers, runs its jobs and services on the other nodes, and changes their labels.
+A fleet with a backlog has the same layout. Batches and webhook requests wait there while whole sites lose power.
 Without --load, one fleet of each kind runs, side by side. Needs root.
 Exits with 0 if all rules held, 1 if not, and 77 if it cannot run here.
 """
@@ -26,17 +27,20 @@ import history
 import needs
 import processes
 import released
+from chaos_backlog import Backlog
 from chaos_excuses import Excuse
 from chaos_network import FilteredNetwork
 from chaos_transfers import Transfers
 from chaos_workload import Workload, read_witness
 from fleet import DONE, PATIENCE, Fleet, wait_until
 
-FAULT_SECONDS = {"busy": [2, 6, 12, 25, 25, 40], "quiet": [20, 30, 45], "services": [6, 15, 15, 30], "workers": [6, 15, 30, 30]}
+FAULT_SECONDS = {"busy": [2, 6, 12, 25, 25, 40], "quiet": [20, 30, 45], "services": [6, 15, 15, 30], "workers": [6, 15, 30, 30],
+                 "backlog": [8, 25, 25, 40]}
 # Links close after 60 idle seconds.
-PAUSE_SECONDS = {"busy": [2, 8, 20, 30], "quiet": [15, 70, 70, 130], "services": [1, 5, 50], "workers": [1, 10]}
+PAUSE_SECONDS = {"busy": [2, 8, 20, 30], "quiet": [15, 70, 70, 130], "services": [1, 5, 50], "workers": [1, 10], "backlog": [1]}
 DEFAULT_FLEETS = [["--load", "busy", "--nodes", "5", "--nat", "1"], ["--load", "quiet", "--nodes", "10", "--nat", "3"],
-                  ["--load", "services", "--nodes", "7"], ["--load", "workers", "--nodes", "7", "--nat", "4"]]
+                  ["--load", "services", "--nodes", "7"], ["--load", "workers", "--nodes", "7", "--nat", "4"],
+                  ["--load", "backlog", "--nodes", "7", "--nat", "2"]]
 REQUEST_INTERVAL_MIN_S = 65  # events start a job at most 60 times an hour
 STALL_S = 1
 LOG_SAMPLE_COUNT = 20
@@ -51,12 +55,13 @@ class Chaos:
         self.fleet = Fleet("chaos", functools.partial(FilteredNetwork, behind_nat))
         self.workload = Workload(self.fleet, random.Random(seed))
         self.transfers = Transfers(self.fleet, random.Random(seed))
+        self.backlog = Backlog(self.fleet)
         self.profiles = {f"n{number + 1}": profiles[number % len(profiles)] for number in range(node_count)}
         self.old_binary = old_binary  # for the nodes with even numbers; the memory rule watches n1
         # 1.0 transfers no files, and no worker attaches beside a peer of that version.
         self.has_1_0 = old_binary and released.version_of(old_binary).startswith("1.0.")
         self.faults, self.memory, self.crashes, self.censuses = [], [], [], []
-        self.peer_count = {"services": max(4, node_count - 2), "workers": 3}.get(load, node_count)
+        self.peer_count = {"services": max(4, node_count - 2), "workers": 3, "backlog": 3}.get(load, node_count)
         self.first_voters = ["n2", "n3", f"n{self.peer_count}" if self.peer_count > 3 else "n1"]
         self.begin = self.end = None
         self.done = threading.Event()
@@ -94,7 +99,7 @@ class Chaos:
         elif self.load == "workers":
             self.workload.add_services(self.peers)
             self.workload.add_worker_jobs(first, [node.name for node in self.nodes[self.peer_count:]])
-        else:
+        elif self.load != "backlog":
             self.workload.add_standing_jobs(self.load == "busy")
         threading.Thread(target=self._watch_machine, daemon=True).start()
         time.sleep(chaos_rules.SETTLE_S)
@@ -140,19 +145,22 @@ class Chaos:
             if self.load in ("busy", "workers") and not self.has_1_0:
                 self.transfers.send()
 
-        names = [name for name in names if self.load == "workers" or chaos_faults.BY_NAME[name] not in chaos_faults.WORKER_FAULTS]
+        names = [name for name in names if chaos_faults.suits(chaos_faults.BY_NAME[name], self.load)]
         send_files()
         wait(25)  # the first requested runs end more than 10 s before the first fault
         for faults in chaos_faults.draw(names, self.rng):
             if time.time() >= deadline:
                 break
             send_files()
+            if self.load == "backlog":
+                self.backlog.send()
             time.sleep(self.transfers.rng.uniform(0, 0.5))  # so that some faults hit the transfer
             active = [self._inject(fault) for fault in faults]
             wait(self.rng.choice(FAULT_SECONDS[self.load]), [name for record, _ in active for name in record["disabled"]])
             for record, undo in reversed(active):
                 undo()
                 self.faults.append({**record, "end": time.time()})
+            self.backlog.drain()
             if self.workload.services:
                 time.sleep(chaos_rules.SETTLE_S + max(map(chaos_rules.NOTICE_S.get, self.profiles.values())))
                 self.censuses.append({"at": time.time(), "copies": self.workload.find_copies()})
@@ -163,7 +171,7 @@ class Chaos:
         """Returns what one node says about the run, in the format that chaos_rules.py describes."""
         view = {"incomplete": [], "rows": {}, "duplicates": [], "logs": {}, "problems": node.status()["problems"]}
         if node not in self.peers:
-            is_attached = not (self.has_1_0 and any(other.binary for other in (node, *self.peers)))
+            is_attached = self.load != "backlog" and not (self.has_1_0 and any(other.binary for other in (node, *self.peers)))
             return {**view, "held": [job["name"] for job in node.ask("jobs", status=None)]} if is_attached else view
         for job in self.workload.jobs:
             runs, repeats = (node.ask("runs", job, "--limit", "10000", *options, status=None) or {}
@@ -195,7 +203,7 @@ class Chaos:
         return {"nodes": list(self.fleet.nodes), "begin": self.begin, "end": self.end, "faults": list(self.faults),
                 "executions": read_witness(self.workload.witness), "jobs": self.workload.jobs, "voters": self.first_voters,
                 "requests": self.workload.requests, "views": views, "memory": self.memory, "profiles": self.profiles,
-                "censuses": self.censuses, **transfers}
+                "censuses": self.censuses, "backlog": self.backlog.evidence(), **transfers}
 
     def evidence(self):
         """Lets the fleet heal and returns the evidence. Asks again while there are violations that time can mend."""
@@ -250,10 +258,10 @@ def parse_options():
     return options
 
 
-def run_default_fleets(seed):
+def run_default_fleets(seed, is_mixed):
     """Runs each default fleet in a process of its own, which cleans up when it is terminated."""
     children = [subprocess.Popen([sys.executable, "-B", *sys.argv, "--seed", str(seed), *fleet], start_new_session=True)
-                for fleet in DEFAULT_FLEETS]
+                for fleet in DEFAULT_FLEETS if not (is_mixed and "backlog" in fleet)]  # older versions give such work up
     try:
         return int(any([child.wait() for child in children]))
     finally:
@@ -271,7 +279,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     old_binary = options.mixed and released.resolve(options.mixed)
     if not options.load:
-        return run_default_fleets(options.seed)
+        return run_default_fleets(options.seed, options.mixed)
     with Chaos(options.load, options.nodes, options.nat, options.seed, options.profiles, old_binary) as chaos:
         chaos.start()
         chaos.run_faults(options.minutes * 60, options.faults)

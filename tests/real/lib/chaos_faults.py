@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import threading
+import time
 
 import processes
 from chaos_network import both_ways, of_host, one_way
@@ -194,11 +195,44 @@ def peers_die(fleet, _rng):
     return names, lambda: [fleet.nodes[name].start() for name in names]
 
 
+def cut_site(fleet, rng, names, gaps_s):
+    """Cuts the power of these nodes, one of `gaps_s` apart. They return in another order, some seconds apart.
+    Their ports are silent meanwhile, because a closed port would announce each death at once."""
+    plugs = {}
+    for name in rng.sample(names, len(names)):
+        plugs[name] = fleet.network.drop(of_host(fleet.nodes[name].index, ""))
+        cut_power(fleet.nodes[name])
+        time.sleep(rng.choice(gaps_s))
+
+    def restore():
+        for name in rng.sample(names, len(names)):
+            plugs[name]()
+            fleet.nodes[name].start()
+            time.sleep(rng.choice([0, 2, 8]))
+    return names, restore
+
+
+def site_power_cut(fleet, rng):
+    return cut_site(fleet, rng, of_role(fleet, "worker"), [0])
+
+
+def batteries_run_out(fleet, rng):
+    """All nodes but the first lose power, and some last longer on a battery."""
+    return cut_site(fleet, rng, list(fleet.nodes)[1:], [0, 0, 12])
+
+
+SITE_FAULTS = [site_power_cut, batteries_run_out]
 WORKER_FAULTS = [relabel, peers_die]
 CONDITIONS = [firewall, star, missing_link, one_way_link, two_halves, no_udp, loss]
 PARTITIONS = [partition, switch_off, deaf, no_tcp]
-PROCESS_FAULTS = [power_cut, reboot, network_process_crash, freeze, starve, drain, restored_voter, new_voters, *WORKER_FAULTS]
+PROCESS_FAULTS = [power_cut, reboot, network_process_crash, freeze, starve, drain, restored_voter, new_voters, *WORKER_FAULTS, *SITE_FAULTS]
 BY_NAME = {fault.__name__: fault for fault in CONDITIONS + PARTITIONS + PROCESS_FAULTS}
+
+
+def suits(fault, load):
+    if load == "backlog":
+        return fault in (*SITE_FAULTS, power_cut, reboot, peers_die)
+    return fault not in SITE_FAULTS and (load == "workers" or fault not in WORKER_FAULTS)
 
 
 def draw(names, rng):

@@ -14,6 +14,7 @@
 #                Workers have no history here. Attached ones have held: job names.
 #   transfers    [{at, hash, seen: [node, the hash that its command saw]}]
 #   upgrades     for each upgrade to a program that exits at once, the states of its nodes
+#   backlog      [{job, token, is_serial, may_repeat, starts, ends: line numbers in the witness}], in the order of acceptance
 #   memory       [{at, bytes}]: private memory of the first node's agent
 #
 # For each violation, a rule yields either a message or the Excuse that covers it.
@@ -410,10 +411,25 @@ def unstopped_upgrades(evidence):
             yield Excuse.UPGRADE_FAULT
 
 
+def abandoned_work(evidence):
+    """Every accepted task or request starts after the heal, and runs to its end unless it may not be repeated."""
+    for item in evidence["backlog"]:
+        if not (item["ends"] if item["may_repeat"] else len(item["starts"]) == 1):
+            yield f"{item['job']} {item['token']} started {len(item['starts'])} times and ended {len(item['ends'])} times"
+
+
+def overtaken_requests(evidence):
+    """No request of a serial job starts for the first time after a newer one."""
+    started = [item for item in evidence["backlog"] if item["is_serial"] and item["starts"]]
+    for old, new in itertools.pairwise(sorted(started, key=lambda item: item["job"])):
+        if old["job"] == new["job"] and new["starts"][0] < old["starts"][0]:
+            yield f"{old['job']} ran {new['token']} before {old['token']}"
+
+
 RULES = [repeated_runs, missed_runs, lost_requests, unlisted_duplicates, false_history, unhealed, memory_growth,
          second_starts, missed_retries, fences_out_of_order, jobs_never_run, minority_errors, wrong_copies,
-         misplaced_runs, wrong_views, wrong_files, lost_transfers, unstopped_upgrades]
-MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed", "wrong_views", "lost_transfers"]
+         misplaced_runs, wrong_views, wrong_files, lost_transfers, unstopped_upgrades, abandoned_work, overtaken_requests]
+MENDED_BY_TIME = ["lost_requests", "unlisted_duplicates", "false_history", "unhealed", "wrong_views", "lost_transfers", "abandoned_work"]
 
 
 def violations_of(rule, evidence):
@@ -445,4 +461,5 @@ def summary(evidence):
             f"{sum('restored' in fault for fault in faults)} restored voters, "
             f"{sum(is_settled for *_, is_settled in minority_runs(evidence))} ordinary runs required in a minority"
             f"\n  files: {len(evidence['transfers'])} transfers, {sum(len(item['seen']) for item in evidence['transfers'])} copies seen, "
-            f"{len(evidence['upgrades'])} faulty upgrades")
+            f"{len(evidence['upgrades'])} faulty upgrades"
+            f"\n  backlog: {len(evidence['backlog'])} tasks and requests, {sum(len(item['starts']) for item in evidence['backlog'])} starts")

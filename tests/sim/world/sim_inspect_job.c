@@ -67,7 +67,8 @@ struct sim_inspect_job sim_inspect_job(const struct sim_node *node, const char *
         .is_quarantined = job->spec.is_quarantined,
         .is_at_most_once = job->spec.is_at_most_once,
         .has_problem = job->problem != NULL,
-        .has_warning = jobs_warning(job) != NULL,
+        .has_warning =
+            jobs_warning(job) != NULL || (job->row && poison_guard_suspects(&node->core->schedule, job)),
         .trigger_count = job->trigger_count,
         .is_owner = job->ownership.role == OWNER_STATE_OWNER,
         .is_taking_over = job->ownership.role == OWNER_STATE_TAKING,

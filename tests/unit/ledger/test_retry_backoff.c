@@ -153,25 +153,29 @@ static void retry_delay_applies_when_the_first_attempt_is_unknown(void **state)
     attempts_deinit(&known);
 }
 
-static void poison_job_guard_trips_after_two_nodes_died(void **state)
+static int64_t died_ms(const void *context, const struct attempt *attempt)
+{
+    (void)context, (void)attempt;
+    return DUE_MS;
+}
+
+static void poison_job_guard_counts_deaths_after_confirmed_starts(void **state)
 {
     (void)state;
     struct attempt_table known = {0};
-    struct crash_evidence ended = {0};
-    struct ledger_claim first = claim(&known, 1, &anna);
-    end(&known, &first, LEDGER_LOST);
-    first = claim(&known, 2, &anna); // a second loss on the same node does not count
-    end(&known, &first, LEDGER_LOST);
-    assert_false(crash_evidence_of_due(&known, &known.items[0], NULL, &ended));
-    (void)claim(&known, 3, &bert);
-    // The second node may still be running the attempt
-    assert_false(crash_evidence_of_due(&known, &known.items[0], NULL, &ended));
-    const struct attempt *open = attempts_open_attempt(&known.items[0]);
-    assert_true(crash_evidence_of_due(&known, &known.items[0], open, &ended));
-    assert_memory_equal(&ended.ids[0], &anna, sizeof anna);
-    assert_memory_equal(&ended.ids[1], &bert, sizeof bert);
-    (void)claim(&known, 4, &carl); // a later attempt implies that the previous one was lost
-    assert_true(crash_evidence_of_due(&known, &known.items[0], NULL, &ended));
+    struct crash_evidence evidence = {.died_ms = died_ms};
+    const struct ledger_claim claims[] = {claim(&known, 1, &anna), claim(&known, 2, &bert),
+                                          claim(&known, 3, &carl)};
+    known.items->attempts[0].started_ms = DUE_MS;
+    assert_false(crash_evidence_find(known.items, 1, &evidence));
+    known.items->attempts[1].started_ms = DUE_MS;
+    assert_true(crash_evidence_find(known.items, 1, &evidence)); // both are still down
+    assert_memory_equal(&evidence.ids[0], &anna, sizeof anna);
+    assert_memory_equal(&evidence.ids[1], &bert, sizeof bert);
+    for (size_t i = 0; i < COUNT_OF(claims); i++) {
+        end(&known, &claims[i], LEDGER_LOST);
+        assert_int_equal(crash_evidence_find(known.items, 1, &evidence), i + 1 == CRASH_REPEAT_COUNT);
+    }
     attempts_deinit(&known);
 }
 
@@ -216,7 +220,7 @@ int main(void)
         cmocka_unit_test(lost_run_is_retried_at_once_and_at_most_twice),
         cmocka_unit_test(delays_grow_up_to_a_day),
         cmocka_unit_test(retry_delay_applies_when_the_first_attempt_is_unknown),
-        cmocka_unit_test(poison_job_guard_trips_after_two_nodes_died),
+        cmocka_unit_test(poison_job_guard_counts_deaths_after_confirmed_starts),
         cmocka_unit_test(linear_delays_grow_by_one_delay),
         cmocka_unit_test(jitter_spreads_due_times_and_attempts_over_its_span),
     };

@@ -26,6 +26,7 @@ struct change { // one command on all the jobs that its arguments select
     const struct command_line *line;
     struct session session;
     struct job_view_names names;
+    bool wants_health;       // of a single job, which costs a query of the fleet
     const char *done;        // "paused", "resumed" or "removed"
     bool needs_only_names;   // see job_view.h
     struct pause pause;      // the options of `pause`
@@ -50,6 +51,7 @@ static int sign_selected(struct change *change, const char *action, int (*sign)(
     RETURN_IF_ERROR(session_open_signing(change->line, session));
     session->client.needs_only_names = change->needs_only_names;
     RETURN_IF_ERROR(job_selection_list(change->line, session, &change->names));
+    session->client.wants_health = change->wants_health && change->names.count == 1;
     for (size_t i = 0; i < change->names.count; i++) {
         job_view_close(&session->view);
         RETURN_IF_ERROR(
@@ -159,7 +161,9 @@ static int resume_job(struct change *change)
     // unreachable. If the job has no other pause, the resume therefore lists the id of the job's definition,
     // which ends any automatic pause.
     const struct definition *definition = &view->signed_.definition;
-    if (count == 0 && (definition->pause_after || definition->fanout.kind == SPREAD_ROLLING))
+    const bool is_held = reason_find(view->row->problem, REASON_QUARANTINED) ||
+                         reason_find(view->row->problem, REASON_QUARANTINED_ON_NODE);
+    if (count == 0 && (is_held || definition->pause_after || definition->fanout.kind == SPREAD_ROLLING))
         ids[count++] = view->signed_.id.hash;
     if (count)
         add_pause(change, (struct pause){.lifts = ids, .lift_count = count});
@@ -170,7 +174,7 @@ static int resume_job(struct change *change)
 
 int commands_resume(const struct command_line *line)
 {
-    CLEANUP(change_deinit) struct change change = {.line = line, .done = "resumed"};
+    CLEANUP(change_deinit) struct change change = {.line = line, .done = "resumed", .wants_health = true};
     if (batch_ref_is_meant(line))
         return batches_change(line, TASK_CHANGE_RESUME, 0);
     RETURN_IF_ERROR(sign_selected(&change, SCOPE_PAUSE, resume_job));

@@ -31,6 +31,7 @@ bool completions_is_final(const struct trigger_sources *sources, const struct co
     return run_result_is_final(jobs_definition(sources->jobs, job),
                                &(struct ledger_result){.occurrence = item->occurrence,
                                                        .attempt = item->attempt,
+                                                       .waived_count = item->waived_count,
                                                        .status = item->result.status,
                                                        .ended_ms = item->result.ended_ms});
 }

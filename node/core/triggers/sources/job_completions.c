@@ -456,6 +456,7 @@ struct completions_item completions_item_of(const struct event_row *row)
                                      .result = {.status = is_result ? result->status : skip->status,
                                                 .ended_ms = is_result ? result->ended_ms : skip->at_ms},
                                      .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0,
+                                     .waived_count = is_result ? result->waived_count : 0,
                                      .definition = is_result ? result->definition : (struct hash){{0}},
                                      .is_summary = row_is_summary(row)};
 }

@@ -46,6 +46,7 @@ struct completions_item {
     struct ledger_occurrence occurrence;
     struct upstream_result result; // the outcome; its job name points into `occurrence`
     uint32_t attempt;              // attempt number, or 0 for a skip record
+    uint32_t waived_count;         // as in the result
     struct hash definition;        // the version that the run executed, or zero for a skip record
     struct hash record;
     uint32_t index;    // position of the item within its record

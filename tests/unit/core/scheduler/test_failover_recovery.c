@@ -193,7 +193,7 @@ static void cancelled_run_stays_cancelled(void **state)
     assert_closed(LEDGER_CANCELLED, "cancelled before attempt 1 started");
 }
 
-static void run_is_not_retried_after_two_nodes_died(void **state)
+static void run_waits_after_two_nodes_died(void **state)
 {
     (void)state;
     struct scenario scenario = any_scenario();
@@ -209,7 +209,12 @@ static void run_is_not_retried_after_two_nodes_died(void **state)
     support_core_lose(core, &scenario.other);
     support_core_lose(core, &third);
     recover_at(&scenario, 10000);
-    assert_closed(LEDGER_LOST, "node-101 and node-102 went down while running the job");
+    assert_reclaimed(&scenario, 3, FRAME_RETRY);
+    struct attempt *attempts =
+        attempts_find(&scenario.job->attempts, &scenario.job->pending.items->key)->attempts;
+    attempts[0].started_ms = attempts[1].started_ms = due_ms;
+    schedule_wake(&core->schedule, scenario.job);
+    assert_int_equal(scenario.job->pending.items->parked_for, REASON_WAITS_FOR_GUARD);
 }
 
 static void a_failed_run_is_tried_again_after_its_delay(void **state)
@@ -301,7 +306,7 @@ int main(void)
         SUPPORT_CORE_TEST(older_of_two_overdue_occurrences_is_missed),
         SUPPORT_CORE_TEST(a_job_that_catches_up_on_all_runs_both),
         SUPPORT_CORE_TEST(cancelled_run_stays_cancelled),
-        SUPPORT_CORE_TEST(run_is_not_retried_after_two_nodes_died),
+        SUPPORT_CORE_TEST(run_waits_after_two_nodes_died),
         SUPPORT_CORE_TEST(a_failed_run_is_tried_again_after_its_delay),
         SUPPORT_CORE_TEST(paused_job_is_not_retried),
         SUPPORT_CORE_TEST(claim_learned_after_takeover_waits_for_the_next_takeover),

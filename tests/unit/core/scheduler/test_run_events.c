@@ -185,11 +185,27 @@ static void refused_start_is_reported_lost_after_takeover(void **state)
     assert_int_equal(job->run_count, 0);
 }
 
+static size_t death_count;
+
+static int64_t count_death(const void *context, const struct attempt *attempt)
+{
+    (void)context;
+    death_count++;
+    return attempt->ended_ms;
+}
+
+static void assert_one_death(const struct attempt_table *table)
+{
+    death_count = 0;
+    assert_false(
+        crash_evidence_find(table->items, table->count, &(struct crash_evidence){.died_ms = count_death}));
+    assert_int_equal(death_count, 1);
+}
+
 static void unstarted_run_does_not_trip_the_poison_job_guard(void **state)
 {
     refused_start_is_reported_lost_after_takeover(state);
     const struct node_id other = {{7}};
-    struct crash_evidence ended = {0};
     struct attempt_table there = {0};
     struct ledger_result died = *result();
     died.run.b[0] ^= 1;
@@ -198,10 +214,10 @@ static void unstarted_run_does_not_trip_the_poison_job_guard(void **state)
     died.started_ms = died.ended_ms;
     attempts_result(&there, result(), &core->self.id);
     attempts_result(&there, &died, &other);
-    assert_false(crash_evidence_of_job(&there, 0, &ended));
+    assert_one_death(&there);
     // The local table must agree, in case this node owns the job again
     attempts_result(&job->attempts, &died, &other);
-    assert_false(crash_evidence_of_job(&job->attempts, 0, &ended));
+    assert_one_death(&job->attempts);
     attempts_deinit(&there);
 }
 
@@ -219,7 +235,7 @@ static void one_lost_attempt_is_one_death(void **state)
                                        .ended_ms = key.due_ms};
     schedule_close(&core->schedule, job, &key, LEDGER_LOST, "");
     attempts_result(&job->attempts, &died, &(struct node_id){{7}});
-    assert_false(crash_evidence_of_job(&job->attempts, 0, &(struct crash_evidence){0}));
+    assert_one_death(&job->attempts);
 }
 
 static void a_failed_run_is_followed_by_its_retry(void **state)

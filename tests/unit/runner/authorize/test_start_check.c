@@ -131,6 +131,21 @@ static void assert_denied(struct world *world, int rule, const char *words)
     check_deinit(&check);
 }
 
+static void waived_attempts_give_one_runner_no_more_starts(void **state)
+{
+    struct world *world = *state;
+    world->start.attempt = 10;
+    assert_denied(world, 5, "attempt");
+    world->start.waived_count = LIMIT_ATTEMPT_MAX - 1;
+    for (; world->start.attempt < 13; world->start.attempt++) {
+        struct check check;
+        assert_int_equal(check_start(&check, &world->check, &world->start), 0);
+        replay_guard_add(&world->seen, &check.key, world->start.attempt, NOW_MS);
+        check_deinit(&check);
+    }
+    assert_denied(world, 5, "attempt");
+}
+
 static void add_runs(struct world *world, size_t count, enum processes_state state)
 {
     for (size_t i = 0; i < count; i++) {
@@ -332,6 +347,7 @@ int main(void)
         TEST(verified_records_survive_a_restart),
         TEST(open_fails_without_matching_pin_and_genesis),
         TEST(evicted_requests_stay_denied_and_spare_the_schedule),
+        TEST(waived_attempts_give_one_runner_no_more_starts),
         TEST(intervals_of_deleted_jobs_are_dropped),
         TEST(small_disk_allows_requests_in_reverse_order),
     };
