@@ -64,6 +64,13 @@ void closed_port_on_refused(struct gossip *gossip, const struct node_id *id, con
     testify(gossip, node);
 }
 
+void closed_port_on_hang_up(struct gossip *gossip, const struct node_id *id)
+{
+    struct members_node *node = members_find(&gossip->members, id);
+    if (node)
+        node->port.hung_up_ms = gossip->now_ms;
+}
+
 static void add_witness(struct gossip *gossip, struct members_node *node, const struct node_id *id)
 {
     node->port.confirmed_ms = gossip->now_ms;
@@ -98,7 +105,9 @@ int closed_port_add_suspicion(struct gossip *gossip, const struct claims_claim *
 uint64_t closed_port_end_ms(const struct gossip *gossip, const struct members_node *node)
 {
     const bool is_confirmed = node->accusation_count && node->port.witness_count == CLOSED_PORT_WITNESS_COUNT;
-    if (!is_confirmed || !node->confirmed || node->route.has_link || node->evidence_ms >= node->state_ms)
+    const bool has_hung_up = node->state_ms < node->port.hung_up_ms + CLOSED_PORT_FRESH_MS;
+    if (!is_confirmed || !has_hung_up || !node->confirmed || node->route.has_link ||
+        node->evidence_ms >= node->state_ms)
         return UINT64_MAX;
     return node->port.confirmed_ms + CLOSED_PORT_REFUTE_MS + overload_backoff_ms(gossip);
 }

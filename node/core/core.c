@@ -456,7 +456,7 @@ static void handle_stream(struct core *core, const struct event *event)
         links_drained(&core->net, event->is.stream.stream);
         replication_drained(&core->ledger);
     } else {
-        port_check_on_closed(&core->net, event->is.stream.stream, event->is.stream.is_refused);
+        port_check_on_closed(&core->net, event->is.stream.stream, event->is.stream.end);
         links_closed(core, event->is.stream.stream);
     }
 }

@@ -155,6 +155,12 @@ struct event_boot {
     size_t stream_count_max; // sockets for connections with other nodes, or 0 for LIMIT_STREAM_COUNT_MIN
 };
 
+enum event_stream_end {
+    EVENT_END_BROKEN,  // by a timeout, a reset or any other error
+    EVENT_END_REFUSED, // the SYN was answered with a TCP reset
+    EVENT_END_HUNG_UP, // the other end closed its socket (FIN)
+};
+
 struct event {
     enum event_kind kind;
     uint64_t now_ms;      // monotonic time
@@ -200,8 +206,8 @@ struct event {
         struct {
             uint64_t stream;
             struct address peer;
-            bool accepted;   // true for an incoming connection
-            bool is_refused; // the stream has closed because its SYN was answered with a TCP reset
+            bool accepted;             // true for an incoming connection
+            enum event_stream_end end; // for EVENT_STREAM_CLOSED
             struct bytes data;
         } stream;
     } is;

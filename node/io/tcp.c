@@ -1,5 +1,6 @@
 #include "node/io/tcp.h"
 
+#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
@@ -27,7 +28,8 @@ struct tcp_stream {
     uv_shutdown_t shutdown;
     struct address peer;
     enum stream_state state;
-    bool is_accepted, is_refused;
+    enum event_stream_end end;
+    bool is_accepted;
     uint64_t deadline_ms; // timeout in the states CONNECTING and FINISHING
     uint64_t turn_ms;     // the loop's time at the last read
     unsigned read_count;  // since then
@@ -95,7 +97,7 @@ static struct event event_of(const struct tcp_stream *stream, enum event_kind ki
         .is.stream = {.stream = stream->id,
                       .peer = stream->peer,
                       .accepted = stream->is_accepted,
-                      .is_refused = stream->is_refused},
+                      .end = stream->end},
     };
 }
 
@@ -139,9 +141,25 @@ static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
                               stream->read_count < LARGE_READ_COUNT ? READ_SIZE : LATER_READ_SIZE);
 }
 
+// Returns and clears the socket's errno, or 0.
+static int pending_error(const struct tcp_stream *stream)
+{
+    int descriptor, error = 0;
+    if (uv_fileno((const uv_handle_t *)&stream->handle, &descriptor) == 0)
+        (void)getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error});
+    return error;
+}
+
 static void on_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *memory)
 {
     struct tcp_stream *stream = handle->data;
+    // libuv also reports EOF for a reset that it has not read, or that a write has met. The callback of such
+    // a write comes before fail_later().
+    if (size == UV_EOF && pending_error(stream) != ECONNRESET) {
+        stream->end = EVENT_END_HUNG_UP;
+        uv_idle_start(&stream->idle, fail_later);
+        return;
+    }
     if (size < 0) {
         fail_stream(stream);
         return;
@@ -289,9 +307,9 @@ static void connected(uv_connect_t *request, int status)
     if (is_dropped(stream))
         return;
     int descriptor;
-    stream->is_refused = status == UV_ECONNREFUSED &&
-                         uv_fileno((uv_handle_t *)&stream->handle, &descriptor) == 0 &&
-                         socket_was_reset(descriptor);
+    if (status == UV_ECONNREFUSED && uv_fileno((uv_handle_t *)&stream->handle, &descriptor) == 0 &&
+        socket_was_reset(descriptor))
+        stream->end = EVENT_END_REFUSED;
     if (status < 0)
         fail_stream(stream);
     else
@@ -343,10 +361,14 @@ static void on_written(uv_write_t *request, int status)
     free(CONTAINER_OF(request, struct stream_write, request));
     if (is_dropped(stream))
         return;
-    if (status < 0)
+    if (status < 0) {
+        // The first write that fails gets EPIPE only if a FIN came before the reset.
+        stream->end = status == UV_EPIPE ? EVENT_END_HUNG_UP : EVENT_END_BROKEN;
         fail_stream(stream);
-    else if (stream->state == OPEN && stream->unread_size >= LIMIT_STREAM_BURST_SIZE &&
-             !uv_stream_get_write_queue_size((uv_stream_t *)&stream->handle))
+        return;
+    }
+    if (stream->state == OPEN && stream->unread_size >= LIMIT_STREAM_BURST_SIZE &&
+        !uv_stream_get_write_queue_size((uv_stream_t *)&stream->handle))
         notify_drained(stream);
 }
 

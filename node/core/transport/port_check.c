@@ -18,16 +18,19 @@ static void check(void *context, struct timeout *timer)
         (void)links_test(net, node, &address);
 }
 
-void port_check_on_closed(struct net *net, uint64_t id, bool is_refused)
+void port_check_on_closed(struct net *net, uint64_t id, enum event_stream_end end)
 {
     const struct link *link = links_find(net, id);
     if (!link || fleet_is_out(net->fleet))
         return;
-    if (is_refused)
+    if (end == EVENT_END_REFUSED)
         closed_port_on_refused(net->fleet->gossip, &link->node, &link->dialed);
     const bool was_active = link->record_ms && net->self->now_ms - link->record_ms < PORT_CHECK_ACTIVE_MS;
-    if (!was_active || link->place.pool != LINK_PEER ||
-        gossip_members(net->fleet->gossip)->count > DETECTOR_LARGE_COUNT)
+    if (!was_active || link->place.pool != LINK_PEER)
+        return;
+    if (end == EVENT_END_HUNG_UP)
+        closed_port_on_hang_up(net->fleet->gossip, &link->node);
+    if (gossip_members(net->fleet->gossip)->count > DETECTOR_LARGE_COUNT)
         return;
     net->port_check.node = link->node;
     timer_start(&net->timers, &net->port_check.timer, net->self->now_ms + PORT_CHECK_DELAY_MS, check, net);

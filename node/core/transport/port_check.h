@@ -6,6 +6,7 @@
 #ifndef NODE_CORE_TRANSPORT_PORT_CHECK_H
 #define NODE_CORE_TRANSPORT_PORT_CHECK_H
 
+#include "node/core/event.h"
 #include "node/core/state/timer_queue.h"
 #include "proto/base/ids.h"
 
@@ -22,6 +23,6 @@ struct port_check {
 };
 
 // Call when the other end or the network has closed the connection of link `id`, before the link is removed.
-void port_check_on_closed(struct net *net, uint64_t id, bool is_refused);
+void port_check_on_closed(struct net *net, uint64_t id, enum event_stream_end end);
 
 #endif

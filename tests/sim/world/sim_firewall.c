@@ -91,6 +91,8 @@ struct address sim_firewall_send(struct sim_node *node, const struct address *to
 
 bool sim_firewall_receive(struct sim_node *node, const struct address *from, const struct address *to)
 {
+    if (node->firewall.is_resetting)
+        return false;
     if (!node->firewall.kind)
         return to->port == node->identity->address.port;
     struct sim_flow *flow = find_flow(node, from);

@@ -41,6 +41,7 @@ struct sim_firewall {
     struct sim_flow *flows;            // owned
     size_t flow_count, flow_capacity;
     uint16_t last_port;
+    bool is_resetting; // with any kind: no datagram comes in, and every inbound segment gets a reset
 };
 
 // Installs a firewall with the default idle times and no flows, or removes it (SIM_FIREWALL_NONE). Open

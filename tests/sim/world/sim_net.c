@@ -45,7 +45,7 @@ struct sim_stream {
     struct sim_wire wires[2]; // wires[i] carries what end i sends
     uint64_t number;
     struct address source, target; // the addresses of end 0 as end 1 sees it, and the reverse
-    bool is_refused;
+    enum event_stream_end end;
     uint64_t opened_ms, used_ms; // true times of the first SYN and of the last segment that arrived
 };
 
@@ -275,7 +275,7 @@ static void post(struct sim_stream *stream, int end, uint64_t delay_ms, struct e
     struct sim *sim = node->sim;
     wire->last_ms = MAX_OF(wire->last_ms, sim->now_ms + delay_ms);
     event.is.stream.stream = stream->numbers[end];
-    event.is.stream.is_refused = stream->is_refused;
+    event.is.stream.end = stream->end;
     event.is.stream.peer = end ? stream->source : stream->target;
     if (is_same_process(stream, end))
         sim_node_post(node, wire->last_ms - sim->now_ms, &event, data);
@@ -287,6 +287,13 @@ static void close_end(struct sim_stream *stream, int end, uint64_t delay_ms)
         return;
     stream->is_open[end] = false;
     post(stream, end, delay_ms, (struct event){.kind = EVENT_STREAM_CLOSED}, (struct bytes){0});
+}
+
+// Closes `end` because the other end has sent a FIN.
+static void receive_fin(struct sim_stream *stream, int end, uint64_t delay_ms)
+{
+    stream->end = EVENT_END_HUNG_UP;
+    close_end(stream, end, delay_ms);
 }
 
 static struct sim_stream *find_number(const struct sim *sim, uint64_t number)
@@ -369,13 +376,13 @@ static enum syn_outcome outcome_of_syn(struct sim *sim, const struct sim_stream 
     if (to != stream->nodes[1] || !sim_net_reaches(sim, from->index, to->index) ||
         !sim_net_reaches(sim, to->index, from->index))
         return SYN_UNREACHABLE;
-    if (!carries_tcp(sim, from->index, to->index) ||
+    if (!carries_tcp(sim, from->index, to->index) || from->firewall.is_resetting ||
         (to->firewall.kind && to->firewall.kind != SIM_FIREWALL_REJECT))
         return SYN_DROPPED;
     for (int direction = 0; direction < 2; direction++)
         if (sim_chance(sim, sim->net->segment_loss))
             return SYN_DROPPED;
-    if (to->firewall.kind || stream->target.port != to->identity->address.port)
+    if (to->firewall.kind || to->firewall.is_resetting || stream->target.port != to->identity->address.port)
         return SYN_REFUSED;
     return to->core ? SYN_ACCEPTED : to->runner.is_running ? SYN_HELD : SYN_REFUSED;
 }
@@ -391,7 +398,7 @@ static void send_syn(struct sim *sim, void *context, uint64_t number)
         sim_after(sim, HELD_POLL_MS, send_syn, context, number);
         return;
     }
-    stream->is_refused = outcome == SYN_REFUSED;
+    stream->end = outcome == SYN_REFUSED ? EVENT_END_REFUSED : EVENT_END_BROKEN;
     for (int i = 0; i <= (outcome == SYN_ACCEPTED); i++) // a handshake, or a SYN with its repetitions
         stream->nodes[i]->wire_bytes += (outcome == SYN_DROPPED ? 1U : 4U) * (uint64_t)TCP_HEADERS_SIZE;
     if (outcome == SYN_ACCEPTED)
@@ -481,7 +488,8 @@ static void deliver(struct sim *sim, struct sim_stream *stream, int end, struct 
 {
     int other = 1 - end;
     // The peer's kernel resets a stream that it no longer knows.
-    if (!is_same_process(stream, other) || (!stream->is_open[other] && !stream->wires[end].is_closing)) {
+    if (!is_same_process(stream, other) || stream->nodes[other]->firewall.is_resetting ||
+        (!stream->is_open[other] && !stream->wires[end].is_closing)) {
         close_end(stream, end, latency_ms(sim));
         return;
     }
@@ -498,7 +506,7 @@ static void deliver(struct sim *sim, struct sim_stream *stream, int end, struct 
         post(stream, end, latency_ms(sim), (struct event){.kind = EVENT_STREAM_DRAINED}, (struct bytes){0});
     }
     if (stream->wires[end].is_closing && is_last)
-        close_end(stream, other, latency_ms(sim));
+        receive_fin(stream, other, latency_ms(sim));
 }
 
 static void retransmit(struct sim *sim, void *context, uint64_t number)
@@ -578,7 +586,7 @@ void sim_net_end_process(struct sim_node *node, bool host_stays_up)
                 continue;
             stream->is_open[end] = false;
             if (host_stays_up && is_connected(sim, stream, end))
-                close_end(stream, 1 - end, latency_ms(sim));
+                receive_fin(stream, 1 - end, latency_ms(sim));
         }
         free_if_closed(sim, stream);
     }

@@ -157,7 +157,28 @@ static void refused_connection_is_reported(void **state)
     assert_int_equal(feed.count, 0); // the failure is not reported synchronously
     support_feed_run(&feed, EVENT_STREAM_CLOSED, 1);
     assert_int_equal(number_of(EVENT_STREAM_CLOSED, 0), 7);
-    assert_true(feed.events[0].is.stream.is_refused);
+    assert_int_equal(feed.events[0].is.stream.end, EVENT_END_REFUSED);
+}
+
+static void only_a_fin_is_a_hang_up(void **state)
+{
+    (void)state;
+    enum { RESETS = 1, SENDS_FIRST = 2, WRITE_COUNT_STEP = 4, CASE_COUNT = 12 };
+    tcp_start(&tcp);
+    for (size_t i = 0; i < CASE_COUNT; i++) {
+        const int client = connect_client();
+        const struct linger linger = {.l_onoff = (i & RESETS) != 0};
+        support_feed_run(&feed, EVENT_STREAM_OPENED, i + 1);
+        assert_int_equal(setsockopt(client, SOL_SOCKET, SO_LINGER, &linger, sizeof linger), 0);
+        if (i & SENDS_FIRST)
+            assert_int_equal(write(client, "x", 1), 1);
+        close(client);
+        for (size_t k = 0; k < i / WRITE_COUNT_STEP; k++)
+            tcp_send(&tcp, number_of(EVENT_STREAM_OPENED, i), bytes_of("y", 1));
+        support_feed_run(&feed, EVENT_STREAM_CLOSED, i + 1);
+        assert_int_equal(feed.events[support_feed_find(&feed, EVENT_STREAM_CLOSED, i)].is.stream.end,
+                         i & RESETS ? EVENT_END_BROKEN : EVENT_END_HUNG_UP);
+    }
 }
 
 static void early_connection_is_accepted_after_start(void **state)
@@ -299,6 +320,7 @@ int main(void)
         TEST(stream_carries_data_both_ways),
         TEST(close_flushes_pending_data),
         TEST(refused_connection_is_reported),
+        TEST(only_a_fin_is_a_hang_up),
         TEST(early_connection_is_accepted_after_start),
         TEST(incoming_limit_leaves_slots_for_outgoing),
         TEST(a_peer_that_does_not_read_is_cut_off),

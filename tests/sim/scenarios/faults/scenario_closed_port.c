@@ -138,6 +138,29 @@ static void rejecting_firewall_is_no_death(void **state)
     }
 }
 
+// As while a firewall loads its rules. It hits the owner or, for every fourth seed, a worker.
+static void a_moment_of_resets_moves_no_run(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 2 * (uint64_t)SEED_COUNT; seed++) {
+        struct sim_node *owner = begin(seed, 3 + seed % 3, 1);
+        struct sim *sim = owner->sim;
+        struct sim_node *node = seed % 4 ? owner : sim->nodes[sim->node_count - 1];
+        scenario_define(owner, &(struct sim_job){.name = "long",
+                                                 .at_ms = sim_wall_ms(sim) + 3000,
+                                                 .prefer = node->identity->name,
+                                                 .workers = DEFINITION_WORKERS_YES,
+                                                 .work = {"for=60000"}});
+        sim_run(sim, SECONDS(5));
+        node->firewall.is_resetting = true;
+        sim_run(sim, 1500);
+        node->firewall.is_resetting = false;
+        assert_int_equal(watch_ms(node, SECONDS(6)), SECONDS(6));
+        assert_int_equal(scenario_starts(sim, "long"), 1);
+        scenario_end(sim);
+    }
+}
+
 static void workers_are_no_witnesses(void **state)
 {
     (void)state;
@@ -170,6 +193,7 @@ int main(void)
         cmocka_unit_test(restart_of_the_network_process_moves_no_job),
         cmocka_unit_test(other_restarts_move_the_job),
         cmocka_unit_test(rejecting_firewall_is_no_death),
+        cmocka_unit_test(a_moment_of_resets_moves_no_run),
         cmocka_unit_test(workers_are_no_witnesses),
         cmocka_unit_test(refusal_must_come_from_a_held_port),
     };
