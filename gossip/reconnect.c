@@ -60,15 +60,19 @@ static bool is_reached(const struct gossip *gossip, const struct address *addres
 }
 
 // Returns true if datagrams have had time to find the node at a seed address, and have not. Probes fall back
-// to a stream too, but only for members whose address is known.
-static bool is_unidentified(const struct gossip *gossip, const struct address *seed)
+// to a stream too, but only for members whose address is known and that have not left.
+static bool is_unidentified(struct gossip *gossip, const struct address *seed)
 {
     const struct members *members = &gossip->members;
-    if (gossip->now_ms < gossip->started_ms + ROUTES_NO_DATAGRAM_MS ||
-        members_live_count(members) + members->in_state[MEMBERS_LEFT] >= gossip->admitted_count)
+    const size_t live_count = members_live_count(members);
+    // If all peers that this node knows have left, they may have successors.
+    const bool misses_peer = live_count + members->in_state[MEMBERS_LEFT] < gossip->admitted_count ||
+                             (live_count == 1 && !random_below(&gossip->random, 10));
+    if (gossip->now_ms < gossip->started_ms + ROUTES_NO_DATAGRAM_MS || !misses_peer)
         return false;
     for (size_t i = 0; i < members->count; i++)
-        if (address_is_among(seed, members->nodes[i]->addresses, members->nodes[i]->address_count))
+        if (members->nodes[i]->state != MEMBERS_LEFT &&
+            address_is_among(seed, members->nodes[i]->addresses, members->nodes[i]->address_count))
             return false;
     return true;
 }

@@ -17,6 +17,7 @@ void api_rejoin(struct api *api, uint64_t client, const struct control_request *
 {
     struct discovery *discovery = &api->net->discovery;
     discovery->wanted_count = 0;
+    discovery->unproven = (struct address){0};
     for (size_t i = 0; i < request->name_count && discovery->wanted_count < LIMIT_ADDRESS_COUNT_MAX; i++) {
         struct address *wanted = &discovery->wanted[discovery->wanted_count];
         if (address_parse(request->names[i], 0, wanted) && wanted->port && address_is_unicast(wanted))
@@ -50,14 +51,21 @@ static const struct members_node *find_reached(const struct api *api)
 
 static void reply_outcome(struct api *api, struct answer *answer, const struct members_node *node)
 {
+    const struct discovery *discovery = &api->net->discovery;
     struct control_status status = {0};
     char text[ADDRESS_TEXT_SIZE];
     fleet_count_members(api->fleet, &status);
-    address_print(node ? &node->reached : &api->net->discovery.wanted[0], text);
+    address_print(node ? &node->reached : &discovery->wanted[0], text);
     if (node)
         answer_close(api->answers, answer, 0, "node %s answers at %s; %u of %u members are online",
                      fleet_node_name(api->fleet, &node->id), text, status.members_alive,
                      status.members_alive + status.members_suspect + status.members_dead);
+    else if (address_is_among(&discovery->unproven, discovery->wanted, discovery->wanted_count))
+        answer_close(api->answers, answer, 1,
+                     "the agent at %s has not proven that it is a peer of this fleet: it is a worker, was "
+                     "expelled, is older than 1.1.1, or does not accept this node; try another peer, or join "
+                     "again with `katydid invite`",
+                     text);
     else
         answer_close(api->answers, answer, 1,
                      "no node of this fleet answers at %s; check that its agent is running and that the port "
@@ -73,6 +81,6 @@ void api_rejoin_more(struct api *api, struct answer *answer)
         return;
     }
     for (size_t i = 0; i < api->net->discovery.wanted_count; i++)
-        discovery_beacon(api->net, &api->net->discovery.wanted[i]);
+        discovery_try(api->net, &api->net->discovery.wanted[i]);
     answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_REJOIN_POLL_MS);
 }

@@ -407,23 +407,70 @@ static const struct directory_node *find_with_key(const struct core *core, const
     return has_key ? node : NULL;
 }
 
-// Completes an outgoing handshake. Returns false if the responder is not the expected node, or if the link
-// was only a test.
+static bool send_hello(struct core *core, struct link *link)
+{
+    CLEANUP(buffer_deinit) struct buffer payload = build_hello(core, link);
+    return stream_confirm(&link->stream, buffer_view(&payload)) == 0;
+}
+
+static void send_proof_record(struct link *link, struct bytes record)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    message_list_encode(&record, 1, &body);
+    (void)!stream_send(&link->stream, MESSAGE_RECORDS, buffer_view(&body)); // the caller reports a bad proof
+}
+
+// Sends the records that prove this node's membership to a caller that does not know it. The authority log
+// comes first, because the caller may not know the operators who signed them either.
+static void send_proof(struct core *core, struct link *link)
+{
+    const struct authority_log *log = &core->self.authority;
+    CLEANUP(record_queue_deinit) struct record_queue proof = {0};
+    for (size_t i = 0; i < log->entry_count; i++)
+        if (!log->entries[i]->is_void)
+            send_proof_record(link, buffer_view(&log->entries[i]->envelope));
+    directory_prove(&core->self.directory, &core->self.id, &proof);
+    for (size_t i = 0; i < proof.count; i++)
+        send_proof_record(
+            link, directory_record_bytes(directory_find_record(&core->self.directory, &proof.ids[i])));
+}
+
+// Handles a frame from a listener that was asked for its proof. Returns false to close the link.
+static bool receive_proof(struct core *core, struct link *link, const struct stream_event *event)
+{
+    link->proof_size += 1 + event->payload.size;
+    if (event->type != MESSAGE_RECORDS || link->proof_size > DISCOVERY_PROOF_SIZE_MAX)
+        return false;
+    ingest_peer_introduction(&core->ingest, event->payload);
+    return true;
+}
+
+// Handles a listener that is not the node that was dialled. Returns true if its proof is awaited on this
+// link.
+static bool identify_listener(struct core *core, struct link *link, const struct public_key *remote)
+{
+    if (links_is_relayed(link) || find_with_key(core, &core->self.id, remote) ||
+        !discovery_on_key(&core->net, &link->dialed, remote))
+        return false;
+    if (link->wants_proof)
+        return send_hello(core, link);
+    links_identify(&core->net, &link->dialed);
+    return false;
+}
+
+// Completes an outgoing handshake. Returns false to close the link.
 static bool confirm_outgoing(struct core *core, struct link *link, const struct public_key *remote)
 {
-    if (node_id_is_zero(&link->node))
-        discovery_on_key(&core->net, &link->dialed, remote);
     const struct directory_node *node = find_with_key(core, &link->node, remote);
-    if (!node || node->is_revoked)
+    if (!node)
+        return identify_listener(core, link, remote);
+    if (node->is_revoked)
         return false;
     link->has_passed = true;
-    if (link->is_test)
+    if (link->is_test || !send_hello(core, link))
         return false;
-    CLEANUP(buffer_deinit) struct buffer payload = build_hello(core, link);
-    bool is_confirmed = stream_confirm(&link->stream, buffer_view(&payload)) == 0;
-    if (is_confirmed)
-        finish_open(core, link, &node->id);
-    return is_confirmed;
+    finish_open(core, link, &node->id);
+    return true;
 }
 
 // Completes an incoming handshake by verifying the node id that the caller claims. Returns false to close the
@@ -431,6 +478,8 @@ static bool confirm_outgoing(struct core *core, struct link *link, const struct 
 static bool confirm_incoming(struct core *core, struct link *link, const struct stream_event *event)
 {
     struct link_hello caller;
+    if (link->wants_proof && fleet_is_worker(&core->fleet, &core->self.id))
+        return false; // workers must not learn of each other
     if (link_hello_decode(event->payload, &caller) ||
         (links_is_relayed(link) && !node_id_equal(&caller.id, &link->far)))
         return false;
@@ -448,6 +497,10 @@ static bool confirm_incoming(struct core *core, struct link *link, const struct 
     if (fleet_is_stranger(&core->fleet, &node->id) ||
         (fleet_is_out(&core->fleet) && !node_id_equal(&node->id, &core->self.id)))
         return false;
+    if (link->wants_proof) {
+        send_proof(core, link);
+        return false;
+    }
     finish_open(core, link, &node->id);
     connection_limit_authenticated(&core->net, link);
     return true;
@@ -492,9 +545,10 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
     case STREAM_EVENT_CALLED:
         if (links_is_relayed(link))
             return event->purpose == STREAM_PEER && stream_accept(&link->stream) == 0;
-        return event->purpose == STREAM_PEER
-                   ? connection_limit_called(&core->net, link, event->tag[0] == LINKS_WORKER_TAG)
-                   : join_server_accept(&core->ingest, link, event->tag);
+        if (event->purpose != STREAM_PEER)
+            return join_server_accept(&core->ingest, link, event->tag);
+        link->wants_proof = event->tag[1] == LINKS_IDENTIFY_TAG;
+        return connection_limit_called(&core->net, link, event->tag[0] == LINKS_WORKER_TAG);
     case STREAM_EVENT_ANSWERED:
         return confirm_outgoing(core, link, &event->remote);
     case STREAM_EVENT_OPEN:
@@ -508,6 +562,8 @@ static bool handle_event(struct core *core, struct link *link, const struct stre
         links_touch(&core->net, link);
         if (link->is_joining)
             return join_server_frame(&core->ingest, link, event->type, event->payload);
+        if (link->wants_proof)
+            return receive_proof(core, link, event);
         if (receive_message(core, link, event->type, event->payload))
             return true;
         core->self.rejected++;

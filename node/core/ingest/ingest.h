@@ -53,7 +53,7 @@ void ingest_retry(struct ingest *ingest);
 void ingest_peer_record(struct ingest *ingest, const struct node_id *from, struct bytes envelope);
 // Verifies, stores and applies a list of signed records from a peer. Returns false if the list is malformed.
 bool ingest_peer_list(struct ingest *ingest, const struct node_id *from, struct bytes body);
-// Ingests the membership proof that an unknown peer presents in its handshake.
+// Ingests the membership proof that an unknown node presents, as the caller or as the listener.
 void ingest_peer_introduction(struct ingest *ingest, struct bytes payload);
 
 #endif

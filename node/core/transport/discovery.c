@@ -11,8 +11,6 @@
 #include "node/core/transport/net.h"
 #include "proto/base/backoff.h"
 
-#include <string.h>
-
 static const struct backoff BEACON = {DISCOVERY_WAIT_MS_MIN, DISCOVERY_WAIT_MS_MAX};
 
 // Returns true if no peer answers although the directory lists some that have not left or been expelled.
@@ -73,17 +71,6 @@ static void send_beacon(struct net *net, const struct address *address, bool is_
 void discovery_beacon(struct net *net, const struct address *address)
 {
     send_beacon(net, address, is_alone(net));
-}
-
-// A node that has registered a copy of another node's key is listed at that node's address too. It could
-// achieve the same by advertising the address.
-void discovery_on_key(struct net *net, const struct address *address, const struct public_key *key)
-{
-    for (size_t i = 0; i < net->peers.count; i++) {
-        const struct datagram_peer *peer = &net->peers.items[i]->datagram;
-        if (memcmp(&peer->key, key, sizeof *key) == 0 && !fleet_is_counted(net->fleet, &peer->id))
-            gossip_add_contact(net->fleet->gossip, &peer->id, address);
-    }
 }
 
 // Collects the ports that peers last used, or our own port if no peer is known. Returns their number.
@@ -201,8 +188,72 @@ static void send_beacons(void *context, struct timeout *timer)
                 send_beacons, net);
 }
 
+static bool expects_company(const struct net *net)
+{
+    for (size_t i = 0; i < net->peers.count; i++) {
+        const struct node_id *id = &net->peers.items[i]->datagram.id;
+        if (fleet_state_of(net->fleet, id) != FLEET_LEFT && !fleet_may_sleep(net->fleet, id))
+            return true;
+    }
+    return false;
+}
+
 bool discovery_has_failed(const struct net *net)
 {
     uint64_t alone_ms = net->discovery.alone_ms;
-    return alone_ms && net->self->now_ms - alone_ms >= DISCOVERY_WARN_MS && is_alone(net);
+    return alone_ms && net->self->now_ms - alone_ms >= DISCOVERY_WARN_MS && is_alone(net) &&
+           expects_company(net);
+}
+
+// --- unexpected listeners ---
+
+// Contacts the node that has `key` at `address`, unless it is online. Returns false if there is no such node.
+// A node that has registered a copy of another node's key is listed at that node's address too. It could
+// achieve the same by advertising the address.
+static bool contact_holder(struct net *net, const struct address *address, const struct public_key *key)
+{
+    bool is_known = false;
+    for (size_t i = 0; i < net->peers.count; i++) {
+        const struct datagram_peer *peer = &net->peers.items[i]->datagram;
+        if (!public_key_equal(&peer->key, key))
+            continue;
+        is_known = true;
+        if (!fleet_is_counted(net->fleet, &peer->id))
+            gossip_add_contact(net->fleet->gossip, &peer->id, address);
+    }
+    return is_known;
+}
+
+bool discovery_on_key(struct net *net, const struct address *address, const struct public_key *key)
+{
+    return !fleet_is_out(net->fleet) && !contact_holder(net, address, key) &&
+           net->self->now_ms >= net->discovery.ask_ms;
+}
+
+void discovery_on_proof_end(struct net *net, const struct address *address, const struct public_key *key)
+{
+    struct discovery *discovery = &net->discovery;
+    if (contact_holder(net, address, key)) {
+        discovery->ask_wait_ms = 0;
+        discovery->unproven = (struct address){0};
+        return;
+    }
+    char text[ADDRESS_TEXT_SIZE];
+    address_print(address, text);
+    if (!discovery->ask_wait_ms)
+        outbox_notice(&net->self->outbox, EFFECT_WARNING,
+                      "the agent at %s has not proven that it is a peer of this fleet; if it should be one, "
+                      "run `katydid rejoin %s`",
+                      text, text);
+    discovery->unproven = *address;
+    discovery->ask_wait_ms = backoff_next_ms(&BEACON, discovery->ask_wait_ms);
+    // The delay is random, so that one listener cannot take every turn.
+    discovery->ask_ms = net->self->now_ms + random_below(&net->self->random, discovery->ask_wait_ms);
+}
+
+void discovery_try(struct net *net, const struct address *address)
+{
+    net->discovery.ask_ms = net->paths.identify_ms = 0;
+    discovery_beacon(net, address);
+    links_identify(net, address);
 }

@@ -13,9 +13,13 @@
 // A node that has just joined knows only the seed addresses from its invite. If beacons to a seed stay
 // unanswered, as they do when UDP is blocked, a stream handshake reveals which node is there.
 //
-// A node restored from an old backup may know none of the current nodes. It cannot reply to them, so they
-// introduce themselves over a stream (datagram_peers.c). Incoming beacons are handled by
-// handlers/address_change.h.
+// After a restore or a long absence, a node may know none of the current peers. Either end of a connection
+// can then introduce itself with the signed records of its admission. A caller always does so in its
+// handshake. If it finds an unknown key, it asks for the listener's proof with links_identify(). A peer that
+// accepts the caller sends its records and hangs up. They only add to the directory, which decides on links
+// as always.
+//
+// Incoming beacons are handled by handlers/address_change.h.
 #ifndef NODE_CORE_TRANSPORT_DISCOVERY_H
 #define NODE_CORE_TRANSPORT_DISCOVERY_H
 
@@ -42,6 +46,7 @@ enum {
     // Minimum interval between beacons sent in reply to unknown nodes. Such a node replies with a beacon of
     // its own, so without a limit the two would loop.
     DISCOVERY_CALL_BACK_MS = 2000,
+    DISCOVERY_PROOF_SIZE_MAX = 4 * 1024 * 1024, // bytes read from a listener that is not known yet
 };
 
 struct discovery {
@@ -53,19 +58,26 @@ struct discovery {
     struct address wanted[LIMIT_ADDRESS_COUNT_MAX]; // peer addresses supplied by the operator
     size_t wanted_count;
     uint64_t answered_ms;
-    unsigned answered_count; // beacons answered in the second that started at answered_ms
-    uint64_t called_back_ms; // time of the last beacon to an unknown node, or 0 if none
+    unsigned answered_count;      // beacons answered in the second that started at answered_ms
+    uint64_t called_back_ms;      // time of the last beacon to an unknown node, or 0 if none
+    uint64_t ask_ms, ask_wait_ms; // earliest time to ask for a proof after one has failed, and the backoff
+    struct address unproven;      // where that was, or zero
 };
 
 void discovery_start(struct net *net); // Starts peer discovery. Call once the stored records are loaded.
 void discovery_lost(struct net *net);  // Tells peer discovery that a peer has gone offline.
-bool discovery_has_failed(const struct net *net); // true if no peer was found for a minute
+// Returns true if no node was found for a minute, although one that may not sleep should be there.
+bool discovery_has_failed(const struct net *net);
 
 // Sends a beacon to `address`, asking any fleet node there to reply.
 void discovery_beacon(struct net *net, const struct address *address);
 // Reports that the listener at `address` has proven in a stream handshake that it holds the datagram key
-// `key`.
-void discovery_on_key(struct net *net, const struct address *address, const struct public_key *key);
+// `key`, which the caller did not expect. Returns true if the listener should now be asked for its proof.
+bool discovery_on_key(struct net *net, const struct address *address, const struct public_key *key);
+// Reports that the connection on which that listener was asked has closed, with or without an answer.
+void discovery_on_proof_end(struct net *net, const struct address *address, const struct public_key *key);
+// Looks for a node at `address` by beacon and by stream, whatever has failed before.
+void discovery_try(struct net *net, const struct address *address);
 void discovery_broadcast(struct net *net); // broadcasts a beacon on the local networks
 void discovery_reset(struct net *net);     // resets the beacon backoff after an address change
 

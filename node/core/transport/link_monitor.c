@@ -193,6 +193,8 @@ static uint64_t idle_limit_ms(const struct net *net, const struct link *link)
 // Returns the last time at which the link may exist, unless something happens on it.
 static uint64_t expiry_ms(const struct net *net, const struct link *link)
 {
+    if (link->proof_size) // a long authority log takes a while on a slow line
+        return link->opened_ms + LINKS_IDLE_MS;
     if (!link->is_open)
         return link->opened_ms + LIMIT_HANDSHAKE_MS + overload_backoff_ms(net->fleet->gossip);
     uint64_t at_ms = link->used_ms + idle_limit_ms(net, link);

@@ -106,12 +106,14 @@ void links_forget(struct net *net, struct link *link)
         join_sessions_remove(net, link->id);
     link->next_closed = links->closed;
     links->closed = link;
-    if (link->is_test && node_id_is_zero(&link->node) && socket_was_peer_busy(net, link))
-        net->paths.identify_ms = net->self->now_ms + random_below(&net->self->random, PATHS_BUSY_MS_MAX);
-    if (link->is_test)
-        reachability_on_test_closed(net, link);
-    else
+    if (!link->is_test)
         paths_on_closed(net, link);
+    else if (!link->wants_proof)
+        reachability_on_test_closed(net, link);
+    else if (link->stream.state == STREAM_OPEN)
+        discovery_on_proof_end(net, &link->dialed, &link->stream.remote);
+    else if (socket_was_peer_busy(net, link))
+        net->paths.identify_ms = net->self->now_ms + random_below(&net->self->random, PATHS_BUSY_MS_MAX);
 }
 
 void links_close(struct net *net, struct link *link)
@@ -123,7 +125,7 @@ void links_close(struct net *net, struct link *link)
     links_forget(net, link);
 }
 
-struct link *links_add(struct net *net, uint64_t id, bool initiator)
+static struct link *add(struct net *net, uint64_t id, bool initiator, bool wants_proof)
 {
     struct link *link = base_alloc(1, sizeof *link);
     struct stream_options options = {
@@ -131,7 +133,9 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
     memcpy(options.identity.b, net->self->datagram_secret, sizeof options.identity.b);
     random_fill(&net->self->random, options.ephemeral.b, sizeof options.ephemeral.b);
     options.tag[0] = fleet_is_worker(net->fleet, &net->self->id) ? LINKS_WORKER_TAG : 0;
+    options.tag[1] = wants_proof ? LINKS_IDENTIFY_TAG : 0;
     link->id = id;
+    link->wants_proof = wants_proof;
     link->is_inbound = !initiator;
     link->opened_ms = link->used_ms = link->message_ms = net->self->now_ms;
     stream_init(&link->stream, &options);
@@ -139,6 +143,11 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
     link_table_move(&net->links, link, initiator ? LINK_DIALING_PEER : LINK_ACCEPTED);
     link_monitor_watch(net, link);
     return link;
+}
+
+struct link *links_add(struct net *net, uint64_t id, bool initiator)
+{
+    return add(net, id, initiator, false);
 }
 
 void links_touch(struct net *net, struct link *link)
@@ -211,7 +220,7 @@ uint64_t links_next_id(struct net *net)
 
 static struct link *open_at(struct net *net, const struct node_id *node, const struct address *address)
 {
-    struct link *link = links_add(net, links_next_id(net), true);
+    struct link *link = add(net, links_next_id(net), true, node_id_is_zero(node));
     link->node = *node;
     link->dialed = *address;
     link_table_index(&net->links, link, LINK_BY_NODE);

@@ -27,7 +27,8 @@ enum {
     LINKS_SLOW_IDLE_MS = 150 * 1000, // if either end is slow; longer than any keepalive interval
     LINKS_PROBE_DIAL_COUNT_MAX = BOUND(16, 2),
     LINKS_FLOOD_BYTES = 512 * 1024,
-    LINKS_WORKER_TAG = 1, // first byte of the tag in a worker's handshake, which lets peers go first
+    LINKS_WORKER_TAG = 1,   // first byte of the tag in a worker's handshake, which lets peers go first
+    LINKS_IDENTIFY_TAG = 1, // second byte of the tag in a handshake of links_identify()
 };
 
 struct link {
@@ -49,6 +50,8 @@ struct link {
     bool is_kept;     // the link is needed while it is idle, and gets keepalives
     bool is_shared;   // the link has carried something else than queries of this node and their replies
     bool is_test, has_passed; // the link only tests whether the node can be dialled (reachability.h)
+    bool wants_proof;         // the caller only asks which node this is (discovery.h)
+    size_t proof_size;        // bytes that have arrived in answer to that question
     uint64_t opened_ms, used_ms;
     uint64_t received_ms;    // time of the last received data, or 0 if none
     uint64_t message_ms;     // time of the last message in either direction, not counting keepalives
@@ -95,7 +98,7 @@ bool links_send_direct(struct net *net, const struct node_id *node, enum message
 void links_send_probe(struct net *net, const struct node_id *node, struct bytes packet);
 // Opens a link to the node at `address`, unless a link to it is already open.
 void links_connect(struct net *net, const struct node_id *node, const struct address *address);
-// Dials `address` only to learn which node listens there (discovery_on_key()).
+// Dials `address` only to learn which node listens there (discovery.h). Such a link never opens.
 void links_identify(struct net *net, const struct address *address);
 bool links_is_open(const struct net *net, const struct node_id *node); // true if a handshake has completed
 // Returns the link that is used for the node, which may still be connecting, or NULL if there is none.

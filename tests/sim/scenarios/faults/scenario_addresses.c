@@ -199,6 +199,23 @@ static void isolated_node_advises_the_operator(void **state)
     scenario_end(sim);
 }
 
+static void node_whose_only_company_may_sleep_is_not_isolated(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(5, 2, "2026-09-22 10:00:00");
+    const struct control_request status = {.kind = CONTROL_STATUS, .job = "", .run = ""};
+    scenario_allow_sleep(sim->nodes[1]);
+    sim_run(sim, SECONDS(5));
+    scenario_partition(sim, 1, 2);
+    sim_run(sim, MINUTES(3));
+    for (int is_laptop = 0; is_laptop < 2; is_laptop++) {
+        bool is_advised = false;
+        scenario_request(sim->nodes[is_laptop], &status, find_advice, &is_advised);
+        assert_int_equal(is_advised, is_laptop);
+    }
+    scenario_end(sim);
+}
+
 // A healthy fleet sends no broadcasts.
 static void healthy_fleet_sends_no_broadcasts(void **state)
 {
@@ -251,6 +268,7 @@ int main(void)
         cmocka_unit_test(nodes_find_each_other_after_renumbering_while_off),
         cmocka_unit_test(new_node_finds_peers_that_have_moved),
         cmocka_unit_test(isolated_node_advises_the_operator),
+        cmocka_unit_test(node_whose_only_company_may_sleep_is_not_isolated),
         cmocka_unit_test(healthy_fleet_sends_no_broadcasts),
         cmocka_unit_test(new_node_finds_fleet_after_founder_has_left),
     };
