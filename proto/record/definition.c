@@ -269,12 +269,19 @@ bool definition_seals_files(const struct definition *definition)
     return memcmp(&definition->files.seal_key, &(struct public_key){{0}}, sizeof(struct public_key)) != 0;
 }
 
+bool definition_needs_kill_settings(const struct definition *definition)
+{
+    return definition->kill_mode == DEFINITION_KILL_MODE_MIXED ||
+           definition->kill_signal != DEFINITION_KILL_SIGNAL_TERM;
+}
+
 static const struct {
     char name[NAME_SIZE];
     bool (*applies)(const struct definition *definition);
 } DERIVED_NEEDS[] = {{FEATURES_DELIVERIES, definition_needs_deliveries},
                      {FEATURES_FILES, definition_has_files},
                      {FEATURES_SEALED_FILES, definition_seals_files},
+                     {FEATURES_KILL_SETTINGS, definition_needs_kill_settings},
                      {FEATURES_ENSURE, definition_is_ensured}};
 
 // Returns the bit of the feature's index in DERIVED_NEEDS, or 0.

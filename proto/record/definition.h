@@ -313,6 +313,8 @@ const char *definition_find_unmet_need(const struct definition *definition);
 bool definition_needs_deliveries(const struct definition *definition);
 bool definition_has_files(const struct definition *definition);   // the same for FEATURES_FILES
 bool definition_seals_files(const struct definition *definition); // and for FEATURES_SEALED_FILES
+// And for FEATURES_KILL_SETTINGS. `control-group` does not need it, because that is what 1.1.0 does.
+bool definition_needs_kill_settings(const struct definition *definition);
 // Returns true if the job has `restart: always` (node/core/job/services.h).
 bool definition_is_service(const struct definition *definition);
 // Returns true if the job has `ensure` (node/core/triggers/sources/ensured_versions.h).

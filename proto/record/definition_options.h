@@ -29,6 +29,21 @@ enum definition_on_lost { DEFINITION_ON_LOST_RERUN, DEFINITION_ON_LOST_REPORT };
 enum definition_retry_on { DEFINITION_RETRY_ON_ANY, DEFINITION_RETRY_ON_OTHER };
 enum definition_ionice { DEFINITION_IONICE_NORMAL, DEFINITION_IONICE_LOW, DEFINITION_IONICE_IDLE };
 enum definition_background { DEFINITION_BACKGROUND_KILL, DEFINITION_BACKGROUND_KEEP };
+enum definition_kill_mode { // see node/runner/exec/stop_signal.h
+    DEFINITION_KILL_MODE_AUTO,
+    DEFINITION_KILL_MODE_MIXED,
+    DEFINITION_KILL_MODE_CONTROL_GROUP,
+};
+enum definition_kill_signal { // not the system's numbers, which depend on the architecture
+    DEFINITION_KILL_SIGNAL_TERM,
+    DEFINITION_KILL_SIGNAL_INT,
+    DEFINITION_KILL_SIGNAL_QUIT,
+    DEFINITION_KILL_SIGNAL_HUP,
+    DEFINITION_KILL_SIGNAL_USR1,
+    DEFINITION_KILL_SIGNAL_USR2,
+    DEFINITION_KILL_SIGNAL_WINCH,
+    DEFINITION_KILL_SIGNAL_KILL,
+};
 enum definition_privileges { DEFINITION_PRIVILEGES_FIXED, DEFINITION_PRIVILEGES_GAIN };
 enum definition_workers { DEFINITION_WORKERS_NO, DEFINITION_WORKERS_YES };
 enum definition_preemptible {
@@ -45,6 +60,8 @@ enum definition_preemptible {
     FIELD(451, PATH, env_file, 0)                                                                            \
     FIELD(36, SPAN, time_limit_ms, LIMIT_PERIOD_MS_MAX)                                                      \
     FIELD(37, SPAN, grace_ms, LIMIT_PERIOD_MS_MAX)                                                           \
+    FIELD(1060, WORD, kill_mode, DEFINITION_KILL_MODE_CONTROL_GROUP)                                         \
+    FIELD(1061, WORD, kill_signal, DEFINITION_KILL_SIGNAL_KILL)                                              \
     FIELD(38, SIZE, output_limit_bytes, 256 * 1024 * 1024)                                                   \
     FIELD(41, SPAN, jitter_ms, LIMIT_JITTER_MS_MAX)                                                          \
     FIELD(42, SPAN, max_clock_error_ms, LIMIT_PERIOD_MS_MAX)                                                 \

@@ -20,6 +20,7 @@ static const char *const SUPPORTED[] = {FEATURES_BINARY_STDIN,
                                         FEATURES_DELIVERIES,
                                         FEATURES_AUDIT,
                                         FEATURES_STARTS,
+                                        FEATURES_KILL_SETTINGS,
                                         FEATURES_FILES,
                                         FEATURES_SEALED_FILES,
                                         FEATURES_LARGE_ROLLOUTS,
@@ -114,6 +115,8 @@ const char *features_find_missing(const struct features *features, const struct 
         return FEATURES_ENSURE;
     if (definition_seals_files(definition) && !features_has(features, FEATURES_SEALED_FILES))
         return FEATURES_SEALED_FILES;
+    if (definition_needs_kill_settings(definition) && !features_has(features, FEATURES_KILL_SETTINGS))
+        return FEATURES_KILL_SETTINGS;
     return definition_has_files(definition) && !features_has(features, FEATURES_FILES) ? FEATURES_FILES
                                                                                        : NULL;
 }

@@ -24,6 +24,8 @@ struct definition;
 #define FEATURES_DELIVERIES                                                                                  \
     "deliveries" // since 1.1: MESSAGE_INBOX, payloads, and the new settings of webhooks
 
+#define FEATURES_KILL_SETTINGS "kill-settings" // since 1.1.1: definition.kill_mode and kill_signal
+
 #define FEATURES_AUDIT  "audit"  // since 1.1: MESSAGE_AUDIT
 #define FEATURES_ENSURE "ensure" // since 1.1: definition_trigger.ensures
 #define FEATURES_FILES  "files"  // since 1.1: struct definition_files, MESSAGE_CHUNK_MAP

@@ -55,6 +55,8 @@ jobs:
            io_pressure_below: 11, link: eth0, unmetered: yes, command: "true"}
     time_limit: 2h
     grace: 21s
+    kill_mode: mixed
+    kill_signal: INT
     background: keep
     privileges: gain
     memory_limit: 512M

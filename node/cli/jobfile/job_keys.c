@@ -399,6 +399,12 @@ const struct job_key job_keys[] = {
             .heading = "Limits and privileges")},
     {"grace", NULL, PLAIN(grace_ms),
      OPTION("grace", "DUR", "time between SIGTERM and SIGKILL when a run is stopped", .default_text = "10s")},
+    {"kill_mode", NULL, PLAIN(kill_mode),
+     OPTION("kill-mode", "auto|mixed|control-group", "which processes get SIGTERM first: the main process "
+            "(`mixed`), also the commands of a shell (`auto`), or all", .default_text = "auto")},
+    {"kill_signal", NULL, PLAIN(kill_signal),
+     OPTION("kill-signal", "TERM|INT|QUIT|HUP|USR1|USR2|WINCH|KILL", "the signal that asks a run to stop",
+            .default_text = "TERM")},
     {"background", NULL, PLAIN(background),
      OPTION("background", "kill|keep", "what to do with processes, such as daemons, that remain when the "
             "command exits", .default_text = "kill")},

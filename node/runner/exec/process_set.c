@@ -58,7 +58,7 @@ static void add_pid(struct pids *pids, long pid)
 
 struct proc_stat {
     struct process_set_member process;
-    pid_t parent, session;
+    pid_t session;
     size_t thread_count;
 };
 
@@ -75,10 +75,10 @@ static struct proc_stat read_stat(long pid)
         sscanf(name_end, ") %*s %d %d %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d %*s %llu",
                &parent, &group, &session, &thread_count, &start_ticks) != 5)
         return (struct proc_stat){0};
-    struct proc_stat result = {.process = {.pid = (pid_t)pid, .group = group, .start_ticks = start_ticks},
-                               .parent = parent,
-                               .session = session,
-                               .thread_count = (size_t)thread_count};
+    struct proc_stat result = {
+        .process = {.pid = (pid_t)pid, .parent = parent, .group = group, .start_ticks = start_ticks},
+        .session = session,
+        .thread_count = (size_t)thread_count};
     const char *name = text + strcspn(text, "(") + 1;
     for (size_t i = 0; name + i < name_end && i + 1 < sizeof result.process.name; i++)
         result.process.name[i] = (char)(name[i] >= ' ' && name[i] <= '~' ? name[i] : '?');
@@ -162,11 +162,12 @@ static bool find_below(pid_t root, const struct process_set *set, struct process
     const struct proc_stats all = read_candidates(root);
     const size_t count_before = list->count;
     for (size_t i = 0; i < all.count; i++)
-        if ((root ? all.items[i].parent == root : all.items[i].parent > 0) && is_member(set, &all.items[i]))
+        if ((root ? all.items[i].process.parent == root : all.items[i].process.parent > 0) &&
+            is_member(set, &all.items[i]))
             add_member(list, &all.items[i].process);
     for (size_t next = 0; next < list->count; next++)
         for (size_t i = 0; i < all.count; i++)
-            if (all.items[i].parent == list->items[next].pid)
+            if (all.items[i].process.parent == list->items[next].pid)
                 add_member(list, &all.items[i].process);
     free(all.items);
     return list->count > count_before;

@@ -25,7 +25,7 @@ struct process_set {
 };
 
 struct process_set_member {
-    pid_t pid, group;
+    pid_t pid, parent, group;
     uint64_t start_ticks;             // start time, which detects pid reuse
     char name[PROCESS_SET_NAME_SIZE]; // printable ASCII
 };

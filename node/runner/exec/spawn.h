@@ -71,6 +71,8 @@ struct spawn_request {
     struct opened_secrets secrets; // borrowed; overrides `environment` and `env_file`
     struct spawn_limits limits;
     struct output_forwarder_options forwarding; // for the supervisor
+    enum definition_kill_mode kill_mode;        // likewise
+    enum definition_kill_signal kill_signal;    // likewise
     struct exec_check_subject subject; // program that the child checks just before exec; zeroed for none
     bool reports_set_id;               // look for set-id programs that no_new_privs disables (set_id_check.h)
     bool is_dry_run; // the child only checks that the program could start, and exits instead of calling exec

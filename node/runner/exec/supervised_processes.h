@@ -7,7 +7,7 @@
 //                                                v
 //                                              ENDED ----- acknowledged ----> (removed)
 //
-// A run is its whole process set (process_set.h), as with systemd's KillMode=control-group. It is RUNNING as
+// A run is its whole process set (process_set.h), which TERM asks to stop (stop_signal.h). It is RUNNING as
 // soon as it is in the table of children. If the main process exits and leaves others, the run is STOPPING
 // too, but keeps that exit status. With `background: keep` it ends at once instead, unless it is a service,
 // which lasts as long as its daemon.

@@ -15,6 +15,7 @@
 
 #include "node/os/clock.h"
 #include "node/os/file.h"
+#include "node/runner/exec/stop_signal.h"
 #include "node/runner/exec/supervisor_protocol.h"
 #include "proto/base/text.h"
 
@@ -35,7 +36,8 @@ struct supervision { // of one command
     int signals;     // signalfd for SIGCHLD
     struct process_set set;
     struct supervisor_report report;
-    enum { SET_HELD, SET_KILLED, SET_RELEASED } fate;
+    enum { SET_HELD, SET_STOPPING, SET_KILLED, SET_RELEASED } fate;
+    struct stop_signal stop;
     pid_t forwarder; // 0 if there is none
     int sinks[2];    // write ends of the runner's pipes while there is a forwarder, otherwise -1
     struct secret_files secret_files;
@@ -103,6 +105,8 @@ static void start(struct supervision *self, const int files[SUPERVISOR_FILE_COUN
         spawn_forwarded(self, request, direct.values);
     else
         (void)!spawn_exec(request, &direct, &report->pid, &report->diagnosis);
+    if (request)
+        self->stop = (struct stop_signal){.mode = request->kill_mode, .signal = request->kill_signal};
     if (memory.data)
         sodium_memzero(memory.data, memory.size);
     close(files[SUPERVISOR_REQUEST]);
@@ -150,6 +154,8 @@ static void advance(struct supervision *self, uint64_t now_ms)
     struct supervisor_report *report = &self->report;
     const enum supervisor_phase before = report->phase;
     reap(self);
+    if (self->fate == SET_STOPPING && !report->is_idle)
+        stop_signal_send(&self->stop, &self->set, report->phase == SUPERVISOR_RUNNING ? report->pid : 0);
     if (self->fate == SET_KILLED && !report->is_idle)
         process_set_signal(&self->set, SIGKILL);
     if (self->tick_count >= KILL_TICK_COUNT)
@@ -199,13 +205,11 @@ static void read_command(struct supervision *self)
 {
     int files[SUPERVISOR_FILE_COUNT];
     const int command = supervisor_receive(self->socket, files);
-    if (command == SUPERVISOR_TERM) {
-        process_set_signal(&self->set, SIGTERM);
-        process_set_signal(&self->set, SIGCONT); // a stopped process cannot handle SIGTERM
-    }
+    if (command == SUPERVISOR_TERM)
+        self->fate = SET_STOPPING;
     if (command == SUPERVISOR_RELEASE)
         self->fate = SET_RELEASED;
-    if (command == SUPERVISOR_KILL || (!command && self->fate == SET_HELD))
+    if (command == SUPERVISOR_KILL || (!command && self->fate != SET_RELEASED))
         self->fate = SET_KILLED;
     if (!command)
         self->socket = -1;
@@ -263,7 +267,9 @@ _Noreturn void supervisor_main(void)
         start(&self, files);
         self.report_at_ms = clock_now_ms() + delay_ms;
         delay_ms = REPORT_MS;
-        if (!supervise(&self))
+        const bool is_reusable = supervise(&self);
+        stop_signal_deinit(&self.stop);
+        if (!is_reusable)
             break;
     }
     _exit(0);

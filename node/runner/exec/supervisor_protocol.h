@@ -16,7 +16,7 @@
 
 enum supervisor_command {
     SUPERVISOR_START = 1, // carries the descriptors of enum supervisor_file
-    SUPERVISOR_TERM,      // send SIGTERM to the process set
+    SUPERVISOR_TERM,      // ask the process set to stop (stop_signal.h); never follows KILL or RELEASE
     SUPERVISOR_KILL,      // send SIGKILL until it is empty
     SUPERVISOR_RELEASE,   // once EXITED: treat it as empty, and let it outlive the runner
 };

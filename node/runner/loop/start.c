@@ -102,6 +102,8 @@ static void queue_spawn(struct runner *runner, const struct check *check, const 
                                     .has_event_file = check_has_event_data(check),
                                     .forwarding.keeps_background =
                                         run->keeps_background && run->kind != PROCESSES_SERVICE,
+                                    .kill_mode = definition->kill_mode,
+                                    .kill_signal = definition->kill_signal,
                                     .gets_own_program = is_channel || is_built_in,
                                     .reports_set_id = true};
     if (definition->shell)
