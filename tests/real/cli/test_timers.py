@@ -105,6 +105,17 @@ class Systemd(Imports):
                          "node: one", "directory: /\n")
         self.assertIn("systemctl disable --now a.timer\n", answer.stderr)
 
+    def test_kill_settings_are_carried_over(self):
+        for name, settings, keys in (("b", "", ["kill_mode: control-group"]),
+                                     ("c", "KillMode=mixed\nKillSignal=SIGINT", ["kill_mode: mixed", "kill_signal: INT"]),
+                                     ("d", "KillMode=mixed\nKillSignal=3\nExecStartPre=/b", ["kill_signal: QUIT"])):
+            self.timer(name, f"ExecStart=/a\n{settings}")
+            lines = self.node.run("import", "systemd", name).stdout.splitlines()
+            self.assertEqual([line.strip() for line in lines if " kill_" in line], keys)
+        self.timer("a", "ExecStart=/a\nKillMode=none\nKillSignal=SIGPWR")
+        answer = self.node.run("import", "systemd", "a", "--direct", status=None)
+        self.assertIn("KillMode= KillSignal=", answer.stdout + answer.stderr)
+
     def test_randomized_offset_becomes_jitter(self):
         for name, settings, jitter in (("a", "6h", "6h"), ("b", "6h\nRandomizedDelaySec=600", "6h10m"), ("c", "5d", "1d")):
             self.timer(name, "ExecStart=/a", f"OnCalendar=weekly\nRandomizedOffsetSec={settings}")

@@ -72,7 +72,25 @@ static bool set_kill_mode(struct import_result_job *job, const char *value)
 {
     if (arena_text_is_among(value, "process none"))
         job->definition.background = DEFINITION_BACKGROUND_KEEP;
-    return true;
+    if (arena_text_is_among(value, "mixed process none"))
+        job->definition.kill_mode = DEFINITION_KILL_MODE_MIXED;
+    return arena_text_is_among(value, "control-group mixed process");
+}
+
+static bool set_kill_signal(struct import_result_job *job, const char *value)
+{
+    static const char *const NAMES[] = {
+        [DEFINITION_KILL_SIGNAL_TERM] = "SIGTERM TERM 15", [DEFINITION_KILL_SIGNAL_INT] = "SIGINT INT 2",
+        [DEFINITION_KILL_SIGNAL_QUIT] = "SIGQUIT QUIT 3",  [DEFINITION_KILL_SIGNAL_HUP] = "SIGHUP HUP 1",
+        [DEFINITION_KILL_SIGNAL_USR1] = "SIGUSR1 USR1",    [DEFINITION_KILL_SIGNAL_USR2] = "SIGUSR2 USR2",
+        [DEFINITION_KILL_SIGNAL_WINCH] = "SIGWINCH WINCH", [DEFINITION_KILL_SIGNAL_KILL] = "SIGKILL KILL 9",
+    };
+    for (size_t i = 0; i < COUNT_OF(NAMES); i++)
+        if (arena_text_is_among(value, NAMES[i])) {
+            job->definition.kill_signal = (enum definition_kill_signal)i;
+            return true;
+        }
+    return false;
 }
 
 static bool set_privileges(struct import_result_job *job, const char *value)
@@ -133,6 +151,7 @@ static void set_values(struct import_result_job *job, struct unit_file *service,
         {"CPUQuota", set_quota},
         {"TasksMax", set_tasks},
         {"KillMode", set_kill_mode},
+        {"KillSignal", set_kill_signal},
         {"NoNewPrivileges", set_privileges},
         {"TimeoutSec", set_grace},
         {"TimeoutStopSec", set_grace},
@@ -332,6 +351,7 @@ const char *unit_service_translate(struct import_result_job *job, struct unit_fi
         return why;
     definition->directory = service->manager->user ? NULL : "/";
     definition->grace_ms = STOP_MS_DEFAULT;
+    definition->kill_mode = DEFINITION_KILL_MODE_CONTROL_GROUP; // systemd's default
     set_values(job, service, is_oneshot(service));
     if ((why = set_environment(job, service)))
         return why;
@@ -341,6 +361,9 @@ const char *unit_service_translate(struct import_result_job *job, struct unit_fi
     why = unit_command_set(job, service, first_lines(job, service));
     if (why)
         return why;
+    // The service's main process is a child of the shell that the import has added.
+    if (definition->shell && definition->kill_mode == DEFINITION_KILL_MODE_MIXED)
+        definition->kill_mode = DEFINITION_KILL_MODE_AUTO;
     set_success(job, service);
     unit_service_report_unused(job, service);
     return NULL;
