@@ -173,7 +173,8 @@ const struct help_topic help_topics[] = {
      "--input VAR=JOB.KEY.\n\n"
      "With --rate, each upstream job starts a downstream job at most that many times an hour. "
      "Further runs wait. Results older than "
-     "1h (the catch-up window) start nothing. In a job file, `after: [a, b]` waits "
+     "the catch-up window (30d; 1h with --rate or --spread all) start nothing. "
+     "In a job file, `after: [a, b]` waits "
      "for both, and `after: {jobs: [a, b], wait: any}` runs after each. In a list that contains maps, each "
      "item is a trigger of its own.\n",
      NULL},

@@ -328,6 +328,9 @@ uint32_t definition_parallel_count(const struct definition *definition);
 // Returns the catch-up window: how late a due time may still run, or 0 if the job never catches up.
 // `period_ms` is the interval of the schedule, or INT64_MAX for a trigger that has none.
 int64_t definition_catch_up_ms(const struct definition *definition, int64_t period_ms);
+// Returns for how long after its end an upstream run can start the job: the catch-up window if the job sets
+// one, and otherwise as long as history is kept by default.
+int64_t definition_upstream_window_ms(const struct definition *definition);
 // Returns how many runs an event, stream, membership or dependency trigger may start in an hour, or
 // DEFINITION_RATE_NONE. For a dependency on any of several jobs, the number applies to each of them. By
 // default, only causes that any node can invent are limited: member changes and the events of nodes.

@@ -54,6 +54,15 @@ int64_t definition_catch_up_ms(const struct definition *definition, int64_t peri
                : MIN_OF(period_ms, DEFINITION_CATCH_UP_MS_DEFAULT);
 }
 
+int64_t definition_upstream_window_ms(const struct definition *definition)
+{
+    // A run on every node awaits offline nodes for this long, and a rate would pile up results for as long.
+    const bool is_bounded = definition->catch_up == DEFINITION_CATCH_UP_NONE ||
+                            definition->catch_up_within_ms || definition->spread == DEFINITION_SPREAD_ALL ||
+                            (definition->rate && definition->rate != DEFINITION_RATE_NONE);
+    return is_bounded ? definition_catch_up_ms(definition, INT64_MAX) : DEFINITION_CATCH_UP_ALL_MS_DEFAULT;
+}
+
 uint32_t definition_rate(const struct definition *definition, const struct definition_trigger *trigger)
 {
     if (definition->rate)

@@ -26,8 +26,10 @@ static bool is_recent_event(const struct takeovers *takeovers, const struct job 
 {
     if (run_kind_of_key(&due->key) != RUN_EVENT || !job->row)
         return false;
-    int64_t window_ms =
-        MAX_OF(definition_catch_up_ms(jobs_definition(takeovers->jobs, job), 0), CAUSE_HOUR_MS);
+    const struct definition *definition = jobs_definition(takeovers->jobs, job);
+    int64_t window_ms = MAX_OF(job->spec.has_dependencies ? definition_upstream_window_ms(definition)
+                                                          : definition_catch_up_ms(definition, 0),
+                               CAUSE_HOUR_MS);
     return due->settled_ms > takeovers->self->wall_ms - window_ms - CLOCK_HORIZON_MS ||
            event_set_find(&takeovers->self->events, &due->key.cause);
 }

@@ -176,7 +176,8 @@ static void complete_trigger_key(struct check *check, const struct definition_tr
     key->reserved_count =
         (uint16_t)MAX_OF((size_t)key->reserved_count, rate_part_of(check, check->starts_per_hour));
     key->expires_ms +=
-        definition_catch_up_ms(definition, INT64_MAX) +
+        (trigger->kind == DEFINITION_AFTER ? definition_upstream_window_ms(definition)
+                                           : definition_catch_up_ms(definition, INT64_MAX)) +
         (int64_t)(definition->jitter_ms + definition->catch_up_spread_ms + trigger->expires_ms);
     switch (trigger->kind) {
     case DEFINITION_BOOT:

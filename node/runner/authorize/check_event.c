@@ -269,7 +269,7 @@ static int verify_alert(struct check *check)
 // Returns how old an upstream result may be: the catch-up window plus one day of queueing.
 static int64_t upstream_window_ms(const struct definition *definition)
 {
-    return MAX_OF(definition_catch_up_ms(definition, INT64_MAX), 60 * 1000) + DAY_MS;
+    return MAX_OF(definition_upstream_window_ms(definition), 60 * 1000) + DAY_MS;
 }
 
 static int verify_upstream_time(struct check *check, int64_t ended_ms)

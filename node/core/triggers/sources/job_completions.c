@@ -188,7 +188,7 @@ bool completions_awaits(const struct completions_downstream *downstream, const s
 
 int64_t completions_window_ms(const struct jobs *jobs, const struct job *job)
 {
-    const int64_t within_ms = definition_catch_up_ms(jobs_definition(jobs, job), INT64_MAX);
+    const int64_t within_ms = definition_upstream_window_ms(jobs_definition(jobs, job));
     return within_ms ? within_ms : 60 * 1000;
 }
 

@@ -38,7 +38,7 @@ enum {
     COMPLETIONS_COUNT_MAX = BOUND(4096, 8),
     // Limit on the total size of the kept records, in bytes
     COMPLETIONS_SIZE_MAX = BOUND(4 * 1024 * 1024, 8192),
-    // Maximum age of a result that fires a trigger, unless catch_up_within is set
+    // Maximum age of a result that is offered again from memory
     COMPLETIONS_WINDOW_MS = 3600 * 1000,
 };
 

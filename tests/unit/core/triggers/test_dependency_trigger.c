@@ -26,6 +26,8 @@ static struct job *job_with(struct definition definition, const struct definitio
 {
     definition.busy = DEFINITION_BUSY_ALLOW; // so that no run waits for its turn
     definition.max_parallel = 64;
+    if (!definition.catch_up && !definition.catch_up_within_ms)
+        definition.catch_up_within_ms = HOUR_MS;
     definition.triggers = trigger;
     support_core_advance(core, 1000);
     struct job *job = support_core_job(core, &definition);
