@@ -6,6 +6,9 @@
 #include "proto/record/definition.h"
 #include <string.h>
 
+// A replacement is signed with its invite, and the old node works on until the token is used.
+enum { REPLACEMENT_MS = 24 * 3600 * 1000 };
+
 int directory_node_compare(const struct tree_node *node, const void *id)
 {
     return id_compare(&((const struct directory_node *)(const void *)node)->id, id, sizeof(struct node_id));
@@ -39,6 +42,27 @@ bool directory_node_keeps(const struct directory_node *node, const struct record
         if (record->is_expelling && directory_record_is_listed(record->body.node.kept, admission))
             return true;
     return false;
+}
+
+bool directory_node_is_trusted_at(const struct directory_node *node, int64_t at_ms)
+{
+    return !node->is_revoked || (node->trusted_until_ms && at_ms < node->trusted_until_ms);
+}
+
+// Of several expulsions the strictest counts, so `expel` overrides a replacement in either order.
+static int64_t trusted_until_ms(const struct directory_node *node)
+{
+    struct record_id own = {0};
+    int64_t until_ms = INT64_MAX;
+    memcpy(&own, &node->id, AUTHORITY_KEPT_SIZE);
+    for (const struct directory_record *record = node->records; record; record = record->next) {
+        if (!record->is_expelling)
+            continue;
+        if (!directory_record_is_listed(record->body.node.kept, &own))
+            return 0;
+        until_ms = MIN_OF(until_ms, record->body.node.at_ms + REPLACEMENT_MS);
+    }
+    return until_ms;
 }
 
 static bool makes_worker(const struct directory_record *record)
@@ -80,13 +104,13 @@ static bool may_deliver(const struct directory_node *node, const char *job,
     if (!node || !trigger || trigger != definition_webhook_trigger(definition))
         return false;
     name_join_job(definition->namespace_name, definition->name, own);
-    return strcmp(own, job) == 0 && !node->is_revoked && !node->is_worker && !node->has_lost_name;
+    return strcmp(own, job) == 0 && !node->is_worker && !node->has_lost_name;
 }
 
 bool directory_node_delivers(const struct directory_node *node, const char *job,
                              const struct definition *definition, const struct definition_trigger *trigger)
 {
-    return may_deliver(node, job, definition, trigger) &&
+    return may_deliver(node, job, definition, trigger) && !node->is_revoked &&
            name_is_listed(node->name, definition->webhook.gateways);
 }
 
@@ -104,7 +128,8 @@ bool directory_node_has_delivered(const struct directory_node *node, const struc
 {
     char job[NAME_JOB_SIZE];
     name_join_job(event->namespace_name, event->name, job);
-    if (!may_deliver(node, job, definition, trigger))
+    if (!may_deliver(node, job, definition, trigger) ||
+        !directory_node_is_trusted_at(node, stamp_wall_ms(event->stamp)))
         return false;
     for (const char *entry = definition->webhook.former_gateways; entry && event->position.series;
          entry = strchr(entry, ',')) {
@@ -265,5 +290,6 @@ void directory_node_update(struct directory_node *node, const struct authority_l
         node->datagram_key = node->keys->body.keys.datagram_key;
         node->version = node->keys->body.keys.version;
     }
-    node->is_revoked = node->is_expelled || authority_log_find_revocation(log, &node->id);
+    node->trusted_until_ms = authority_log_find_revocation(log, &node->id) ? 0 : trusted_until_ms(node);
+    node->is_revoked = node->trusted_until_ms != INT64_MAX;
 }

@@ -33,11 +33,12 @@ struct directory_node {
     const char *version; // software version
     bool is_revoked;     // the node's key was revoked or the node was expelled, so peers refuse it
     bool is_expelled;
-    int64_t edited_ms;   // wall time of its latest node record, or 0
-    bool has_admitted;   // the node has signed a valid admission
-    bool is_purged;      // the node was expelled, and the run history that it signed is ignored too
-    int64_t admitted_ms; // wall time of admission, or 0 if an operator added the node directly
-    bool has_lost_name;  // another node has the same name, so this one runs no jobs pinned to that name
+    int64_t trusted_until_ms; // see directory_node_is_trusted_at(); 0 if the node may be stolen
+    int64_t edited_ms;        // wall time of its latest node record, or 0
+    bool has_admitted;        // the node has signed a valid admission
+    bool is_purged;           // the node was expelled, and the run history that it signed is ignored too
+    int64_t admitted_ms;      // wall time of admission, or 0 if an operator added the node directly
+    bool has_lost_name;       // another node has the same name, so this one runs no jobs pinned to that name
     // The node never wins a name that another node has, because of one of the next two flags
     bool has_weak_name;
     bool has_restricted_invite; // a restricted key invited the node
@@ -55,6 +56,9 @@ const struct directory_record *directory_node_find_record(const struct directory
 // Returns true if `admission`, a record with which `node` let another node join, stays valid although `node`
 // was expelled. That is the case if the expulsion record lists it.
 bool directory_node_keeps(const struct directory_node *node, const struct record_id *admission);
+// Returns true if an event or result that the node has dated `at_ms` (Unix time) may start runs. A replaced
+// node keeps that right for its past; one that was expelled otherwise, or revoked, does not.
+bool directory_node_is_trusted_at(const struct directory_node *node, int64_t at_ms);
 // Returns true if any record makes the node a peer. A later change of role does not count, or a stolen node
 // could unseat the nodes that it admitted by becoming a worker.
 bool directory_node_may_admit(const struct directory_node *node);

@@ -258,7 +258,9 @@ static int authorize(const struct event_set_trust *trust, struct event_set_item 
     if (!item->is_from_node)
         return authorize_operator(trust, item);
     const struct directory_node *node = directory_find(trust->directory, &item->signer);
-    return !node ? EVENT_SET_SIGNER_UNKNOWN : node->is_revoked ? EVENT_SET_VOID : 0;
+    if (!node)
+        return EVENT_SET_SIGNER_UNKNOWN;
+    return directory_node_is_trusted_at(node, stamp_wall_ms(item->stamp)) ? 0 : EVENT_SET_VOID;
 }
 
 // --- adding events ---------------------------------------------------------------

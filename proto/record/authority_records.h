@@ -170,7 +170,8 @@ struct node_record { // envelope kind 0x13, signed by an operator
     bool is_expelled; // the node is expelled from the fleet; no later record can undo this
     bool is_purged;   // the node is expelled, and the run history that it signed is discarded
     // If this node is expelled: the nodes admitted by it that stay in the fleet, as the first
-    // AUTHORITY_KEPT_SIZE bytes of each admission record's id
+    // AUTHORITY_KEPT_SIZE bytes of each admission record's id. The node's own id among them says that it is
+    // only replaced (directory_node_is_trusted_at); older nodes would reject a field for that.
     struct bytes kept;
 };
 

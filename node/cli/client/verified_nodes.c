@@ -292,7 +292,7 @@ bool nodes_list_kept(const struct directory *directory, const struct node_id *in
     return out->size <= size_max;
 }
 
-int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,
+int nodes_expel(const struct session *session, const struct directory_node *node, enum nodes_removal removal,
                 struct buffer *out)
 {
     struct node_record record = nodes_record(session, node);
@@ -301,7 +301,9 @@ int nodes_expel(const struct session *session, const struct directory_node *node
         return print_failure("%s cannot be expelled: it admitted more than %d nodes, too many for one record",
                              node->name, LIMIT_KEPT_COUNT_MAX);
     record.is_expelled = true;
-    record.is_purged = is_purged;
+    record.is_purged = removal == NODES_PURGE;
+    if (removal == NODES_REPLACE)
+        buffer_add(&kept, &node->id, AUTHORITY_KEPT_SIZE);
     record.kept = buffer_view(&kept);
     nodes_sign(session, &record, out);
     return COMMAND_DONE;

@@ -45,9 +45,16 @@ struct node_record nodes_record(const struct session *session, const struct dire
 // had the same name.
 int nodes_check_unique(const struct directory *directory, const char *text,
                        const struct directory_node *node) WARN_UNUSED;
+
+enum nodes_removal {
+    NODES_REPLACE, // the requests, events and results that the node has signed can still start runs
+    NODES_EXPEL,
+    NODES_PURGE, // its history is deleted too
+};
+
 // Signs a record that expels the node and appends it to `out`. Other nodes that joined through the expelled
 // node stay in the fleet.
-int nodes_expel(const struct session *session, const struct directory_node *node, bool is_purged,
+int nodes_expel(const struct session *session, const struct directory_node *node, enum nodes_removal removal,
                 struct buffer *out) WARN_UNUSED;
 struct record_id nodes_sign(const struct session *session, const struct node_record *record,
                             struct buffer *out);

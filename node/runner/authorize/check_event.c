@@ -155,7 +155,7 @@ static int verify_node(struct check *check, const struct definition_trigger *tri
         // The node that signed the event is unknown. Request the event again, because that node's records are
         // sent along with it.
         return check_need(check, &check->event->id);
-    if (node->is_revoked)
+    if (!directory_node_is_trusted_at(node, stamp_wall_ms(check->event->event.stamp)))
         return check_deny(check, REASON_EVENT_SOURCE_REVOKED);
     if (!directory_node_fires(node, &check->definition, trigger))
         return check_deny(check, REASON_EVENT_OTHER_SOURCE, node->name);
@@ -367,7 +367,7 @@ static int verify_upstream_signer(struct check *check, const struct proofs_resul
     char namespace_name[NAME_SIZE], name[NAME_SIZE];
     if (!verified_node(verified, &result->signer)) // evicted; the signer's records come with the proof
         return check_need(check, &check->start->cause_record);
-    if (!signer)
+    if (!signer || !directory_node_is_trusted_at(signer, result->upstream.ended_ms))
         return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
     // Any peer may say that an old run did not happen, and the runner cannot tell the age of another job's
     // run.

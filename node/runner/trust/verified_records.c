@@ -236,8 +236,7 @@ const struct directory_node *verified_find_node(const struct verified_records *v
 {
     const struct directory *directory =
         node_id_equal(id, &verified->self) ? &verified->directory : &verified->others;
-    const struct directory_node *node = directory_find(directory, id);
-    return node && !node->is_revoked ? node : NULL;
+    return directory_find(directory, id);
 }
 
 const struct directory_node *verified_self(const struct verified_records *verified)

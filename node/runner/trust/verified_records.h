@@ -76,7 +76,7 @@ int verified_feed(struct verified_records *verified, struct bytes envelope,
 // Verifies and stores the upstream result in a FRAME_PROOF.
 void verified_add_result(struct verified_records *verified, const struct frame *frame,
                          struct verified_answer *ret_answer);
-// Returns a verified, unrevoked node of the fleet, or NULL.
+// Returns a verified node with its latest labels and expulsions, or NULL.
 const struct directory_node *verified_find_node(const struct verified_records *verified,
                                                 const struct node_id *id);
 bool verified_is_unsynced(const struct verified_records *verified);

@@ -138,7 +138,7 @@ int commands_expel(const struct command_line *line)
     const struct directory_node *node;
     RETURN_IF_ERROR(nodes_find(&session, command_line_argument(line, 0), &node));
     bool is_purged = command_line_has(line, "purge");
-    if (node->is_revoked && !is_purged)
+    if (!node->trusted_until_ms && !is_purged)
         return print_failure("%s is already expelled", node->name);
     if (node_id_equal(&node->id, &session.trust.node))
         return print_failure(
@@ -148,7 +148,8 @@ int commands_expel(const struct command_line *line)
     RETURN_IF_ERROR(nodes_check_unrestricted(&session));
     if (is_purged)
         RETURN_IF_ERROR(nodes_check_unique(&session.directory, command_line_argument(line, 0), node));
-    RETURN_IF_ERROR(nodes_expel(&session, node, is_purged, session_add(&session)));
+    RETURN_IF_ERROR(
+        nodes_expel(&session, node, is_purged ? NODES_PURGE : NODES_EXPEL, session_add(&session)));
     const bool is_listed = list_jobs_briefly(&session, &expelling);
     RETURN_IF_ERROR(session_put(&session));
     expelling.is_expelled = true;

@@ -120,7 +120,7 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
     if (!inviting->invite.labels.count)
         inviting->invite.labels = node->labels;
     if (!node->is_revoked)
-        RETURN_IF_ERROR(nodes_expel(&inviting->session, node, false, &inviting->expels));
+        RETURN_IF_ERROR(nodes_expel(&inviting->session, node, NODES_REPLACE, &inviting->expels));
     inviting->invite.expels = buffer_view(&inviting->expels);
     CLEANUP(buffer_deinit) struct buffer body = {0};
     invite_encode(&inviting->invite, &body);
@@ -128,6 +128,10 @@ static int plan_replacement(const struct command_line *line, struct inviting *in
         return print_failure(
             "%s admitted too many nodes to be expelled by an invite; run `katydid expel %s` first",
             node->name, node->name);
+    if (!node->is_revoked)
+        print_notice(
+            "work that %s has accepted will still run; if it was stolen, also run `katydid expel %s`",
+            node->name, print_hex(&node->id, 4).text);
     if (voter_advice_is_voter(&inviting->session, &node->id))
         print_notice("%s is a voter, and its replacement does not inherit the vote; once that node is "
                      "online, run `katydid voters set` again",

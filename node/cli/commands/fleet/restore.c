@@ -208,7 +208,7 @@ static int sign_membership(struct restoring *restoring, const struct labels *own
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
         if (node->is_revoked || strcmp(node->name, restoring->name) != 0)
             continue;
-        RETURN_IF_ERROR(nodes_expel(session, node, false, session_add(session)));
+        RETURN_IF_ERROR(nodes_expel(session, node, NODES_EXPEL, session_add(session)));
     }
     restoring->has_expelled = former != NULL;
     const struct record_id id = nodes_sign(session, &record, session_add(session));

@@ -55,7 +55,7 @@ static bool accepts_event(const struct session *session, const struct event_reco
                directory_node_is_selected(node, definition) && strcmp(name, session->view.job) == 0;
     if (event->is_webhook)
         return directory_node_has_delivered(node, event, definition, definition_webhook_trigger(definition));
-    if (node ? node->is_revoked
+    if (node ? !directory_node_is_trusted_at(node, stamp_wall_ms(event->stamp))
              : permission_check_at(&session->trust.log, signer, &request, clock_wall_ms()) !=
                    PERMISSION_GRANTED)
         return false;
