@@ -161,8 +161,8 @@ struct frame_start {
     // Encoded only in START: due_ms was computed with other rules for the job's time zone, and the same local
     // time comes this much later by this machine's. The runner verifies and remembers that instant instead.
     int32_t zone_shift_ms;
-    // Encoded only in START: if the job's user is unknown, deny with FRAME_RULE_PENDING instead of failing
-    // the run.
+    // Encoded only in START: for a reason of REASON_CLASS_OBSTACLE, deny with FRAME_RULE_PENDING instead of
+    // ending the run.
     bool may_decline;
 };
 

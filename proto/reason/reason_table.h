@@ -24,6 +24,8 @@ enum reason_class {
     REASON_CLASS_DRAINED,
     REASON_CLASS_NO_NODE, // no node was online, or none was eligible
     REASON_CLASS_DENIED,  // a problem with the job that causes its due times to be recorded as denied
+    // The node lacks something that an operator can supply, so a start may wait for it
+    REASON_CLASS_OBSTACLE,
 };
 
 #define REASON_TABLE(ROW) REASON_TABLE_JOB(ROW) REASON_TABLE_RUNNER(ROW) REASON_TABLE_LOG(ROW)

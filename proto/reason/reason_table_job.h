@@ -188,6 +188,8 @@
     ROW(WAITS_FOR_NODE, OTHER, "a node that can run the job") \
     ROW(WAITS_FOR_RECORDS, OTHER, "records from other nodes") \
     ROW(WAITS_FOR_FILES, OTHER, "its files[ ({percent:number}% received)]") \
+    ROW(WAITS_FOR_REPAIR, OTHER, "a repair on {node}|: {cause:reason}") \
+    ROW(RUNS_HELD, OTHER, "runs wait for {awaited:reason}") \
     ROW(WAITS_FOR_PAYLOAD, OTHER, "the event's data from another node") \
     ROW(WAITS_FOR_RESUME, OTHER, "the end of the pause or drain") \
     ROW(WAITS_FOR_RETURN, OTHER, "the node's return") \

@@ -301,6 +301,7 @@
     ROW(FINDING_JOB_PROBLEM, OTHER, "job {job:job}: {problem:reason}") \
     ROW(FINDING_NODE_AVOIDED, OTHER, \
         "job {job:job} works on other nodes, but {nodes:reason}; see `katydid runs {job:job}`") \
+    ROW(FINDING_BATCH_HELD, OTHER, "batch {batch:job}: tasks wait for {awaited:reason}") \
     ROW(FINDING_NODE_AVOIDED_BY_BATCH, OTHER, \
         "batch {batch:job} works on other nodes, but {nodes:reason}; see `katydid batches {batch:job}`") \
     ROW(FINDING_REPORTED, OTHER, "another node reports: {problem:reason}") \

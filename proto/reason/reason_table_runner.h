@@ -17,12 +17,12 @@
     ROW(FEATURE_MISSING, OTHER, "needs {feature}") \
     ROW(TRIGGER_UNSUPPORTED, OTHER, "uses a trigger type that this version does not support") \
     ROW(VARIABLE_RESERVED, OTHER, "a definition may not set {variable}") \
-    ROW(SECRET_UNKNOWN, OTHER, "there is no secret {secret}; store it with `katydid secret set {name}`") \
-    ROW(SECRET_NOT_SEALED, OTHER, \
+    ROW(SECRET_UNKNOWN, OBSTACLE, "there is no secret {secret}; store it with `katydid secret set {name}`") \
+    ROW(SECRET_NOT_SEALED, OBSTACLE, \
         "secret {secret} is not sealed to {node}; run `katydid secret sync`, or `katydid secret set` to select other nodes") \
-    ROW(SECRET_SIGNER_DENIED, OTHER, \
+    ROW(SECRET_SIGNER_DENIED, OBSTACLE, \
         "the key that set secret {secret} is no longer authorized; set a new value with `katydid secret set {name}`") \
-    ROW(SECRET_UNREADABLE, OTHER, \
+    ROW(SECRET_UNREADABLE, OBSTACLE, \
         "cannot decrypt secret {secret} with this node's runner/key; restore that file, or run `katydid secret set {name}`") \
     ROW(SECRET_OVERRIDDEN, OTHER, "{variable} holds a secret, so --env cannot set it; run the job without it") \
     ROW(SECRET_HAS_ZERO_BYTE, OTHER, \
@@ -193,7 +193,8 @@
     ROW(CONDITION_SIGNAL, OTHER, "the condition command was killed by signal {signal:number}") \
     ROW(CONDITION_EXIT, OTHER, "the condition command exited with status {exit_code:number}") \
     /* Failures to start the command */ \
-    ROW(USER_UNKNOWN, OTHER, "unknown user {user}") \
+    ROW(USER_UNKNOWN, OBSTACLE, "unknown user {user}") \
+    ROW(ADD_USER, OTHER, "create the account with `useradd`, or choose another with --user") \
     ROW(USER_LOOKUP_TIMEOUT, OTHER, "the lookup of user {user} timed out") \
     ROW(EXEC_OTHER_PROCESSOR, OTHER, "exec: built for another processor architecture: {command}") \
     ROW(EXEC_NO_SHEBANG, OTHER, "exec: the script has no shebang line (such as #!/bin/sh): {command}") \
@@ -213,7 +214,7 @@
     ROW(CGROUP_ERROR, OTHER, "cgroup: {error}: {path}") \
     ROW(CPUS_UNAVAILABLE, OTHER, "cpus: none of the CPUs {cpus} is available on this machine") \
     ROW(USER_ERROR, OTHER, "user: {error}: {user}") \
-    ROW(ENV_FILE_ERROR, OTHER, "env file {path}: {error}; user {user} must be able to read it on this node") \
+    ROW(ENV_FILE_ERROR, OBSTACLE, "env file {path}: {error}; user {user} must be able to read it on this node") \
     ROW(ENV_FILE_HANGS, OTHER, "timed out reading the env file {path}") \
     ROW(ENV_FILE_NOT_REGULAR, OTHER, "env file {path}: not a regular file") \
     ROW(ENV_FILE_TOO_LARGE, OTHER, "env file {path}: larger than {limit:number} bytes") \
@@ -287,7 +288,7 @@
     ROW(SIGNAL, SIGNAL, "signal {signal:number} ({name})") \
     ROW(FILES_UNREACHABLE, OTHER, "no reachable node has all of the files") \
     ROW(FILES_MISSING, OTHER, "no node has the files any more|; attach or collect them again") \
-    ROW(FILES_NO_SPACE, OTHER, "no space for the files on this node|; free some on the agent's disk") \
+    ROW(FILES_NO_SPACE, OBSTACLE, "no space for the files on this node|; free some on the agent's disk") \
     ROW(FILES_NOT_UNPACKED, OTHER, "cannot unpack the files: {error}") \
     ROW(FILES_WITHOUT_UPSTREAM, OTHER, "the job takes the files of an upstream run, but none has started it|; run the upstream job") \
     ROW(FILES_FOREIGN, OTHER, "cannot take the files of {job:job}: it is no upstream job in the same namespace") \

@@ -69,6 +69,8 @@ enum {
     RUN_REQUEST_OVERRIDE_SIZE_MAX = 4096,
 };
 
+#define RUN_REQUEST_WITHIN_MS_DEFAULT (10LL * 60 * 1000) // lifetime of a request without `--within`
+
 struct run_request { // kind 0x23: a request to run or cancel a job, or to emit an event
     uint8_t random[16];
     enum run_request_action action;

@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cli/output/queue_row.h"
 #include "node/io/json/reply_json.h"
+#include "proto/reason/reason.h"
 
 static void copy_text(struct arena *arena, const char **text)
 {
@@ -100,6 +102,20 @@ void queues_fetch_extra(const struct client *origin, const char *job, const char
     if (request.name_count)
         (void)queues_fetch(&client, &request, queues);
     client_close(&client);
+}
+
+bool queues_notice_obstacle(const struct client *origin, const char *job)
+{
+    CLEANUP(queues_deinit) struct queues queues = {0};
+    queues_fetch_extra(origin, job, NULL, 0, &queues);
+    for (size_t i = 0; i < queues.entry_count; i++) {
+        const struct control_queue_entry *entry = &queues.entries[i];
+        if (reason_code(entry->waits_for) != REASON_WAITS_FOR_REPAIR)
+            continue;
+        print_notice("%s waits for %s", queue_row_name(entry).text, reason_text(entry->waits_for).text);
+        return true;
+    }
+    return false;
 }
 
 const struct queues_node *queues_find_node(const struct queues *queues, const char *name)

@@ -34,6 +34,8 @@ void queues_deinit(struct queues *queues);
 // Errors are ignored.
 void queues_fetch_extra(const struct client *origin, const char *job, const char *const *nodes,
                         size_t node_count, struct queues *queues);
+// Prints a notice and returns true if a run of `job` ("" for any) waits for a repair.
+bool queues_notice_obstacle(const struct client *origin, const char *job);
 
 const struct queues_node *queues_find_node(const struct queues *queues, const char *name);
 const struct control_queue_entry *queues_find_run(const struct queues *queues, const char *node,

@@ -74,7 +74,7 @@ static struct queue_row_sentence describe_key_limit(const struct control_queue_e
 static struct queue_row_sentence describe_wait(const struct control_queue_entry *run, const char *awaited)
 {
     struct queue_row_sentence sentence;
-    snprintf(sentence.text, sizeof sentence.text, "waiting %s so far for %.100s",
+    snprintf(sentence.text, sizeof sentence.text, "waiting %s so far for %.500s",
              print_duration((int64_t)run->waited_ms).text, awaited);
     return sentence;
 }
@@ -142,7 +142,7 @@ struct print_text queue_row_behind(const struct control_queue_entry *run)
     if (run->awaits_votes)
         return print_format("voters");
     if (reason_code(run->waits_for))
-        return print_format("%s", reason_text(run->waits_for).text);
+        return print_format("%s", reason_text_brief(run->waits_for, NULL).text);
     if (run->group[0])
         return print_format("group %s", run->group);
     if (run->key_slots || run->is_slot_reserved)

@@ -15,6 +15,7 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/scheduler/condition_wait.h"
 #include "node/core/scheduler/confirmed_starts.h"
+#include "node/core/scheduler/obstacle_wait.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/scheduler/suspension_skips.h"
 #include "node/core/scheduler/vote_wait.h"
@@ -122,6 +123,8 @@ static int64_t find_dropped(const struct schedule *schedule, const struct job *j
         since_ms = live_runs_find_problem(schedule->jobs, job, ret);
     if (!since_ms)
         since_ms = permits_find_problem(schedule->permits, job, ret);
+    if (!since_ms)
+        since_ms = obstacle_find_problem(schedule, job, ret);
     if (!since_ms)
         since_ms = condition_find_problem(schedule, job, ret);
     return since_ms ? since_ms : summaries_find_problem(schedule->sources, job, ret);
@@ -478,6 +481,7 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
         *ret = (struct health_check){.summary.state = HEALTH_UNKNOWN};
         if (audience == HEALTH_FOR_ALERTS && job->spec.fanout_kind == SPREAD_TASKS)
             check_chunk(schedule, job, &ret->summary);
+        (void)obstacle_find_problem(schedule, job, &ret->problem);
         return;
     }
     check_job(schedule, job, audience, ret);

@@ -4,8 +4,10 @@
 #include "crdt/permission_check.h"
 #include "crdt/secret_reach.h"
 #include "node/core/api/api.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet_membership.h"
+#include "node/core/scheduler/obstacle_wait.h"
 #include "node/core/state/self.h"
 #include "proto/record/transient_job.h"
 
@@ -30,6 +32,7 @@ static bool has_next_step(const char *problem)
                                              REASON_SIGNER_POSTDATED,
                                              REASON_OWNER_TOO_OLD,
                                              REASON_SEE_RUNS,
+                                             REASON_RUNS_HELD,
                                              REASON_EARLIER_RUNS_UNKNOWN,
                                              REASON_NODE_OFFLINE,
                                              REASON_NODE_NOT_SEEN,
@@ -229,10 +232,26 @@ static void find_avoided_nodes(const struct api *api, uint64_t query, struct pro
     }
 }
 
+// Reports the batches whose tasks wait for a repair. Other jobs have that in their health.
+static void find_held_batches(const struct api *api, uint64_t query, struct problem_list *found)
+{
+    JOBS_FOR_EACH_ACTIVE (i, api->jobs) {
+        const struct job *job = api->jobs->items[i];
+        const struct job_reported *reported = outcomes_reported(job);
+        struct reason finding = {0};
+        if (!obstacle_find_problem(api->ingest->schedule, job, &finding) && reported->query >= query &&
+            reported->problem)
+            reason_append(&finding, reported->problem);
+        if (reason_code(finding.packed) == REASON_FINDING_BATCH_HELD)
+            problem_add(found, about_job(job), finding);
+    }
+}
+
 void job_problems_find(const struct api *api, uint64_t query, struct problem_list *found)
 {
     find_unhealthy(api, query, found);
     find_avoided_nodes(api, query, found);
+    find_held_batches(api, query, found);
     find_missing_features(api, found);
     find_missing_secrets(api, found);
 }

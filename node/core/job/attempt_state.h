@@ -24,6 +24,7 @@ enum attempt_hold {
     ATTEMPT_HOLD_NONE,
     ATTEMPT_HOLD_CONDITION, // a start condition is false (scheduler/condition_wait.h)
     ATTEMPT_HOLD_PAYLOAD,   // no reachable node has its payload (scheduler/payload_wait.h)
+    ATTEMPT_HOLD_OBSTACLE,  // its node lacks a secret, space, a file or a user (scheduler/obstacle_wait.h)
     ATTEMPT_HOLD_FILES,     // its files are not unpacked yet (scheduler/files_wait.h)
                             // The others are for at-most-once jobs (scheduler/vote_wait.h).
     ATTEMPT_HOLD_CAUSE,     // its event or run request has not arrived

@@ -25,6 +25,8 @@ static void job_free(struct job *job)
     free(job->task_states);
     free(job->path_warning);
     free(job->vote_problem);
+    free(job->obstacle);
+    free(job->obstructed_version);
     free(jobs_takeover(job)->peers);
     free(jobs_takeover(job)->early);
     free_part(job->takeover);

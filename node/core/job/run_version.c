@@ -215,16 +215,18 @@ static bool allows_attempt(const struct subject *of, const struct definition *re
            (is_added ? 1 + replaced->retry_times : retry_attempts_max(replaced));
 }
 
-// Returns true if the edit has changed the start conditions, and the run can follow. An operator who drops a
-// condition expects the waiting run to start.
-static bool has_new_conditions(const struct subject *of, const struct definition *replaced)
+// Returns true if the edit may end the run's wait, and the run can follow. An operator who drops a
+// condition, or corrects the name of a secret, expects the waiting run to start.
+static bool is_freed_by_edit(const struct subject *of, const struct definition *replaced,
+                             const struct hash *id)
 {
-    if (!replaced->when.count || replaced->fanout.kind == SPREAD_ROLLING ||
+    const bool is_obstructed = of->job->obstructed_version && hash_equal(of->job->obstructed_version, id);
+    if (!(replaced->when.count || is_obstructed) || replaced->fanout.kind == SPREAD_ROLLING ||
         !run_version_is_of_schedule(of->job, of->key))
         return false;
     const struct hash before = definition_content(&(struct definition){.when = replaced->when}),
                       now = definition_content(&(struct definition){.when = of->current->when});
-    return !hash_equal(&before, &now);
+    return is_obstructed || !hash_equal(&before, &now);
 }
 
 // Decodes the job's definition `id` into version->replaced. Returns its record, or NULL if that is unknown.
@@ -257,7 +259,7 @@ static bool load_replaced(struct run_version *version, const struct subject *of,
            (of->key->trigger == OCCURRENCE_RUN_REQUEST ||
             of->key->schedule_version == replaced->schedule_version) &&
            !permission_has_expired(&self->authority, &signer, self->wall_ms) && allows_self(of, replaced) &&
-           allows_attempt(of, replaced) && !has_new_conditions(of, replaced) &&
+           allows_attempt(of, replaced) && !is_freed_by_edit(of, replaced, id) &&
            definition_lets_finish(of->current, id, find_due(of, replaced), self->wall_ms);
 }
 

@@ -346,7 +346,8 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
             !worker_may_speak(ingest->jobs, &ingest->self->id, MESSAGE_REPLY, job->name))
             continue;
         health_check_job(ingest->schedule, job, HEALTH_FOR_PEER, &check);
-        if (!health_is_bad(check.summary.state))
+        if (!health_is_bad(check.summary.state) &&
+            reason_code(check.problem.packed) != REASON_FINDING_BATCH_HELD)
             check.problem = outliers_finding(ingest->jobs, job);
         if ((job->spec.is_paused && !backlog_is_responsible(job)) ||
             !(check.problem.packed[0] || is_worth_reporting(ingest, message, &check.summary)))

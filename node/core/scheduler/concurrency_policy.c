@@ -162,12 +162,13 @@ static enum definition_busy policy_of(const struct schedule *schedule, const str
     return skips && waits ? DEFINITION_BUSY_QUEUE : busy;
 }
 
-// Returns true for a retry that would run after the run of a later cause, which replaces it.
+// Returns true for a new try that would run after the run of a later cause, which replaces it.
 static bool is_overtaken(const struct schedule *schedule, const struct job *job,
                          const struct jobs_pending *pending)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
-    if (pending->attempt == 1 || !pending->progress.caused_ms || pending->key.due_ms ||
+    const bool has_tried = pending->attempt > 1 || pending->progress.hold == ATTEMPT_HOLD_OBSTACLE;
+    if (!has_tried || !pending->progress.caused_ms || pending->key.due_ms ||
         definition->busy != DEFINITION_BUSY_REPLACE || definition_parallel_count(definition) > 1)
         return false;
     const struct attempts_row *own = attempts_find(&job->attempts, &pending->key);

@@ -91,7 +91,7 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
                                       .cause_record = pending->key.cause,
                                       .attempt = (uint16_t)pending->attempt,
                                       .generation = generation,
-                                      .may_decline = !job->spec.is_per_node};
+                                      .may_decline = true};
     const struct attempts_row *due = attempts_find(&job->attempts, &run->key);
     const struct attempt *claimed = due ? attempts_find_attempt(due, &id) : NULL;
     run->start.waived_count = claimed ? claimed->waived_count : 0;

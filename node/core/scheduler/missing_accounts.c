@@ -68,11 +68,10 @@ bool missing_accounts_move(struct schedule *schedule, struct job *job, struct ru
     announce(schedule, features_missing_user_tag(job->spec.user_tag));
     if (job->ownership.role == OWNER_STATE_TAKING)
         return !run->is_reported; // the takeover claims it again
-    run->start.may_decline = false;
     if (run->round)
         return false;
     if (job->ownership.role == OWNER_STATE_NONE)
-        return may_leave_to_owner(schedule, job, run);
+        return run->progress.hold != ATTEMPT_HOLD_OBSTACLE && may_leave_to_owner(schedule, job, run);
     if (!schedule_can_claim(schedule, job) ||
         !placement_find_account(schedule->jobs, job, &run->key, &node) ||
         node_id_equal(&node, &schedule->self->id) || remote_dispatch_is_unreachable(schedule, &node))

@@ -21,7 +21,7 @@ struct missing_accounts {
 };
 
 // Handles a start that the runner has declined. Returns true if the attempt has gone to another node or back
-// to its owner; the caller then discards the run. Otherwise the next START may fail the run.
+// to its owner; the caller then discards the run.
 bool missing_accounts_move(struct schedule *schedule, struct job *job, struct run *run);
 
 #endif

@@ -6,6 +6,7 @@
 #include "node/core/queue/start_forecast.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/files_wait.h"
+#include "node/core/scheduler/obstacle_wait.h"
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/schedule.h"
 #include "node/core/state/self.h"
@@ -41,6 +42,7 @@ static const enum reason_code WAITS_FOR[] = {
     [ATTEMPT_HOLD_NONE] = REASON_WAITS_FOR_TURN,       [ATTEMPT_HOLD_CONDITION] = REASON_WAITS_FOR_CONDITIONS,
     [ATTEMPT_HOLD_PAYLOAD] = REASON_WAITS_FOR_PAYLOAD, [ATTEMPT_HOLD_CAUSE] = REASON_WAITS_FOR_RECORDS,
     [ATTEMPT_HOLD_RESULT] = REASON_WAITS_FOR_RECORDS,  [ATTEMPT_HOLD_FILES] = REASON_WAITS_FOR_FILES,
+    [ATTEMPT_HOLD_OBSTACLE] = REASON_WAITS_FOR_TURN, // once the obstacle has passed
 };
 
 static size_t count_lanes(const struct job *job)
@@ -212,9 +214,11 @@ static void emit_entry(const struct schedule *schedule, const struct queue_view 
 static void emit_held(const struct schedule *schedule, const struct queue_view *view, const struct job *job,
                       const struct jobs_pending *pending, enum reason_code wait)
 {
-    const struct reason reason = wait == REASON_WAITS_FOR_FILES ? files_wait_explain(schedule, job)
-                                 : wait                         ? reason_make(wait)
-                                                                : (struct reason){0};
+    struct reason reason = wait == REASON_WAITS_FOR_FILES ? files_wait_explain(schedule, job)
+                           : wait                         ? reason_make(wait)
+                                                          : (struct reason){0};
+    if (pending->progress.hold == ATTEMPT_HOLD_OBSTACLE)
+        (void)obstacle_find(schedule, job, &reason);
     struct control_reply reply = {
         .kind = CONTROL_REPLY_QUEUE_ENTRY,
         .is.queue_entry = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),

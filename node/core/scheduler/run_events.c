@@ -17,6 +17,7 @@
 #include "node/core/scheduler/files_wait.h"
 #include "node/core/scheduler/launch_request.h"
 #include "node/core/scheduler/live_run_reports.h"
+#include "node/core/scheduler/obstacle_wait.h"
 #include "node/core/scheduler/orphan_runs.h"
 #include "node/core/scheduler/payload_wait.h"
 #include "node/core/scheduler/queue_admission.h"
@@ -340,8 +341,8 @@ static void record_end(const struct schedule *schedule, struct run *run, const s
     attempt_move(&run->progress, ATTEMPT_ENDED);
 }
 
-// Handles the runner's report that a run's start condition is false or still being evaluated, or that its
-// user is unknown. If the condition is false, the attempt goes back to waiting or is skipped. A run whose job
+// Handles the runner's report that a run's start condition is false or still being evaluated, or that it
+// has an obstacle. If the condition is false, the attempt goes back to waiting or is skipped. A run whose job
 // was deleted or changed owner is left to check_start().
 static void handle_held(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
@@ -360,7 +361,8 @@ static void handle_held(struct schedule *schedule, struct run *run, const struct
         condition_hold(schedule, job, run, frame->reason);
     else if (lacks_files && owner_state_may_start(job))
         files_wait_hold(schedule, job, run, code == REASON_FILES_UNREACHABLE);
-    else if (code != REASON_USER_UNKNOWN || !missing_accounts_move(schedule, job, run))
+    else if (reason_class(frame->reason) != REASON_CLASS_OBSTACLE ||
+             !obstacle_hold(schedule, job, run, frame->reason))
         return;
     discard_run(schedule, run, job);
 }
@@ -425,7 +427,9 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
 // or an outage count as lateness, but the intended delay before a retry does not.
 static void record_start(struct schedule *schedule, struct run *run, int64_t started_ms)
 {
-    const struct job *job = job_of(schedule, run);
+    struct job *job = job_of(schedule, run);
+    if (job)
+        obstacle_clear(job);
     bool is_first = job && job->row && run->attempt == 1;
     run->started_ms = started_ms;
     buffer_deinit(&run->payload.data);

@@ -514,8 +514,20 @@ int check_start(struct check *check, const struct check_context *context, const 
 {
     init_check(check, context, start);
     const int outcome = apply_rules(check, 0, COUNT_OF(RULES));
-    if (outcome != 0 || check->user_error != REASON_USER_UNKNOWN || !start->may_decline)
-        return outcome;
+    if (outcome == 0 && check->user_error)
+        return check_decline(check, reason_make(check->user_error, check->user.name).packed);
+    if (outcome == CHECK_DENIED)
+        (void)check_decline(check, check->reason.packed);
+    return outcome;
+}
+
+int check_decline(struct check *check, const char *cause)
+{
+    struct reason reason = {0};
+    if (!check->start->may_decline || reason_class(cause) != REASON_CLASS_OBSTACLE)
+        return 0;
+    reason_append(&reason, cause);
+    check->reason = reason;
     check->rule = FRAME_RULE_PENDING;
-    return check_deny(check, REASON_USER_UNKNOWN, check->user.name);
+    return CHECK_DENIED;
 }

@@ -120,6 +120,9 @@ struct check {
 // Applies runner rules 0 to 7 to a START frame. Returns 0, CHECK_DENIED or CHECK_NEED.
 int check_start(struct check *check, const struct check_context *context,
                 const struct frame_start *start) WARN_UNUSED;
+// Refuses the start for now and returns CHECK_DENIED if it may wait, and the packed reason `cause` is an
+// obstacle that can pass. Otherwise returns 0. `cause` may point into `check`.
+int check_decline(struct check *check, const char *cause);
 // Checks whether the job may run on this node at all (runner rules 1 to 3). Reads only the definition hash
 // from `start`. Returns the same values as check_start.
 int check_eligibility(struct check *check, const struct check_context *context,

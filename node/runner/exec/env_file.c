@@ -1,9 +1,13 @@
 #include "node/runner/exec/env_file.h"
 
+#include <fcntl.h>
 #include <fnmatch.h>
+#include <linux/openat2.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "proto/base/text.h"
 
@@ -148,4 +152,13 @@ bool env_file_apply(const struct env_file *file, struct bytes text, struct envir
     if (reason.packed[0])
         *ret_reason = reason;
     return !reason.packed[0];
+}
+
+bool env_file_is_cached(const char *path)
+{
+    const struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_CACHED};
+    const int file = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
+    if (file >= 0)
+        close(file);
+    return file >= 0;
 }

@@ -36,5 +36,7 @@ struct env_file {
 // text is malformed or a policy denies a variable; `environment` may then have some of them.
 bool env_file_apply(const struct env_file *file, struct bytes text, struct environment *environment,
                     struct reason *ret_reason) WARN_UNUSED;
+// Returns true if the kernel knows without any I/O that the path exists. Always false before Linux 5.12.
+bool env_file_is_cached(const char *path);
 
 #endif

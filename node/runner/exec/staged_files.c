@@ -271,8 +271,9 @@ static void on_change(void *context, const struct children_entry *child)
     while (copy->helper.child != child)
         copy++;
     const struct files_report report = files_helper_end(&copy->helper);
-    copy->pause_ms =
-        report.outcome == FILES_UNREACHABLE ? child->report.written_bytes / RETRY_BYTES_PER_MS : 0;
+    copy->pause_ms = report.outcome == FILES_UNREACHABLE || report.outcome == FILES_NO_SPACE
+                         ? child->report.written_bytes / RETRY_BYTES_PER_MS
+                         : 0;
     if (copy->state == COPY_INCOMPLETE)
         apply_report(staged, copy, &report, clock_now_ms());
     const bool awaits_space = report.outcome == FILES_NO_SPACE && !copy->problem.packed[0];

@@ -16,7 +16,8 @@ static uint8_t check_sensors(struct runner *runner, struct check *check)
 
 static void start_command(struct runner *runner, const struct check *check, const struct run_id *id)
 {
-    const char *argv[] = {"/bin/sh", "-c", conditions_command(&check->definition.when), NULL};
+    const char *command = conditions_command(&check->definition.when);
+    const char *argv[] = {"/bin/sh", "-c", command ? command : ":", NULL};
     struct environment environment;
     start_cause_describe(check, &environment);
     start_files_describe(runner, check, &environment);
@@ -46,9 +47,17 @@ static uint8_t check_command(struct runner *runner, struct check *check)
         check->reason = share_explain_key(&SHARE_CONDITIONS, &runner->verified.authority, key);
     else if (outcome == CONDITION_COMMANDS_UNKNOWN)
         start_command(runner, check, &id);
-    if (outcome == CONDITION_COMMANDS_FAILED)
-        return FRAME_RULE_NOT_NOW;
-    return outcome ? FRAME_RULE_PENDING : 0;
+    if (outcome != CONDITION_COMMANDS_FAILED)
+        return outcome ? FRAME_RULE_PENDING : 0;
+    if (check_decline(check, reason_string(check->reason.packed, "cause").text))
+        return FRAME_RULE_PENDING;
+    return conditions_command(&check->definition.when) ? FRAME_RULE_NOT_NOW : 0;
+}
+
+// Only a child may look for the env file, since a file system can hang. An empty condition does that.
+static bool may_lack_env_file(const struct check *check)
+{
+    return check->start->may_decline && check->env_file.path && !env_file_is_cached(check->env_file.path);
 }
 
 static uint8_t check_conditions(struct runner *runner, struct check *check)
@@ -58,10 +67,12 @@ static uint8_t check_conditions(struct runner *runner, struct check *check)
         return FRAME_RULE_PENDING;
     }
     // Without its user or files, skip the conditions: the run will fail at its start anyway.
-    if (!check->definition.when.count || check->user_error || check->files_failure.packed[0])
+    if (check->user_error || check->files_failure.packed[0])
         return 0;
-    uint8_t rule = check_sensors(runner, check);
-    return !rule && conditions_command(&check->definition.when) ? check_command(runner, check) : rule;
+    uint8_t rule = check->definition.when.count ? check_sensors(runner, check) : 0;
+    return !rule && (conditions_command(&check->definition.when) || may_lack_env_file(check))
+               ? check_command(runner, check)
+               : rule;
 }
 
 int start_check_conditions(void *context, struct check *check)

@@ -164,7 +164,7 @@ int start_files_check(void *context, struct check *check)
     bool waits = files->attached.size_bytes && request_copy(runner, check, FILES_ATTACHED);
     waits |= files->takes_upstream && request_copy(runner, check, FILES_UPSTREAM);
     if (!waits || check->files_failure.packed[0])
-        return 0;
+        return check_decline(check, check->files_failure.packed);
     check->rule = FRAME_RULE_PENDING;
     return CHECK_DENIED;
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/batch_view.h"
+#include "node/cli/client/queues.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/progress_bar.h"
@@ -180,6 +181,7 @@ static int explain_stall(struct client *client, const struct batch_ref *ref)
                  view.batches->paused_count ? "paused tasks wait for `katydid resume`"
                  : reason[0]                ? reason_text(reason).text
                              : "see `katydid queue` for busy nodes and `katydid members` for offline ones");
+    (void)queues_notice_obstacle(client, "");
     return COMMAND_DONE;
 }
 

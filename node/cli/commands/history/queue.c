@@ -49,6 +49,14 @@ static void print_node(const struct queues *queues, const struct queues_node *no
     grid_print_or(&grid, NULL);
     if (queues_count_more(node))
         print_line("  and %llu more", (unsigned long long)queues_count_more(node));
+    const char *shown = "";
+    for (size_t i = 0; i < node->count; i++) {
+        const struct control_queue_entry *entry = &queues->entries[node->first + i];
+        if (reason_code(entry->waits_for) != REASON_WAITS_FOR_REPAIR || strcmp(shown, entry->waits_for) == 0)
+            continue;
+        shown = entry->waits_for;
+        print_line("  %s waits for %s", queue_row_name(entry).text, reason_text(shown).text);
+    }
 }
 
 static void print_screen(const struct queues *queues)

@@ -1,6 +1,7 @@
 // the `run` and `cancel` commands. Each signs a request, which the node that schedules the job carries out
 // once.
 #include <assert.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
 #include "node/cli/client/job_view.h"
+#include "node/cli/client/queues.h"
 #include "node/cli/client/run_ref.h"
 #include "node/cli/client/run_search.h"
 #include "node/cli/command_line_parser.h"
@@ -35,8 +37,6 @@
 #include "proto/reason/reason.h"
 #include "proto/record/change_records.h"
 #include "proto/record/transient_job.h"
-
-#define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
 
 // Builds a run or cancel request for the job in `view`. A deleted job may still have runs to cancel. Deletion
 // increases the job's incarnation counter, so in that case the request carries the counter's value from
@@ -347,16 +347,32 @@ static void print_result(const struct control_run *row, const struct task_rows *
         print_line("log: katydid logs %s", print_hex(&row->run, 4).text);
 }
 
-static int wait_for_result(struct client *client, const struct record_id *request_id, json_t *document,
+// Waits for the agent's reply, and meanwhile looks for an obstacle at growing intervals.
+static bool await_reply(void *context, int socket)
+{
+    const struct session *session = context;
+    int pause_ms = CLIENT_NOTICE_MS;
+    while (poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, pause_ms) == 0)
+        pause_ms = queues_notice_obstacle(&session->client, session->view.job)
+                       ? -1
+                       : MIN_OF(4 * pause_ms, 10 * CLIENT_TIMEOUT_MS);
+    return true;
+}
+
+static int wait_for_result(struct session *session, const struct record_id *request_id, json_t *document,
                            struct control_run *ret_row)
 {
     const struct print_text id = print_hex(request_id, HASH_SIZE);
     struct control_reply reply;
     CLEANUP(task_rows_deinit) struct task_rows results = {0}, tasks = {0};
+    struct client *client = &session->client;
     client->no_timeout = true;
+    client->wait = await_reply;
+    client->wait_context = session;
     client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text});
     while (client_next(client, CONTROL_REPLY_RUN, &reply))
         task_rows_add(reply.is.run.is_task ? &tasks : &results, &reply.is.run);
+    client->wait = NULL;
     if (!results.count)
         return client_end(client);
     *ret_row = results.rows[0]; // only its numbers and ids outlive this function
@@ -371,7 +387,7 @@ static int wait_for_chain(const struct command_line *line, struct session *sessi
     const bool is_chain = command_line_has(line, "chain");
     if (is_chain)
         RESULT_HINT(printf("%s: ", name_short_job(session->view.job)));
-    const int status = wait_for_result(&session->client, id, document, &row);
+    const int status = wait_for_result(session, id, document, &row);
     if (!is_chain || row.status == LEDGER_OPEN)
         return status;
     json_t *steps = json_array();
@@ -440,7 +456,7 @@ int run_request_prepare(const struct command_line *line, const struct session *s
 {
     const char *job = name_short_job(session->view.job);
     uint64_t within_ms;
-    RETURN_IF_ERROR(option_within(line, WITHIN_MS_DEFAULT, &within_ms));
+    RETURN_IF_ERROR(option_within(line, RUN_REQUEST_WITHIN_MS_DEFAULT, &within_ms));
     if (session->view.signed_.definition.batch.count) // a second run would repeat all tasks of the chunk
         return print_failure("%s is part of a batch; repeat its tasks with `katydid retry BATCH --failed`",
                              job);
@@ -459,7 +475,8 @@ int commands_run(const struct command_line *line)
     if (command_line_has(line, "print-records") &&
         (command_line_has(line, "wait") || command_line_has(line, "chain") || command_line_has(line, "from")))
         return print_usage("--print-records cannot be combined with --wait or --from");
-    RETURN_IF_ERROR(option_within(line, WITHIN_MS_DEFAULT, &within_ms)); // a usage error needs no agent
+    RETURN_IF_ERROR(
+        option_within(line, RUN_REQUEST_WITHIN_MS_DEFAULT, &within_ms)); // a usage error needs no agent
     if (standard_input_peek(line, STANDARD_INPUT_START_MS) == STANDARD_INPUT_UNREAD)
         print_notice("standard input is not passed to the job; use --data, or `katydid exec`");
     RETURN_IF_ERROR(session_open_job(line, SCOPE_TRIGGER, &session));
@@ -478,7 +495,7 @@ static int cancel(struct session *session, const struct run_id *target)
     const struct job_view *view = &session->view;
     struct record_id record_id;
     const struct print_text id = print_hex(target, target ? RUN_ID_SIZE : 0);
-    struct run_request request = new_request(RUN_REQUEST_CANCEL, view, WITHIN_MS_DEFAULT);
+    struct run_request request = new_request(RUN_REQUEST_CANCEL, view, RUN_REQUEST_WITHIN_MS_DEFAULT);
     if (target)
         request.run = *target;
     // Nodes act on a cancellation at once and keep it until it expires. It must outlast every earlier event.

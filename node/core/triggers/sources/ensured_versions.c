@@ -4,6 +4,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/run_outcome.h"
+#include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -63,6 +64,7 @@ void ensured_on_result(struct trigger_sources *sources, const struct job *job,
         if (result->status == LEDGER_OK && ledger_status_is(version->status, LEDGER_IS_FAILURE))
             ensured_store(sources, version, LEDGER_OK); // a manual run has made up for the failure
     } else if (!ledger_status_is(result->status, LEDGER_IS_NOT_RUN) &&
+               reason_class(result->reason) != REASON_CLASS_OBSTACLE &&
                run_result_is_final(jobs_definition(sources->jobs, job), result)) {
         ensured_store(sources, version, result->status);
     }

@@ -41,11 +41,13 @@ static size_t starts_on(const struct sim_node *node)
 struct seen {
     char avoided[NAME_SIZE];
     uint64_t ok_count;
+    bool is_held;
 };
 
 static void note_avoided(struct seen *seen, const char *reason)
 {
     const char *clause = reason_find(reason, REASON_NODE_AVOIDED);
+    seen->is_held |= reason_code(reason) == REASON_FINDING_BATCH_HELD;
     if (clause)
         reason_copy(seen->avoided, sizeof seen->avoided, reason_string(clause, "node").text);
 }
@@ -243,14 +245,20 @@ static void node_without_the_account_costs_no_attempt(void **state)
     }
 }
 
-static void account_that_is_missing_everywhere_leaves_no_task_waiting(void **state)
+static void account_that_is_missing_everywhere_holds_the_tasks(void **state)
 {
     (void)state;
     struct sim *sim = begin();
     for (size_t i = 0; i < NODE_COUNT; i++)
         sim->nodes[i]->runner.lacks_account = true;
     submit(sim, (struct sim_job){0});
-    sim_run(sim, SECONDS(30));
+    sim_run(sim, MINUTES(12));
+    assert_int_equal(sim->check->start_count, 0);
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        assert_true(ask(sim->nodes[i], (struct control_request){.kind = CONTROL_STATUS}).is_held);
+    for (size_t i = 0; i < NODE_COUNT; i++)
+        sim->nodes[i]->runner.lacks_account = false;
+    sim_run(sim, SECONDS(45));
     assert_int_equal(sim->check->start_count, TASK_COUNT);
     sim_run(sim, MINUTES(5));
     const struct features features = sim_inspect_node(sim->nodes[0]).features;
@@ -303,7 +311,7 @@ int main(void)
         cmocka_unit_test(node_that_cannot_be_the_user_gets_nothing),
         cmocka_unit_test(crash_loop_moves),
         cmocka_unit_test(node_without_the_account_costs_no_attempt),
-        cmocka_unit_test(account_that_is_missing_everywhere_leaves_no_task_waiting),
+        cmocka_unit_test(account_that_is_missing_everywhere_holds_the_tasks),
         cmocka_unit_test(sound_gpu_does_not_excuse_the_broken_one),
         cmocka_unit_test(unnamed_batches_learn_from_each_other),
     };
