@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crdt/directory_node.h"
 #include "node/core/content/data_problems.h"
 #include "node/core/content/swarm.h"
 #include "node/core/job/jobs.h"
@@ -30,7 +31,8 @@ struct lane { // the attachment or the collected files of a job; times are monot
     int64_t cursor;               // the last row of the store that this pass has tried; 1 for the attachment
     enum content_outcome outcome; // the worst of this pass
     enum content_outcome problem; // the last failure, until a pass succeeds
-    uint64_t failing_ms;          // since when there is one
+    uint64_t failing_ms;          // since when fetches fail without an excuse, or 0
+    bool has_failed;              // one has done so in this pass
     uint64_t retry_ms, delay_ms;  // when the next pass begins, or 0
 };
 
@@ -52,6 +54,7 @@ struct keeper {
         uint64_t id, since_ms;
         struct kept_job *kept;
         struct lane *lane;
+        struct node_id executor; // of the run that has collected the files, or zero
         bool is_handover;
     } fetches[3 * FETCH_COUNT];
     size_t fetch_count;
@@ -132,6 +135,21 @@ static uint64_t next_slot_ms(const struct keeper *keeper)
                : keeper->fetches[keeper->fetch_count - FETCH_COUNT].since_ms + SLOW_MS;
 }
 
+// Returns true if no operator could help a failed fetch of collected files: their node may be asleep, or is
+// no longer in the fleet.
+static bool is_excused(const struct contents *contents, const struct node_id *executor,
+                       enum content_outcome outcome)
+{
+    const struct fleet *fleet = contents->jobs->fleet;
+    const struct directory_node *node = directory_find(&contents->self->directory, executor);
+    if (node_id_is_zero(executor))
+        return false;
+    if (!node || node->is_revoked || fleet_state_of(fleet, executor) == FLEET_LEFT)
+        return true;
+    return fleet_may_sleep(fleet, executor) &&
+           (outcome == CONTENT_UNREACHABLE || fleet_is_offline(fleet, executor));
+}
+
 static void on_fetched(void *context, const struct content_result *result)
 {
     struct contents *contents = context;
@@ -143,7 +161,9 @@ static void on_fetched(void *context, const struct content_result *result)
     if (fetch->is_handover) { // the replica reports its own failure
         fetch->kept->is_handed_over = result->outcome == CONTENT_FOUND;
     } else if (result->outcome != CONTENT_FOUND) {
-        lane->failing_ms = lane->problem ? lane->failing_ms : contents->self->now_ms;
+        lane->has_failed |= !is_excused(contents, &fetch->executor, result->outcome);
+        if (lane->has_failed && !lane->failing_ms)
+            lane->failing_ms = contents->self->now_ms;
         lane->problem = lane->outcome;
         fetch->kept->view = contents->jobs->owners.fingerprint;
     }
@@ -160,6 +180,7 @@ static bool start(struct contents *contents, struct keeper_fetch fetch, const st
         .job = fetch.kept->name, .ref = file->ref, .hint = file->executor};
     if (fetch.lane->fetch_count == FETCH_COUNT)
         return false;
+    fetch.executor = file->executor;
     fetch.since_ms = contents->self->now_ms;
     fetch.kept->lacks_slot = fetch.since_ms < next_slot_ms(keeper);
     if (fetch.kept->lacks_slot)
@@ -193,6 +214,8 @@ static void end_pass(struct contents *contents, struct kept_job *kept, struct la
         reset(contents, lane);
         return;
     }
+    if (!lane->has_failed)
+        lane->failing_ms = 0;
     lane->delay_ms = backoff_next_ms(&RETRY, lane->delay_ms);
     lane->retry_ms = contents->self->now_ms + lane->delay_ms + random_below(&contents->self->random, 1000);
 }
@@ -318,6 +341,7 @@ static uint64_t retry_if_due(const struct contents *contents, struct kept_job *k
     lane->cursor = 0;
     lane->retry_ms = kept->review_ms = 0;
     lane->outcome = CONTENT_FOUND;
+    lane->has_failed = false;
     return 0;
 }
 
@@ -332,7 +356,7 @@ static void report(struct contents *contents)
         const bool is_lost = i % 2 && lane->problem == CONTENT_MISSING && age_ms > DATA_PROBLEM_LOSS_MS;
         if (lane->problem == CONTENT_NO_SPACE)
             jobs[DATA_PROBLEM_NO_SPACE] = kept->name;
-        else if (lane->problem && age_ms >= KEEPER_PATIENCE_MS && !is_lost)
+        else if (lane->failing_ms && age_ms >= KEEPER_PATIENCE_MS && !is_lost)
             jobs[DATA_PROBLEM_UNAVAILABLE] = kept->name;
     }
     for (enum data_problem kind = 0; kind < COUNT_OF(jobs); kind++)

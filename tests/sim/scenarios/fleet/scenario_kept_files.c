@@ -227,6 +227,33 @@ static void collected_files_reach_the_replicas_before_their_node_leaves(void **s
     scenario_end(sim);
 }
 
+static void files_on_a_sleeping_or_expelled_node_are_no_problem(void **state)
+{
+    (void)state;
+    for (int may_sleep = 0; may_sleep < 2; may_sleep++) {
+        struct sim *sim = begin();
+        const struct sim_job job = {.name = "a",
+                                    .waits = &EVENT,
+                                    .node = "n6",
+                                    .workers = DEFINITION_WORKERS_YES,
+                                    .files = {.collect = (const char *[]){"out"}, .collect_count = 1}};
+        if (may_sleep)
+            scenario_relabel(sim->nodes[0], sim->nodes[5], true, (struct label){"may-sleep", "yes"});
+        scenario_define(sim->nodes[0], &job);
+        sim_run(sim, SECONDS(10));
+        limit_peers(sim, 1);
+        collect(sim, 0);
+        sim_node_power_cut(sim->nodes[5]);
+        limit_peers(sim, 0);
+        sim_run(sim, MINUTES(4));
+        assert_int_equal(reports(sim->nodes[0], REASON_FINDING_FILES_UNAVAILABLE), !may_sleep);
+        scenario_expel(sim->nodes[0], sim->nodes[5]);
+        sim_run(sim, MINUTES(6));
+        assert_false(reports(sim->nodes[0], REASON_FINDING_FILES_UNAVAILABLE));
+        scenario_end(sim);
+    }
+}
+
 static void a_summary_that_cannot_list_the_files_says_so(void **state)
 {
     (void)state;
@@ -292,6 +319,7 @@ int main(void)
         cmocka_unit_test(any_peer_reports_what_a_node_cannot_get),
         cmocka_unit_test(a_command_is_kept_until_its_last_node_has_run_it),
         cmocka_unit_test(collected_files_reach_the_replicas_before_their_node_leaves),
+        cmocka_unit_test(files_on_a_sleeping_or_expelled_node_are_no_problem),
         cmocka_unit_test(a_summary_that_cannot_list_the_files_says_so),
         cmocka_unit_test(a_rollout_goes_on_without_a_dead_node_whose_loss_it_can_bear),
     };
