@@ -90,7 +90,11 @@ static const struct command_option RESUME[] = {OF_BATCH, OF_TASK, PRINT_RECORDS}
 static const struct command_option GRAPH[] = {
     {"dot", NULL, .help = "print the graph in the language of Graphviz"}};
 
-static const struct command_option CANCEL[] = {OF_BATCH, OF_TASK};
+static const struct command_option CANCEL[] = {
+    OF_BATCH,
+    OF_TASK,
+    {"dropped", NULL, .help = "stop nothing; dismiss the job's dropped requests from `status`"},
+};
 
 static const struct command_option RETRY[] = {
     OF_TASK,

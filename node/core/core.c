@@ -23,6 +23,7 @@
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/ingest/withdrawals.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/lost_requests.h"
 #include "node/core/job/low_water_mark.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
@@ -171,6 +172,8 @@ static void load_row(struct core *core, const struct event_row *row)
         voter_load(&core->voter, row->is.meta.key, row->is.meta.value);
     else if (strncmp(row->is.meta.key, SUMMARIES_META_PREFIX, strlen(SUMMARIES_META_PREFIX)) == 0)
         summaries_load(&core->sources, row->is.meta.key, row->is.meta.value);
+    else if (strncmp(row->is.meta.key, LOST_META_PREFIX, strlen(LOST_META_PREFIX)) == 0)
+        lost_load(&core->jobs, row->is.meta.key, row->is.meta.value);
     else if (strcmp(row->is.meta.key, STORED_JOINS_OLD_META) == 0)
         stored_joins_load_old(&core->sources, row->is.meta.value);
     else if (strncmp(row->is.meta.key, STORED_JOINS_META_PREFIX, strlen(STORED_JOINS_META_PREFIX)) == 0)

@@ -299,9 +299,21 @@
     ROW(FINDING_CHANNEL_FAILED, OTHER, \
         "channel {channel} cannot send: {outcome}; try `katydid notify test {channel}`") \
     ROW(FINDING_JOB_PROBLEM, OTHER, "job {job:job}: {problem:reason}") \
+    ROW(FINDING_REQUESTS_DROPPED, OTHER, \
+        "job {job:job} has dropped accepted requests (at least {count:number}, the last at {last:time})|; see " \
+        "`katydid runs {job} --failed`, then `katydid retry RUN`, or dismiss them with `katydid cancel {job} " \
+        "--dropped`") \
+    ROW(FINDING_WORK_BLOCKED, OTHER, "{name:job} cannot go on: {problem:reason}|; `katydid cancel {name}` gives it up") \
+    ROW(FINDING_BATCH_FAILED, OTHER, \
+        "batch {name:job} has tasks that failed or did not run|; repeat them with `katydid retry {name} " \
+        "--failed`, or give the batch up with `katydid cancel {name}`") \
+    ROW(FINDING_EXEC_FAILED, OTHER, \
+        "command or upgrade {name:job} has failed on some nodes|; dismiss it with `katydid cancel {name}`") \
+    ROW(FINDING_EXEC_STOPPED, OTHER, \
+        "rolling command or upgrade {name:job} has stopped|; continue with `katydid resume {name}`, or give it " \
+        "up with `katydid cancel {name}`") \
     ROW(FINDING_NODE_AVOIDED, OTHER, \
         "job {job:job} works on other nodes, but {nodes:reason}; see `katydid runs {job:job}`") \
-    ROW(FINDING_BATCH_HELD, OTHER, "batch {batch:job}: tasks wait for {awaited:reason}") \
     ROW(FINDING_NODE_AVOIDED_BY_BATCH, OTHER, \
         "batch {batch:job} works on other nodes, but {nodes:reason}; see `katydid batches {batch:job}`") \
     ROW(FINDING_REPORTED, OTHER, "another node reports: {problem:reason}") \

@@ -214,6 +214,7 @@ static const struct codec_field REQUEST_FIELDS[] = {
     CODEC_ANY(801, struct run_request, keeps_files),
     CODEC_ID_OR_ZERO(802, struct run_request, kept_files.hash),
     CODEC_NUMBER(803, struct run_request, kept_files.size_bytes, 0, CONTENT_SIZE_MAX),
+    CODEC_ANY(1050, struct run_request, dismisses_drops),
     CODEC_ANY(15, struct run_request, has_arguments),
     CODEC_TEXTS(16, struct run_request, arguments, argument_count, RUN_REQUEST_ARGUMENT_COUNT_MAX,
                 RUN_REQUEST_OVERRIDE_SIZE_MAX),

@@ -114,6 +114,9 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     bool keeps_files;              // tasks that are not run again have collected files
     struct content_ref kept_files; // the task index of the repeated run, or empty if it has none
     struct task_change tasks;
+    // Ends the report of the requests that the job has dropped so far. It travels in the cancellation of a
+    // run that does not exist, which older nodes pass on without acting.
+    bool dismisses_drops;
 };
 
 #define RUN_REQUEST_FILES "KATYDID_FILE=" // context: the files of the batch whose token is the root's cause

@@ -35,14 +35,9 @@
 // only this node counts.
 static bool may_sleep(const struct schedule *schedule, const struct job *job)
 {
-    size_t count = 0;
     if (job->spec.is_per_node && !job->problem)
         return fleet_may_sleep(schedule->fleet, &schedule->self->id);
-    for (const struct directory_node *node = NULL; (node = jobs_next_node(schedule->jobs, job, node));
-         count++)
-        if (!fleet_may_sleep(schedule->fleet, &node->id))
-            return false;
-    return count > 0;
+    return outcomes_all_may_sleep(schedule->jobs, job);
 }
 
 // --- problems ---
@@ -55,6 +50,17 @@ static bool find_missing_upstream(const struct schedule *schedule, const struct 
         !joins_find_wait(schedule->sources, job, &wait) || !wait.is_missing)
         return false;
     *ret = reason_make(REASON_UPSTREAM_MISSING, wait.upstream);
+    return true;
+}
+
+// Finds that a job for all matching nodes matches none. For other jobs, the search for an owner shows that. A
+// worker does not know all nodes.
+static bool find_no_match(const struct schedule *schedule, const struct job *job, struct reason *ret)
+{
+    if (!job->spec.is_per_node || job->spec.is_paused ||
+        fleet_is_worker(schedule->fleet, &schedule->self->id) || jobs_next_node(schedule->jobs, job, NULL))
+        return false;
+    *ret = reason_make(REASON_NO_ELIGIBLE_NODE, owner_explain(schedule->jobs, job).packed);
     return true;
 }
 
@@ -79,17 +85,20 @@ static bool find_problem(const struct schedule *schedule, const struct job *job,
         return true;
     }
     if (!problem || problem == job->path_warning)
-        return find_missing_upstream(schedule, job, ret);
+        return find_no_match(schedule, job, ret) || find_missing_upstream(schedule, job, ret);
     reason_append(ret, problem);
     return true;
 }
 
-// Finds the problem that a replica reports in place of the job's workers.
-static bool find_problem_of_workers(const struct schedule *schedule, const struct job *job,
+// Finds the problem that a replica reports in place of the job's nodes: they are workers, or there are none.
+static bool find_problem_as_replica(const struct schedule *schedule, const struct job *job,
                                     struct reason *ret)
 {
-    return job->spec.has_dependencies && job->evidence.replica_ms &&
-           definition_allows_workers(jobs_definition(schedule->jobs, job)) &&
+    if (!job->evidence.replica_ms)
+        return false;
+    if (!job->problem && find_no_match(schedule, job, ret))
+        return true;
+    return job->spec.has_dependencies && definition_allows_workers(jobs_definition(schedule->jobs, job)) &&
            find_missing_upstream(schedule, job, ret);
 }
 
@@ -398,7 +407,7 @@ static void check_job(const struct schedule *schedule, const struct job *job, en
     const bool is_asleep = job->problem && outcomes_is_outage(job->problem) && may_sleep(schedule, job);
     if (!is_asleep &&
         (is_owner || audience == HEALTH_FOR_CLIENT ? find_problem(schedule, job, &ret->problem)
-                                                   : find_problem_of_workers(schedule, job, &ret->problem))) {
+                                                   : find_problem_as_replica(schedule, job, &ret->problem))) {
         const bool has_failed = outcomes_of(job)->failure.due_ms > summary->good_ms;
         summary->state = HEALTH_PROBLEM;
         summary->since_ms = affected_ms(schedule, job, summary);
@@ -476,12 +485,15 @@ void health_check_job(const struct schedule *schedule, const struct job *job, en
                       struct health_check *ret)
 {
     JOBS_WORK_ON(schedule->jobs, job);
-    // A transient job is never unhealthy, because no later run could clear a failure.
+    // A transient job is unhealthy only while it is held up, because no later run could clear a failure.
     if (transient_is_job(job->name)) {
         *ret = (struct health_check){.summary.state = HEALTH_UNKNOWN};
         if (audience == HEALTH_FOR_ALERTS && job->spec.fanout_kind == SPREAD_TASKS)
             check_chunk(schedule, job, &ret->summary);
-        (void)obstacle_find_problem(schedule, job, &ret->problem);
+        else if (audience == HEALTH_FOR_CLIENT || audience == HEALTH_FOR_PEER)
+            ret->summary.since_ms = job->spec.is_paused ? 0 : find_dropped(schedule, job, &ret->problem);
+        if (ret->summary.since_ms)
+            ret->summary.state = HEALTH_PROBLEM;
         return;
     }
     check_job(schedule, job, audience, ret);

@@ -7,6 +7,7 @@
 #include "node/core/ingest/ingest.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/lost_requests.h"
 #include "node/core/job/signer_check.h"
 #include "node/core/job/worker_scope.h"
 #include "node/core/membership/fleet_membership.h"
@@ -192,7 +193,10 @@ void api_latest(struct api *api, uint64_t query, const struct message_health *la
         return;
     if (health_is_bad(latest->summary.state) || latest->summary.retry_ms || latest->problem[0])
         jobs_wake(api->jobs, job);
-    outcomes_add_report(job, latest, query, !is_in_use(api, outcomes_reported(job)->query));
+    if (reason_code(latest->problem) == REASON_FINDING_REQUESTS_DROPPED)
+        lost_add_report(job, latest->problem, query);
+    else
+        outcomes_add_report(job, latest, query, !is_in_use(api, outcomes_reported(job)->query));
 }
 
 static void finish_query(struct api *api, struct answer *answer)

@@ -4,10 +4,9 @@
 #include "crdt/permission_check.h"
 #include "crdt/secret_reach.h"
 #include "node/core/api/api.h"
-#include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/lost_requests.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/scheduler/obstacle_wait.h"
 #include "node/core/state/self.h"
 #include "proto/record/transient_job.h"
 
@@ -78,6 +77,14 @@ static void add_job_problem(const struct api *api, const struct job *job, const 
                             struct problem_list *found)
 {
     const char *problem = state->health.problem.packed, *zone_problem = jobs_zone_problem(api->jobs, job);
+    if (transient_is_job(job->name)) {
+        char batch[NAME_JOB_SIZE];
+        transient_strip(job->name, batch);
+        problem_add(found, about_job(job),
+                    reason_make(REASON_FINDING_WORK_BLOCKED,
+                                job->spec.fanout_kind == SPREAD_TASKS ? batch : job->name, problem));
+        return;
+    }
     if (reason_code(problem) == REASON_OVERDUE || state->health.summary.state == HEALTH_OVERDUE) {
         problem_add(found, about_job(job), reason_make(REASON_FINDING_JOB_OVERDUE, job->name, problem));
         return;
@@ -103,8 +110,7 @@ static void find_unhealthy(const struct api *api, uint64_t query, struct problem
     size_t count = 0, capacity = 0;
     JOBS_FOR_EACH_ACTIVE (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
-        if (!job->row || transient_is_job(job->name) ||
-            (is_worker && !jobs_runs_on(api->jobs, job, &api->self->id)))
+        if (!job->row || (is_worker && !jobs_runs_on(api->jobs, job, &api->self->id)))
             continue;
         const struct api_job_state state = api_job_state(api, job, query);
         const enum health_state health = state.health.summary.state;
@@ -232,17 +238,14 @@ static void find_avoided_nodes(const struct api *api, uint64_t query, struct pro
     }
 }
 
-// Reports the batches whose tasks wait for a repair. Other jobs have that in their health.
-static void find_held_batches(const struct api *api, uint64_t query, struct problem_list *found)
+static void find_lost_requests(const struct api *api, uint64_t query, struct problem_list *found)
 {
-    JOBS_FOR_EACH_ACTIVE (i, api->jobs) {
+    JOBS_FOR_EACH (i, api->jobs) {
         const struct job *job = api->jobs->items[i];
-        const struct job_reported *reported = outcomes_reported(job);
-        struct reason finding = {0};
-        if (!obstacle_find_problem(api->ingest->schedule, job, &finding) && reported->query >= query &&
-            reported->problem)
-            reason_append(&finding, reported->problem);
-        if (reason_code(finding.packed) == REASON_FINDING_BATCH_HELD)
+        if (!job->lost)
+            continue;
+        const struct reason finding = lost_finding(api->jobs, job, query);
+        if (finding.packed[0])
             problem_add(found, about_job(job), finding);
     }
 }
@@ -250,8 +253,8 @@ static void find_held_batches(const struct api *api, uint64_t query, struct prob
 void job_problems_find(const struct api *api, uint64_t query, struct problem_list *found)
 {
     find_unhealthy(api, query, found);
+    find_lost_requests(api, query, found);
     find_avoided_nodes(api, query, found);
-    find_held_batches(api, query, found);
     find_missing_features(api, found);
     find_missing_secrets(api, found);
 }

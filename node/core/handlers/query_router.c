@@ -5,6 +5,7 @@
 #include "node/core/core_state.h"
 #include "node/core/ingest/ledger_apply.h"
 #include "node/core/job/event_log.h"
+#include "node/core/job/lost_requests.h"
 #include "node/core/job/low_water_mark.h"
 #include "node/core/job/signer_check.h"
 #include "node/core/query/peer_query.h"
@@ -81,6 +82,10 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
         if (signer_counts(signer_check(&core->jobs, row)))
             health_report_row(&core->schedule, query, row);
         return;
+    case QUERY_LOST_REQUEST:
+        if (signer_counts(signer_check(&core->jobs, row)))
+            lost_settle(&core->jobs, row);
+        return;
     case QUERY_METRICS:
         if (signer_counts(signer_check(&core->jobs, row)))
             node_metrics_row(&core->ingest, query, row);
@@ -140,6 +145,7 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         return;
     case QUERY_OPEN_CLAIMS:
     case QUERY_OUTCOMES:
+    case QUERY_LOST_REQUEST:
         return;
     case QUERY_DELIVERIES:
         inbox_on_rows_done(&core->sources.deliveries, query, failed);

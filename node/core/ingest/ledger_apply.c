@@ -13,6 +13,7 @@
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
+#include "node/core/job/lost_requests.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/run_version.h"
 #include "node/core/job/signer_check.h"
@@ -488,6 +489,7 @@ static void note_unstarted(struct ingest *ingest, const struct event_row *row)
     if (!job || !(has_expired || is_tracked(ingest, job, &skip->occurrence, &row->signer)))
         return;
     outcomes_add_skip(ingest->jobs, job, skip);
+    lost_add_row(ingest->jobs, row);
     jobs_wake(ingest->jobs, job);
 }
 
@@ -537,6 +539,7 @@ void ledger_apply_late(struct ingest *ingest, const struct event_row *row, enum 
         stored_joins_add_tombstone(ingest->sources, row);
         outcomes_add_node_row(ingest->jobs, row);
     }
+    lost_add_row(ingest->jobs, row);
     struct job *job = subject && !row_is_summary(row) ? job_of(ingest, subject, &row->signer) : NULL;
     JOBS_WORK_ON(ingest->jobs, job);
     struct job *named =

@@ -1,9 +1,11 @@
 #include "node/core/job/job_outcomes.h"
 
+#include "crdt/directory_node.h"
 #include "crdt/node_directory.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/run_version.h"
+#include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/row_accessors.h"
@@ -101,6 +103,15 @@ bool outcomes_is_outage(const char *reason)
     }
 }
 
+bool outcomes_all_may_sleep(const struct jobs *jobs, const struct job *job)
+{
+    size_t count = 0;
+    for (const struct directory_node *node = NULL; (node = jobs_next_node(jobs, job, node)); count++)
+        if (!fleet_may_sleep(jobs->fleet, &node->id))
+            return false;
+    return count > 0;
+}
+
 static bool is_of_outage(enum ledger_status status, const char *reason)
 {
     return ledger_status_is(status, LEDGER_IS_NOT_RUN) && outcomes_is_outage(reason);
@@ -195,6 +206,13 @@ static bool is_of_run(const struct jobs *jobs, const struct job *job, const stru
 {
     return run_target_of(&of->target) == RUN_ANY_NODE ||
            (job->spec.is_per_node && node_id_equal(&of->target, &jobs->self->id));
+}
+
+// Returns true if the run of a later cause has taken this one's place, and so decides the job's health. The
+// record may be written after that run has ended.
+static bool is_replaced(const struct ledger_occurrence *of, const char *reason)
+{
+    return !of->due_ms && reason_code(reason) == REASON_REPLACED;
 }
 
 // Returns the time by which the skip record's last run is ordered. A task that was missed during an outage is
@@ -298,7 +316,7 @@ void outcomes_add_result(const struct jobs *jobs, struct job *job, const struct 
         return;
     if (!ledger_status_is(result->status, LEDGER_IS_NOT_RUN))
         outcomes->progress_ms = MAX_OF(outcomes->progress_ms, ended_ms);
-    if (!is_of_run(jobs, job, &result->occurrence))
+    if (!is_of_run(jobs, job, &result->occurrence) || is_replaced(&result->occurrence, result->reason))
         return;
     const struct job_run_status record = {
         attempts_key_of(&result->occurrence, ledger_result_due_ms(result, last)), due_ms, result->status};
@@ -325,6 +343,7 @@ void outcomes_add_skip(const struct jobs *jobs, struct job *job, const struct le
     const int64_t first_ms =
         run_kind_of(&skip->occurrence) == RUN_CALENDAR ? skip->occurrence.due_ms : last_ms;
     if (!job->row || !is_of_run(jobs, job, &skip->occurrence) ||
+        is_replaced(&skip->occurrence, skip->reason) ||
         (last_ms > jobs->self->wall_ms + AHEAD_MS && jobs->self->is_ready))
         return;
     const int64_t due_ms = skip->status == LEDGER_BLOCKED ? first_ms : last_ms;

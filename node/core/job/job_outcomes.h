@@ -78,6 +78,8 @@ void outcomes_add_unsummarized(struct job *job, enum reason_code why, int64_t at
 void outcomes_reset(struct job *job);
 // Returns true if the reason says that a run did not happen because a node was offline or suspended.
 bool outcomes_is_outage(const char *reason);
+// Returns true if nodes match the job and all of them are allowed to sleep, which excuses an outage.
+bool outcomes_all_may_sleep(const struct jobs *jobs, const struct job *job);
 
 // Returns true if a peer records in the row that a task expired while its node was offline.
 bool outcomes_is_expired_task(const struct jobs *jobs, const struct event_row *row);

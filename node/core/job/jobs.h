@@ -296,6 +296,7 @@ struct job {
     WRITTEN_BY(open_occurrences, struct open_occurrences *, open);
 
     WRITTEN_BY(job_outcomes, struct outcomes_seen *, outcomes); // owned; opaque, see outcomes_of()
+    WRITTEN_BY(lost_requests, struct lost_requests *, lost);    // owned; opaque; usually NULL
     // Owned; cached outcomes of a finished chunk of a batch, or NULL
     WRITTEN_BY(api_batches, struct batch_results *, batch_results);
     // Owned; one for each of the SPREAD_COUNT_MAX places of a chunk, or NULL if no task has been changed

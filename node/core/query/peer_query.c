@@ -9,6 +9,7 @@
 #include "node/core/event.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/lost_requests.h"
 #include "node/core/job/node_sample.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/worker_scope.h"
@@ -327,6 +328,17 @@ static void add_latest(struct ingest *ingest, const struct peer_query_incoming *
     reply->latest_count = 0;
 }
 
+// Adds the job's dropped requests as a report without a state, because they do not affect its health.
+static void add_lost_requests(struct ingest *ingest, const struct peer_query_incoming *incoming,
+                              struct message_reply *reply, const struct job *job)
+{
+    const struct reason finding = lost_finding(ingest->jobs, job, UINT64_MAX);
+    struct message_health health = health_check_message(job, &(struct health_summary){0});
+    health.problem = finding.packed;
+    if (finding.packed[0])
+        add_latest(ingest, incoming, reply, health);
+}
+
 // Sends node `to` the health of the jobs that this node knows about, in as few messages as possible.
 static void reply_latest(struct ingest *ingest, const struct node_id *to, const struct message_query *message)
 {
@@ -342,12 +354,13 @@ static void reply_latest(struct ingest *ingest, const struct node_id *to, const 
             continue;
         if (speaks_for_workers && worker_health_get_status(ingest->schedule, job, message->failed, &health))
             add_latest(ingest, &incoming, &reply, health);
+        if (message->failed && job->lost)
+            add_lost_requests(ingest, &incoming, &reply, job);
         if ((message->failed && jobs_is_quiet(ingest->jobs, job)) || !job->row ||
             !worker_may_speak(ingest->jobs, &ingest->self->id, MESSAGE_REPLY, job->name))
             continue;
         health_check_job(ingest->schedule, job, HEALTH_FOR_PEER, &check);
-        if (!health_is_bad(check.summary.state) &&
-            reason_code(check.problem.packed) != REASON_FINDING_BATCH_HELD)
+        if (!health_is_bad(check.summary.state))
             check.problem = outliers_finding(ingest->jobs, job);
         if ((job->spec.is_paused && !backlog_is_responsible(job)) ||
             !(check.problem.packed[0] || is_worth_reporting(ingest, message, &check.summary)))

@@ -5,6 +5,7 @@
 #include "node/core/event.h"
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/lost_requests.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger.h"
@@ -129,6 +130,7 @@ static void notify_downstream(struct runs *runs, const struct batch *batch, cons
         completions_add(runs->sources, &row);
         stored_joins_add_tombstone(runs->sources, &row);
         outcomes_add_node_row(runs->jobs, &row);
+        lost_add_row(runs->jobs, &row);
     }
     completions_offer(runs->sources, id, envelope);
 }

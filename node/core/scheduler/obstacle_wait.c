@@ -143,16 +143,8 @@ int64_t obstacle_find(const struct schedule *schedule, const struct job *job, st
 int64_t obstacle_find_problem(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
     struct reason awaited;
-    char batch[NAME_JOB_SIZE];
     const int64_t since_ms = job->row ? obstacle_find(schedule, job, &awaited) : 0;
-    if (!since_ms)
-        return 0;
-    if (job->spec.fanout_kind == SPREAD_TASKS) {
-        const struct definition *definition = jobs_definition(schedule->jobs, job);
-        name_join_job(definition->namespace_name, definition->batch.name, batch);
-        *ret = reason_make(REASON_FINDING_BATCH_HELD, batch, awaited.packed);
-    } else {
+    if (since_ms)
         *ret = reason_make(REASON_RUNS_HELD, awaited.packed);
-    }
     return since_ms;
 }

@@ -19,7 +19,7 @@ void obstacle_clear(struct job *job); // call when a run of the job has started
 // Finds what holds up the job's attempts on this node, as REASON_WAITS_FOR_REPAIR. Returns the Unix time in
 // ms since which it has done so, or 0.
 int64_t obstacle_find(const struct schedule *schedule, const struct job *job, struct reason *ret);
-// The same as a problem of the job (REASON_RUNS_HELD) or of its batch (REASON_FINDING_BATCH_HELD).
+// The same as a problem of the job (REASON_RUNS_HELD).
 int64_t obstacle_find_problem(const struct schedule *schedule, const struct job *job, struct reason *ret);
 
 #endif

@@ -23,6 +23,7 @@ enum query_owner {
     QUERY_HEALTH,         // a job's recent runs
     QUERY_LATEST,         // its last success and failure, however old
     QUERY_OFFLINE_LATEST, // the same for the tasks of an offline node
+    QUERY_LOST_REQUEST,
     QUERY_METRICS,
     QUERY_CONTENT,
     QUERY_BACKLOG,

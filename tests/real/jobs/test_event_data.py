@@ -43,6 +43,25 @@ class EventData(fleet_case.FleetCase):
         return subprocess.run(node.command("why", "job", "--data", *options), stdout=subprocess.PIPE, env=self.fleet.environment,
                               timeout=120 * fleet.PATIENCE, check=True).stdout
 
+    def test_status_reports_events_whose_command_never_started(self):
+        def emit(count):
+            self.one.run("emit", "go")
+            self.seen(count)
+
+        self.add("--event", "go")
+        self.broken.touch()
+        emit(1)  # this command fails, but is not dropped
+        for count, remedy in (2, "retry"), (5, "cancel"):
+            self.one.run("set", "job", "--", str(self.witness))  # not executable
+            emit(count)
+            run = self.one.runs("job")[0]["run"]
+            self.one.run("set", "job", "--", "true")
+            emit(count + 1)
+            self.assertEqual(self.one.job_findings(), ["finding_requests_dropped"])
+            self.assertIn("dropped", [finding["kind"] for finding in self.one.ask("doctor", status=fleet.FAILED)["findings"]])
+            self.one.run(remedy, *((run, "--wait") if remedy == "retry" else ("job", "--dropped")))
+            fleet.wait_until(lambda: not self.one.job_findings(), 60, f"{remedy} clears the report")
+
     def test_events_and_requests(self):
         self.add("--event", "go")
         text = "a\033[2J\nb" + "c" * 400

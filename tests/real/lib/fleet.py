@@ -156,6 +156,13 @@ class Node:
             raise AssertionError(f"on {self.name}: katydid status: exit {answer.returncode}\n{answer.stderr}")
         return json.loads(answer.stdout)
 
+    def job_findings(self):
+        """Returns the codes of the findings of `status` about jobs and one-off work, and checks its exit status."""
+        answer = self.run("--json", "status", status=None)
+        findings = json.loads(answer.stdout)["findings"]
+        assert answer.returncode == (FAILED if findings else DONE), answer
+        return [finding["text_code"] for finding in findings if finding["topic"] == "job"]
+
     def await_one_off(self, expected):
         """Waits until `status` lists exactly this one-off work: {name: {state: number of tasks}}."""
         def is_listed():

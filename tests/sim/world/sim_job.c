@@ -471,6 +471,20 @@ struct sim_record sim_job_cancel(struct sim *sim, const char *job)
     return sign_request(sim, job, (struct run_request){.action = RUN_REQUEST_CANCEL});
 }
 
+struct sim_record sim_job_dismiss(struct sim *sim, const char *job)
+{
+    return sign_request(sim, job,
+                        (struct run_request){.action = RUN_REQUEST_CANCEL,
+                                             .run = {{1}},
+                                             .dismisses_drops = true,
+                                             .not_after_ms = sim_wall_ms(sim) + LIMIT_RUN_REQUEST_MS_MAX});
+}
+
+struct sim_record sim_job_retry(struct sim *sim, const char *job, const struct ledger_root *root)
+{
+    return sign_request(sim, job, (struct run_request){.action = RUN_REQUEST_RUN, .root = *root});
+}
+
 struct sim_record sim_job_emit(struct sim *sim, const char *event, uint64_t expires_ms)
 {
     return sim_job_emit_as(sim, NULL, event, expires_ms);

@@ -146,6 +146,8 @@ struct sim_record sim_job_emit_as(struct sim *sim, const struct sim_node *node, 
 struct sim_record sim_job_change_tasks(struct sim *sim, const char *name, struct task_change tasks,
                                        int64_t until_ms);
 struct sim_record sim_job_cancel(struct sim *sim, const char *name);
+struct sim_record sim_job_dismiss(struct sim *sim, const char *name); // as `cancel --dropped`
+struct sim_record sim_job_retry(struct sim *sim, const char *name, const struct ledger_root *root);
 
 struct sim_name *sim_jobs_find(const struct sim *sim, const char *name);
 // Oracle: returns whether `due_ms` is a due time of the definition's schedule.

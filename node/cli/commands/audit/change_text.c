@@ -228,6 +228,8 @@ static void describe_request(struct session *session, const struct change *chang
     say_words(out, "with ", request.variables, request.variable_count);
     say_words(out, "-- ", request.arguments, request.argument_count);
     say_tasks(out, &request.tasks);
+    if (request.dismisses_drops)
+        SAY(out, "%s", "only the report of dropped requests");
 }
 
 bool change_text_continues(const struct change *change, const struct change *older)

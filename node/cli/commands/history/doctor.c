@@ -92,12 +92,17 @@ static void report_problem(struct doctor_context *doctor, const struct control_p
         host_check_advise_zones(doctor);
 }
 
-// Reports a job's unusable secret. The job checks would notice it only after a run was denied.
-static void report_secret(struct doctor_context *doctor, const struct control_problem *problem)
+// Reports what a job's health does not show: dropped requests, and a secret that no run has needed yet.
+static void report_job_problem(struct doctor_context *doctor, const struct control_problem *problem)
 {
     const char *text = problem->text;
     if (doctor->job && strcmp(name_short_job(doctor->job), name_short_job(problem->subject)) != 0)
         return;
+    if (reason_code(text) == REASON_FINDING_REQUESTS_DROPPED) {
+        report_add(&doctor->report, &(struct report_finding){.kind = "dropped", .needs_action = true}, "%s",
+                   doctor_text(doctor, text).text);
+        report_command(&doctor->report, "katydid runs %s --failed", name_short_job(problem->subject));
+    }
     if (reason_code(text) != REASON_FINDING_JOB_PROBLEM ||
         !(reason_find(text, REASON_SECRET_UNKNOWN) || reason_find(text, REASON_SECRET_NOT_SEALED) ||
           reason_find(text, REASON_SECRET_SIGNER_DENIED)))
@@ -117,7 +122,7 @@ static void report_problems(struct doctor_context *doctor)
         if (!is_of_job(&doctor->problems[i]))
             report_problem(doctor, &doctor->problems[i]);
         else
-            report_secret(doctor, &doctor->problems[i]);
+            report_job_problem(doctor, &doctor->problems[i]);
     if (doctor->problem_count > listed && !is_of_job(&doctor->problems[listed - 1]))
         report_skipped(&doctor->report, "further problems that `katydid status` does not list");
 }

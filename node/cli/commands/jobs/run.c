@@ -490,7 +490,7 @@ int commands_run(const struct command_line *line)
 
 // ---- cancel ----
 
-static int cancel(struct session *session, const struct run_id *target)
+static int cancel(struct session *session, const struct run_id *target, bool only_dismisses)
 {
     const struct job_view *view = &session->view;
     struct record_id record_id;
@@ -498,6 +498,9 @@ static int cancel(struct session *session, const struct run_id *target)
     struct run_request request = new_request(RUN_REQUEST_CANCEL, view, RUN_REQUEST_WITHIN_MS_DEFAULT);
     if (target)
         request.run = *target;
+    if (only_dismisses)
+        request.run = (struct run_id){{1}};
+    request.dismisses_drops = only_dismisses;
     // Nodes act on a cancellation at once and keep it until it expires. It must outlast every earlier event.
     request.not_after_ms = request.not_before_ms + LIMIT_EVENT_MS_MAX;
     request.not_before_ms = request.not_after_ms - LIMIT_RUN_REQUEST_MS_MAX;
@@ -505,8 +508,9 @@ static int cancel(struct session *session, const struct run_id *target)
     RESULT_SHOW(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
                           document_text_or_null(id.text), "request",
                           document_hex(&record_id, sizeof record_id)),
-                print_line("requested cancellation of %s%s%.8s", name_short_job(view->job),
-                           target ? ", run " : "", id.text));
+                print_line("%s of %s%s%.8s",
+                           only_dismisses ? "dismissed the dropped requests" : "requested cancellation",
+                           name_short_job(view->job), target ? ", run " : "", id.text));
     return COMMAND_DONE;
 }
 
@@ -537,8 +541,10 @@ static int open_job(struct session *session, const char *job)
 
 int commands_cancel(const struct command_line *line)
 {
+    const bool only_dismisses = command_line_has(line, "dropped");
     if (batch_ref_is_meant(line))
-        return batches_change(line, TASK_CHANGE_CANCEL, 0);
+        return only_dismisses ? print_usage("--dropped takes a job, not a batch")
+                              : batches_change(line, TASK_CHANGE_CANCEL, 0);
     if (line->argument_count > 1)
         return print_usage("cancel takes one run or job, or several batches and tasks");
     CLEANUP(session_close) struct session session = {0};
@@ -546,6 +552,8 @@ int commands_cancel(const struct command_line *line)
     struct control_run row = {0};
     RETURN_IF_ERROR(session_open_signing(line, &session));
     RETURN_IF_ERROR(run_ref_resolve(&session.client, command_line_argument(line, 0), &ref));
+    if (ref.run[0] && only_dismisses)
+        return print_usage("--dropped takes a job, not a run");
     if (ref.run[0] && !run_ref_find_waiting(&session.client, &ref, &row.run)) {
         RETURN_IF_ERROR(run_ref_find(&session.client, &ref, &row));
         snprintf(ref.job, sizeof ref.job, "%s", row.job);
@@ -553,5 +561,5 @@ int commands_cancel(const struct command_line *line)
     RETURN_IF_ERROR(open_job(&session, ref.job));
     if (has_ended(&row, &session.view))
         return print_failure("run %s has already ended: %s", ref.run, ledger_status_text(row.status));
-    return cancel(&session, ref.run[0] ? &row.run : NULL);
+    return cancel(&session, ref.run[0] ? &row.run : NULL, only_dismisses);
 }

@@ -60,6 +60,13 @@ static inline void emit(struct sim *sim, const char *event, uint64_t expires_ms)
     sim_run(sim, SECONDS(3));
 }
 
+// Dismisses the dropped events of `work`, which leaves its health as it is.
+static inline void dismiss(struct sim *sim)
+{
+    assert_int_equal(sim_client_put(sim, sim->nodes[0], sim_job_dismiss(sim, "work")), SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(3));
+}
+
 // Defines `work` and a job that depends on it.
 static inline struct sim *begin(size_t node_count, const struct sim_job *work)
 {

@@ -166,6 +166,8 @@ static void event_for_an_offline_worker_is_missed(void **state)
         if (fate == PAUSED || fate == PAUSED_LATER)
             scenario_resume(peer, "work");
         bring_back_after(sim, MINUTES(2));
+        if (fate <= PAUSED_LATER)
+            dismiss(sim);
         assert_int_equal(ask(peer, CONTROL_STATUS).is_named, fate <= PAUSED_LATER);
         emit(sim, "go", MINUTES(2));
         assert_false(ask(peer, CONTROL_STATUS).is_named);

@@ -57,6 +57,8 @@ static void waiting_event_is_missed(void **state)
         assert_int_equal(report.status, LEDGER_MISSED);
         assert_named(sim, true);
         emit(sim, "go", MINUTES(1));
+        assert_named(sim, true);
+        dismiss(sim);
         assert_named(sim, false);
         scenario_end(sim);
     }

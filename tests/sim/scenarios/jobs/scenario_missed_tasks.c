@@ -9,6 +9,7 @@ static const struct sim_job PINNED = {.name = "work", .waits = &ON_GO, .node = "
 static void end_unhealthy(struct sim *sim, enum ledger_status status, size_t task_count)
 {
     assert_one_run(sim, status, task_count);
+    dismiss(sim);
     assert_named(sim, true);
     restart_all(sim);
     assert_one_run(sim, status, task_count);
@@ -161,6 +162,8 @@ static void missed_task_is_excused_by_sleep_or_a_later_run(void **state)
         if (!may_sleep)
             emit(sim, "go", HOURS(1));
         bring_back_after(sim, MINUTES(3));
+        assert_named(sim, !may_sleep); // the job is healthy, but has dropped an event
+        dismiss(sim);
         assert_named(sim, false);
         scenario_end(sim);
     }

@@ -47,7 +47,7 @@ struct seen {
 static void note_avoided(struct seen *seen, const char *reason)
 {
     const char *clause = reason_find(reason, REASON_NODE_AVOIDED);
-    seen->is_held |= reason_code(reason) == REASON_FINDING_BATCH_HELD;
+    seen->is_held |= reason_code(reason) == REASON_FINDING_WORK_BLOCKED;
     if (clause)
         reason_copy(seen->avoided, sizeof seen->avoided, reason_string(clause, "node").text);
 }
