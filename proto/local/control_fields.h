@@ -505,6 +505,7 @@
     FIELD(10, U32, missing_count, "tasks_missing") /* submitted, but not received by this node */ \
     FIELD(626, U32, cancelled_count, "tasks_cancelled") /* part of `unrun_count` */ \
     FIELD(627, U32, paused_count, "tasks_paused") /* part of `waiting_count` */ \
+    FIELD(1050, U32, dismissed_count, NULL) /* failed or not run, and covered by a cancellation */ \
     FIELD(11, INSTANT, submitted_ms, "submitted") \
     FIELD(12, INSTANT, started_ms, "started") \
     FIELD(13, INSTANT, ended_ms, "ended") \

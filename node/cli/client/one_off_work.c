@@ -19,9 +19,16 @@ enum {
     RUN_COUNT_MAX = 4 * LIMIT_MEMBER_COUNT_MAX / LIMIT_TARGET_COUNT_MAX, // of one `exec` and its retries
 };
 
+struct one_off_problems {
+    struct reason reasons[PRINTED_COUNT_MAX];
+    const char *texts[CONTROL_NAME_COUNT_MAX + PRINTED_COUNT_MAX];
+    struct control_problem findings[CONTROL_NAME_COUNT_MAX + PRINTED_COUNT_MAX];
+};
+
 void one_off_deinit(struct one_off_work *work)
 {
     free(work->items);
+    free(work->problems);
 }
 
 static int by_age(const void *left, const void *right)
@@ -64,6 +71,8 @@ static bool count_batch(struct client *client, struct one_off_item *item)
     item->running_count = batch->running_count;
     item->waiting_count = batch->waiting_count - batch->paused_count + batch->missing_count;
     item->paused_count = batch->paused_count;
+    if (batch->failed_count + batch->unrun_count > MAX_OF(batch->dismissed_count, batch->cancelled_count))
+        item->finding = REASON_FINDING_BATCH_FAILED;
     return true;
 }
 
@@ -88,6 +97,8 @@ static bool count_exec(struct client *client, struct one_off_item *item)
                 &(struct control_request){.kind = CONTROL_RUNS, .job = item->name, .limit = RUN_COUNT_MAX});
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
         const struct control_run *row = &reply.is.run;
+        if (!latest_run && reason_find(row->reason, REASON_ROLLOUT_STOPPED))
+            item->finding = REASON_FINDING_EXEC_STOPPED;
         latest_run = latest_run ? latest_run : counter_of(item, row);
         const uint64_t node = short_hash(row->target.b, bytes_of_text(""));
         if (run_target_of(&row->target) != RUN_ANY_NODE && !hash_index_get(&counted, node)) {
@@ -95,6 +106,8 @@ static bool count_exec(struct client *client, struct one_off_item *item)
             ++*counter_of(item, row);
         }
     }
+    if (!item->finding && item->failed_count)
+        item->finding = REASON_FINDING_EXEC_FAILED;
     // Tasks can lack a row: all nodes are offline, or a rollout has not reached them.
     if (counted.count == item->ok_count && latest_run != &item->ok_count)
         ++*(clock_wall_ms() > item->expires_ms && latest_run != &item->running_count ? &item->unrun_count
@@ -124,6 +137,26 @@ void one_off_fetch(const struct client *origin, struct one_off_work *work)
             work->items[kept++] = item;
     }
     work->count = kept;
+}
+
+void one_off_add_problems(struct one_off_work *work, struct control_status *status)
+{
+    struct one_off_problems *all = work->problems = base_alloc(1, sizeof *all);
+    for (size_t i = 0; i < status->problem_count; i++)
+        all->texts[i] = status->problems[i];
+    for (size_t i = 0; i < status->finding_count; i++)
+        all->findings[i] = status->findings[i];
+    status->problems = all->texts;
+    status->findings = all->findings;
+    for (size_t i = 0, count = 0; i < work->count && count < PRINTED_COUNT_MAX; i++) {
+        const struct one_off_item *item = &work->items[i];
+        if (!item->finding)
+            continue;
+        all->reasons[count] = reason_make(item->finding, item->name);
+        const char *text = all->reasons[count++].packed;
+        all->texts[status->problem_count++] = text;
+        all->findings[status->finding_count++] = (struct control_problem){CONTROL_OF_JOB, item->name, text};
+    }
 }
 
 bool one_off_needs_look(const struct one_off_work *work)

@@ -99,6 +99,18 @@ static bool count_task(struct batch_listing *listing, const struct task_list_ite
     return true;
 }
 
+static bool is_cancelled(const struct api *api, const struct job *job, size_t place)
+{
+    return jobs_task_state(job, place).is_cancelled || recovery_cancels_cause(api->ingest->schedule, job, 0);
+}
+
+static bool is_dismissed(const struct api *api, const struct job *job, size_t place,
+                         enum ledger_status status)
+{
+    return status == LEDGER_CANCELLED ||
+           (ledger_status_is(status, LEDGER_IS_UNSUCCESSFUL) && is_cancelled(api, job, place));
+}
+
 // A task is given to a worker only when that has room, so it counts as running if the worker was not asked.
 static bool is_running(const struct control_run *row)
 {
@@ -144,8 +156,6 @@ static void reply_task(struct api *api, const struct answer *answer, size_t plac
     const struct job *job = jobs_find(api->jobs, answer->job);
     const struct definition *definition = jobs_definition(api->jobs, job);
     const struct task_list_item *task = &definition->batch.items[place - 1];
-    const bool is_cancelled =
-        jobs_task_state(job, place).is_cancelled || recovery_cancels_cause(api->ingest->schedule, job, 0);
     const bool is_retry_waiting = run_reply_is_retrying(row) && reason_code(row->reason) == REASON_CLAIMED;
     const struct chunk *chunk = &answer->batches->chunks[answer->batches->at];
     const char *arguments[TASK_LIST_ARGUMENT_COUNT_MAX];
@@ -157,7 +167,7 @@ static void reply_task(struct api *api, const struct answer *answer, size_t plac
                           .priority = jobs_task_priority(job, &definition->batch, place),
                           .submission = (uint32_t)chunk->submission,
                           .is_paused = is_paused(job, place, row),
-                          .is_cancelled = is_cancelled,
+                          .is_cancelled = is_cancelled(api, job, place),
                           .arguments = arguments,
                           .argument_count = task_list_split(task, arguments),
                           .length_ms = task->length_ms,
@@ -221,7 +231,9 @@ static bool count_cached(struct api *api, struct answer *answer, const struct jo
         if (is_listed(answer, &list->items[i], results->statuses[i]))
             return false;
     for (size_t i = 0; i < list->count; i++)
-        (void)count_task(answer->batches, &list->items[i], results->statuses[i]);
+        if (count_task(answer->batches, &list->items[i], results->statuses[i]))
+            answer->batches->progress.row.dismissed_count +=
+                is_dismissed(api, job, i + 1, results->statuses[i]);
     count_chunk(answer->batches, definition, results);
     return true;
 }
@@ -300,6 +312,7 @@ static void count_history(struct api *api, struct answer *answer, struct job *jo
         if (status == LEDGER_OPEN)
             count_open(&answer->batches->progress, task, &row, api->self->wall_ms);
         answer->batches->progress.row.paused_count += is_paused(job, i + 1, &row);
+        answer->batches->progress.row.dismissed_count += is_dismissed(api, job, i + 1, status);
         if (is_listed(answer, task, status))
             reply_task(api, answer, i + 1, items[i + 1], &row);
     }

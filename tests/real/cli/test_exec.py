@@ -90,8 +90,14 @@ class Exec(fleet_case.FleetCase):
         self.grow()
         lock = self.fleet.path("lock")
         self.exec("--rolling", "1", "--shell", f"mkdir {lock} && sleep 0.2 && rmdir {lock}")
-        _, states = self.states("--rolling", "1", "--shell", "[ $KATYDID_NODE != b ]", status=1)
-        self.assertEqual(states, {"a": "ok", "b": "failed", "c": "not_run"})
+        for remedy in "cancel", "resume":
+            fixed = self.fleet.path(remedy)
+            name, states = self.states("--rolling", "1", "--shell", f"[ $KATYDID_NODE != b -o -d {fixed} ]", status=1)
+            self.assertEqual(states, {"a": "ok", "b": "failed", "c": "not_run"})
+            fleet.wait_until(lambda: self.c.job_findings() == ["finding_exec_stopped"], 60, "status reports the stop")
+            os.mkdir(fixed)
+            self.a.run(remedy, name)
+            fleet.wait_until(lambda: not self.c.job_findings(), 60, f"{remedy} clears the report")
 
     def test_offline_node(self):
         self.grow()

@@ -52,9 +52,11 @@ class Batches(fleet_case.FleetCase):
         self.assertEqual(node.ask("retry", "sim", "--failed", "--wait", status=fleet.FAILED)["tasks_failed"], 2)
         node.await_one_off({"sim": {"ok": 3, "failed": 2}})
         fleet.wait_until(lambda: "katydid batches sim --failed" in node.run("status", status=None).stdout, 60, "status names the command")
+        self.assertEqual(node.job_findings(), ["finding_batch_failed"])
         os.mkdir(self.gate)
         node.run("retry", "sim", "--failed", "--wait")
         node.await_one_off({})
+        self.assertEqual(node.job_findings(), [])
         self.assertCountEqual(self.seen(), words + 2 * words[3:])
         node.run("retry", "sim", "--failed", status=fleet.FAILED)
         end = node.ask("submit", "--batch", "sim", "--wait", *fleet.USER, "--", "echo", "single")
@@ -180,6 +182,15 @@ class Batches(fleet_case.FleetCase):
         for node in self.node, *nodes:
             fleet.wait_until(lambda: node.run("exec", "--node", "able", *fleet.USER, "--", "true", status=None).returncode == 0, 60, "able is known")
         self.node.run("submit", "--each-line", "-", "--user", "rare", "--directory", "/", "--wait", "--shell", "[ $KATYDID_ATTEMPT = 1 ]", stdin=40 * "x\n")
+
+    def test_a_dismissed_failure_stays_dismissed(self):
+        self.node.start()
+        submit = ("submit", "--batch", "sim", "--wait", *fleet.USER, "--")
+        self.node.run(*submit, "false", status=fleet.FAILED)
+        fleet.wait_until(self.node.job_findings, 60, "status reports the batch")
+        self.node.run("cancel", "sim")
+        self.node.run(*submit, "true", status=None)
+        self.assertEqual(self.node.job_findings(), [])
 
     def test_key_commands_see_one_off_work(self):
         node = self.node

@@ -298,17 +298,13 @@ static void print_retries(const struct overview *overview)
 }
 
 static void print_screen(const struct command_line *line, const struct control_status *status,
-                         const struct client *client, uint64_t until_ms)
+                         const struct client *client, const struct one_off_work *work, uint64_t until_ms)
 {
     struct overview overview = {.until_ms = until_ms};
     bool has_jobs = status->jobs && client_open_quietly(client->directory, &overview.client);
     if (has_jobs)
         fetch_jobs(&overview);
-    CLEANUP(one_off_deinit) struct one_off_work work = {0};
-    const uint64_t began_ms = clock_now_ms();
-    one_off_fetch(client, &work);
-    overview.until_ms += clock_now_ms() - began_ms;
-    print_head(status, &work);
+    print_head(status, work);
     for (size_t i = 0; i < status->finding_count; i++) {
         fputs(i ? "" : "\n", stdout);
         print_problem(&overview, &status->findings[i]);
@@ -322,7 +318,7 @@ static void print_screen(const struct command_line *line, const struct control_s
         print_retries(&overview);
         print_next(&overview);
     }
-    one_off_print(&work);
+    one_off_print(work);
     print_drained(status);
     print_dropped(status);
     print_damage(status);
@@ -335,13 +331,12 @@ static void print_screen(const struct command_line *line, const struct control_s
 
 // ---- the command ----
 
-static json_t *status_document(const struct control_reply *reply, const struct client *client)
+static json_t *status_document(const struct control_reply *reply, const struct client *client,
+                               const struct one_off_work *work)
 {
-    CLEANUP(one_off_deinit) struct one_off_work work = {0};
     json_t *object = reply_json(reply, NULL);
     json_object_set_new(object, "stored_bytes", document_number(stored_bytes(client)));
-    one_off_fetch(client, &work);
-    json_object_set_new(object, "one_off", one_off_document(&work));
+    json_object_set_new(object, "one_off", one_off_document(work));
     return object;
 }
 
@@ -349,10 +344,17 @@ int commands_status(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
     struct control_reply reply;
-    const uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
+    CLEANUP(one_off_deinit) struct one_off_work work = {0};
+    uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
     const struct control_request request = {.kind = CONTROL_STATUS, .overview = !result_is_json()};
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(client_query(&client, &request, CONTROL_REPLY_STATUS, &reply));
-    RESULT_SHOW(status_document(&reply, &client), print_screen(line, &reply.is.status, &client, until_ms));
-    return (int)client.end.exit_status; // nonzero if something needs attention
+    const uint64_t began_ms = clock_now_ms();
+    one_off_fetch(&client, &work);
+    until_ms += clock_now_ms() - began_ms;
+    one_off_add_problems(&work, &reply.is.status);
+    RESULT_SHOW(status_document(&reply, &client, &work),
+                print_screen(line, &reply.is.status, &client, &work, until_ms));
+    return !client.end.exit_status && reply.is.status.problem_count ? COMMAND_FAILED
+                                                                    : (int)client.end.exit_status;
 }
