@@ -19,6 +19,19 @@
 // A query that still fails after a minute ends without its rows, so that it cannot hold up a job for good.
 enum { REPEAT_MS = 2000, REPEAT_COUNT_MAX = 30 };
 
+static void route_outcome(struct core *core, uint64_t query, const struct event_row *row)
+{
+    const enum query_owner owner = query_id_owner(query);
+    if (owner == QUERY_CIRCUIT_BREAKER)
+        self_pause_row(&core->schedule, query, row);
+    else if (owner == QUERY_LOST_REQUEST)
+        lost_settle(&core->jobs, row);
+    else if (owner == QUERY_METRICS)
+        node_metrics_row(&core->ingest, query, row);
+    else
+        health_report_row(&core->schedule, query, row);
+}
+
 void query_router_row(struct core *core, uint64_t query, const struct event_row *row)
 {
     switch (query_id_owner(query)) {
@@ -73,22 +86,13 @@ void query_router_row(struct core *core, uint64_t query, const struct event_row 
             joins_row(&core->sources, query, row);
         return;
     case QUERY_CIRCUIT_BREAKER:
-        if (signer_counts(signer_check(&core->jobs, row)))
-            self_pause_row(&core->schedule, query, row);
-        return;
     case QUERY_HEALTH:
     case QUERY_LATEST:
     case QUERY_OFFLINE_LATEST:
-        if (signer_counts(signer_check(&core->jobs, row)))
-            health_report_row(&core->schedule, query, row);
-        return;
     case QUERY_LOST_REQUEST:
-        if (signer_counts(signer_check(&core->jobs, row)))
-            lost_settle(&core->jobs, row);
-        return;
     case QUERY_METRICS:
         if (signer_counts(signer_check(&core->jobs, row)))
-            node_metrics_row(&core->ingest, query, row);
+            route_outcome(core, query, row);
         return;
     }
 }

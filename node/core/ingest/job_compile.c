@@ -22,7 +22,6 @@
 #include "node/core/job/job_outcomes.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/local_due_times.h"
-#include "node/core/job/lost_requests.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/run_version.h"
@@ -394,7 +393,6 @@ static void apply_definition(struct ingest *ingest, struct job *job, struct tabl
         attempts_deinit(&job->attempts);
         jobs_clear_pending(ingest->jobs, job);
         outcomes_reset(job);
-        lost_reset(job);
         triggers_reset_job(job);
         health_reset_job(job);
         evidence_reset(job);

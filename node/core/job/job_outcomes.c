@@ -4,6 +4,7 @@
 #include "crdt/node_directory.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/lost_requests.h"
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/self.h"
@@ -65,6 +66,7 @@ void outcomes_reset(struct job *job)
     free(job->reported);
     OWN(job, outcomes) = NULL;
     OWN(job, reported) = NULL;
+    lost_reset(job);
 }
 
 void outcomes_add_report(struct job *job, const struct message_health *report, uint64_t query, bool is_first)

@@ -1,7 +1,6 @@
 // job_teardown.c - frees jobs, with the parts that other modules own.
 #include "node/core/job/jobs.h"
 #include "node/core/job/live_runs.h"
-#include "node/core/job/lost_requests.h"
 #include "node/core/job/open_occurrences.h"
 #include "node/core/state/self.h"
 #include "node/ledger/circuit_breaker.h"
@@ -22,7 +21,6 @@ static void job_free(struct job *job)
     attempts_deinit(&job->attempts);
     jobs_clear_problem(job);
     outcomes_reset(job);
-    lost_reset(job);
     free(job->batch_results);
     free(job->task_states);
     free(job->path_warning);

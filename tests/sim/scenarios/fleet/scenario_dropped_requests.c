@@ -112,30 +112,28 @@ static void request_that_ran_behind_a_partition_is_not_dropped(void **state)
     scenario_end(sim);
 }
 
-// The later event arrives at various times around the failover.
+// The fleet learns of the first run only after the second has succeeded.
 static void lost_run_that_a_later_one_replaces_is_no_problem(void **state)
 {
     (void)state;
-    for (uint64_t i = 0; i < 12; i++) {
-        struct sim *sim = begin(
-            3, &(struct sim_job){.name = "work",
-                                 .waits = &ON_GO,
-                                 .work = {"for=5000"},
-                                 .node = i % 2 ? "n3" : NULL,
-                                 .on_lost = i / 2 % 2 ? DEFINITION_ON_LOST_REPORT : DEFINITION_ON_LOST_RERUN,
-                                 .busy = DEFINITION_BUSY_REPLACE,
-                                 .expect_within_ms = MINUTES(2)});
-        struct sim_node *node = start_run(sim);
-        sim_node_power_cut(node);
-        sim_run(sim, SECONDS(i / 4 * 6));
-        assert_int_equal(sim_client_put(sim, scenario_other(sim, node), sim_job_emit(sim, "go", HOURS(1))),
-                         SIM_PUT_ADDED);
-        sim_run(sim, SECONDS(i / 4 * 20));
-        sim_node_switch_on(node);
-        sim_run(sim, MINUTES(4));
-        assert_dropped(sim, 0);
-        scenario_end(sim);
-    }
+    struct sim *sim =
+        begin(3, &(struct sim_job){
+                     .name = "work", .waits = &ON_GO, .work = {"for=5000"}, .busy = DEFINITION_BUSY_REPLACE});
+    sim_run(sim, MINUTES(1));
+    struct sim_node *node = scenario_owner(sim, "work");
+    sim_net_isolate(sim, node->index);
+    assert_int_equal(sim_client_put(sim, node, sim_job_emit(sim, "go", HOURS(1))), SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(2));
+    sim_node_power_cut(node);
+    assert_int_equal(sim_client_put(sim, scenario_other(sim, node), sim_job_emit(sim, "go", HOURS(1))),
+                     SIM_PUT_ADDED);
+    sim_run(sim, MINUTES(1));
+    sim_net_heal_all(sim);
+    sim_node_switch_on(node);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "work"), 2);
+    assert_dropped(sim, 0);
+    scenario_end(sim);
 }
 
 static void job_for_all_nodes_is_reported_while_it_matches_none(void **state)
