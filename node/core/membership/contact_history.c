@@ -11,7 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { CHECK_INTERVAL_MS = 10 * 1000 };
+enum {
+    CHECK_INTERVAL_MS = 10 * 1000,
+    FIRST_CONTACT_MS = 2000, // time in which a node that starts hears from a peer that it can reach
+};
 static const char STOP_KEY[] = CONTACT_META_PREFIX "stop";
 
 void contact_history_deinit(struct contact_history *history)
@@ -117,6 +120,16 @@ int64_t contact_history_absence_start_ms(const struct fleet *fleet, const struct
     return peer->absent_wall_ms ? peer->absent_wall_ms : fleet->contacts.down_wall_ms - CONTACT_STORE_MS;
 }
 
+// Returns false if the peer comes into contact only because it has just joined, or this node has just
+// started.
+static bool was_missing(const struct fleet *fleet, const struct contact_peer *peer)
+{
+    const struct self *self = fleet->self;
+    const struct directory_node *node = directory_find(&self->directory, &peer->id);
+    const int64_t up_ms = (int64_t)self->now_ms - fleet->contacts.awake_ms;
+    return peer->since_ms || (node && up_ms > FIRST_CONTACT_MS && node->admitted_ms < self->wall_ms - up_ms);
+}
+
 void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
 {
     const int64_t now_ms = (int64_t)fleet->self->now_ms;
@@ -127,7 +140,7 @@ void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
     if (peer->is_alive && !is_alive)
         note_loss(fleet, peer, gossip_find(fleet->gossip, id));
     const size_t *in_state = gossip_members(fleet->gossip)->in_state;
-    if (!peer->is_alive && is_alive && peer->since_ms && !fleet_is_worker(fleet, id) &&
+    if (!peer->is_alive && is_alive && was_missing(fleet, peer) && !fleet_is_worker(fleet, id) &&
         in_state[MEMBERS_DEAD] + in_state[MEMBERS_SUSPECT] + 2 >= in_state[MEMBERS_ALIVE])
         fleet->contacts.rejoined_ms = fleet->self->now_ms;
     if (!peer->is_alive && is_alive && (!peer->since_ms || now_ms - peer->lost_ms > CONTACT_BRIEF_MS))

@@ -84,6 +84,21 @@ static void request_right_after_a_partition_waits_for_the_sync(void **state)
     end_in_order(&trial);
 }
 
+// The new process has never heard from the others.
+static void restart_during_a_partition_does_not_end_the_wait_for_the_sync(void **state)
+{
+    (void)state;
+    struct trial trial = begin(isolate, DEFINITION_SPREAD_ALL);
+    sim_node_kill_network(trial.sim->nodes[AWAY]);
+    sim_run(trial.sim, SECONDS(30));
+    sim_net_heal_all(trial.sim);
+    sim_net_block_tcp(trial.sim, AWAY);
+    scenario_wait(trial.sim, scenario_all_connected, NULL, MINUTES(1));
+    request_run(&trial, 0);
+    sim_run(trial.sim, 500);
+    end_in_order(&trial);
+}
+
 // The partition opens in one direction at a time. The others see the node
 // return and send it a rumor, while it still has no answer to its own probes.
 static void request_that_outruns_the_return_of_its_sender_waits_for_the_sync(void **state)
@@ -111,6 +126,7 @@ int main(void)
         cmocka_unit_test(request_right_after_waking_up_waits_for_the_sync),
         cmocka_unit_test(request_in_doubt_keeps_its_place),
         cmocka_unit_test(request_right_after_a_partition_waits_for_the_sync),
+        cmocka_unit_test(restart_during_a_partition_does_not_end_the_wait_for_the_sync),
         cmocka_unit_test(request_that_outruns_the_return_of_its_sender_waits_for_the_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
