@@ -83,8 +83,11 @@
     ROW(DELIVERIES_ORPHANED, OTHER, \
         "{job} lost its webhook or stream here while requests or lines were waiting: {count:number}") \
     ROW(DELIVERIES_IN_DOUBT, OTHER, \
-        "older webhook requests wait for {node}, which may have run them; they run after a day, or when " \
-        "it is expelled") \
+        "webhook requests wait for {node}, which may have run them; they run when it answers, or " \
+        "after 3 minutes") \
+    ROW(DELIVERIES_CUT_OFF, OTHER, \
+        "webhook requests wait, because neither their gateway {node} nor a majority of the peers is " \
+        "reachable; check the network, or expel peers that are gone for good") \
     ROW(DELIVERIES_OWNER_TOO_OLD, OTHER, \
         "webhook requests wait, because the job's owner {node} has version 1.0; upgrade or drain it") \
     ROW(WEBHOOK_FILTERED, OTHER, "webhook requests that did not match the filter on {node}: {count:number}") \
@@ -187,6 +190,7 @@
     ROW(WAITS_FOR_CONDITIONS, OTHER, "its start conditions") \
     ROW(WAITS_FOR_NODE, OTHER, "a node that can run the job") \
     ROW(WAITS_FOR_RECORDS, OTHER, "records from other nodes") \
+    ROW(WAITS_FOR_GATEWAY, OTHER, "its gateway, or a majority of the peers") \
     ROW(WAITS_FOR_FILES, OTHER, "its files[ ({percent:number}% received)]") \
     ROW(WAITS_FOR_REPAIR, OTHER, "a repair on {node}|: {cause:reason}") \
     ROW(RUNS_HELD, OTHER, "runs wait for {awaited:reason}") \

@@ -52,6 +52,7 @@ static bool has_next_step(const char *problem)
                                              REASON_WEBHOOK_GATEWAY_MISSING,
                                              REASON_WEBHOOK_REFUSED,
                                              REASON_DELIVERIES_IN_DOUBT,
+                                             REASON_DELIVERIES_CUT_OFF,
                                              REASON_DELIVERIES_OWNER_TOO_OLD,
                                              REASON_NO_PEER_ONLINE,
                                              REASON_SECRET_NOT_SEALED,

@@ -174,10 +174,39 @@ static bool has_expired(const struct pass *pass, const struct backlog_item *item
 static bool is_in_doubt(const struct pass *pass, const struct backlog_row *row)
 {
     const int64_t at_ms = stamp_wall_ms(row->stamp);
-    if (source_of(pass->schedule, row)->is_in_doubt)
-        return source_of(pass->schedule, row)->is_in_doubt(pass->schedule, pass->job, row);
-    return at_ms < evidence_cause_horizon_ms(pass->schedule->jobs, pass->job) &&
+    const struct backlog_source *source = source_of(pass->schedule, row);
+    return !source->is_local && !source->is_durable &&
+           at_ms < evidence_cause_horizon_ms(pass->schedule->jobs, pass->job) &&
            open_hold_cause(pass->schedule->jobs, pass->job, &row->key, at_ms, deadline_ms(pass, row));
+}
+
+// Returns true if the lane has a row that is in no doubt, and would expire if it waited any longer.
+static bool has_urgent_row(const struct pass *pass)
+{
+    const int64_t horizon_ms = evidence_cause_horizon_ms(pass->schedule->jobs, pass->job);
+    for (size_t i = 0; i < pass->lane->count; i++) {
+        const struct backlog_row *row = &pass->lane->head[i].row;
+        if (stamp_wall_ms(row->stamp) >= horizon_ms &&
+            row->last_ms < pass->schedule->self->wall_ms + OPEN_URGENT_MS)
+            return true;
+    }
+    return false;
+}
+
+// A row in doubt stays at the head of its lane for as long as it may still run in its turn.
+static struct decision hold_in_doubt(const struct pass *pass, const struct backlog_item *item)
+{
+    const struct schedule *schedule = pass->schedule;
+    const int64_t at_ms = stamp_wall_ms(item->row.stamp);
+    if (sync_may_concern(schedule->net, at_ms, item->added_ms)) // the sync after a return may settle it
+        return waits(REASON_WAITS_FOR_RECORDS);
+    if (has_expired(pass, item, REASON_NONE) || recovery_cancels_cause(schedule, pass->job, item->row.stamp))
+        return leaves(BACKLOG_SET_ASIDE);
+    if (!schedule_can_claim(schedule, pass->job))
+        return waits(REASON_WAITS_FOR_NODE);
+    return open_keeps_place(schedule->jobs, pass->job, at_ms) && !has_urgent_row(pass)
+               ? waits(REASON_WAITS_FOR_RECORDS)
+               : leaves(BACKLOG_SET_ASIDE);
 }
 
 // Returns true if the doubt is only about a peer that has just returned. The row then keeps its place.
@@ -275,9 +304,8 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
         return count_row(pass, row);
     if (item->is_stored && is_briefly_in_doubt(pass, at_ms))
         return waits(REASON_WAITS_FOR_RECORDS);
-    if (!source->is_local && is_in_doubt(pass, row)) // the sync after a return may settle that
-        return sync_may_concern(schedule->net, at_ms, item->added_ms) ? waits(REASON_WAITS_FOR_RECORDS)
-                                                                      : leaves(BACKLOG_SET_ASIDE);
+    if (is_in_doubt(pass, row))
+        return hold_in_doubt(pass, item);
     if (recovery_cancels_cause(schedule, job, row->stamp))
         return close_row(pass, row, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
     if (!source->is_local && awaits_records(pass, item))
@@ -380,6 +408,8 @@ static void admit_lane(struct schedule *schedule, struct job *job, struct backlo
         if (pass.state && source_of(schedule, &item->row)->bind &&
             is_stuck) // for the id that `katydid queue` shows
             item->row.key = cause_key(schedule->sources, job, pass.state->trigger, &item->row.key.cause);
+        if (is_stuck && job->open && job->open->count) // `katydid runs` shows each row that is in doubt
+            (void)is_in_doubt(&pass, &item->row);
         const struct decision decision = is_stuck ? waits(wait) : decide(&pass, item, wait);
         if (!decision.wait)
             remove_row(&pass, lane, at, decision.exit);

@@ -20,13 +20,11 @@ struct backlog_source {
     bool is_local;       // no other node can have handled the cause
     bool may_cross_edit; // the cause may have run under the previous schedule (cause_ran_before_edit())
     // True if the source itself knows which rows are open. They wait through pauses and edits, whatever the
-    // history has lost.
+    // history has lost, and `why_held` says whether another node may have run them.
     bool is_durable;
     // Gives a row the key and the delay that the job's current version has for it. Returns false if it has
     // none.
     bool (*bind)(struct schedule *schedule, const struct job *job, struct backlog_row *row);
-    // Replaces the usual test of whether an offline node may have run it.
-    bool (*is_in_doubt)(struct schedule *schedule, struct job *job, const struct backlog_row *row);
     // Takes over the deletion of a row that has left without a claim.
     void (*drop)(struct schedule *schedule, const struct job *job, const struct backlog_row *row);
     // Returns false if the cause no longer needs a run, for example because its signer was revoked.

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/core/deliveries/delivery_doubt.h"
 #include "node/core/deliveries/inbox_sync.h"
 #include "node/core/job/blackout_state.h"
 #include "node/core/job/jobs.h"
@@ -181,17 +182,6 @@ static bool is_due(struct schedule *schedule, const struct job *job, const struc
     return !inbox_is_finished(inbox, delivery_of_row(row).range) && !is_debounced(schedule, job, row);
 }
 
-// After a day without an answer from the offline nodes, a second run is better than none.
-static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct backlog_row *row)
-{
-    const int64_t at_ms = stamp_wall_ms(row->stamp);
-    if (row->origin != INBOX_WEBHOOK || evidence_at(schedule->jobs, job, at_ms) != EVIDENCE_AWAITED)
-        return false;
-    inbox_of(schedule, job, row)->runs.doubt_ms = at_ms;
-    open_note_waiting(job);
-    return true;
-}
-
 static void end_check(struct inbox *inbox, bool is_duplicate)
 {
     inbox->runs.check = is_duplicate ? INBOX_CHECK_DUPLICATE : INBOX_CHECK_NEW;
@@ -255,6 +245,12 @@ static enum reason_code why_held(struct schedule *schedule, const struct job *jo
                             (delivery.event.repeat || !hash_is_zero(&delivery.event.signed_hash) ||
                              has_several_gateways(jobs_definition(schedule->jobs, job)));
     const struct range next = {delivery.range.series, delivery.range.until + 1, 0};
+    const struct inbox_doubt request = {stamp_wall_ms(row->stamp), delivery.signer};
+    enum reason_code wait = open_wait_before(job, request.at_ms + 1); // a claim of the same ms is ahead too
+    if (!wait && row->origin == INBOX_WEBHOOK)
+        wait = delivery_doubt_check(inbox->deliveries, job, request);
+    if (wait)
+        return wait;
     if (inbox->runs.is_recovering ||
         inbox_sync_is_behind(inbox, stamp_wall_ms(row->stamp), is_debounced ? next : delivery.range) ||
         (is_debounced && lane->tail_count && backlog_count_ready(lane) == 1) ||
@@ -280,7 +276,6 @@ const struct backlog_source DELIVERY_RUNS_SOURCE = {.is_paced = true,
                                                     .is_durable = true,
                                                     .bind = bind,
                                                     .is_due = is_due,
-                                                    .is_in_doubt = is_in_doubt,
                                                     .why_held = why_held,
                                                     .restore = restore,
                                                     .drop = drop};

@@ -61,13 +61,17 @@ struct inbox {
         uint64_t orphaned_ms;   // monotonic time since which the job takes no such deliveries here, or 0
         struct range_set aging; // `done` as it was at the monotonic time `aging_ms`
         uint64_t aging_ms;
-        int64_t doubt_ms;    // Unix time of a delivery that an offline node may have run, or 0
         bool is_recovering;  // claimed runs wait for their deliveries, and so do all later ones
         bool was_wanted;     // the job has taken such deliveries here since they were last given up
         bool is_listed;      // the backlog knows of the stored deliveries
         struct hash checked; // the delivery whose id was last looked up
         enum { INBOX_CHECK_OPEN, INBOX_CHECK_NEW, INBOX_CHECK_DUPLICATE } check;
     } runs;
+
+    struct inbox_doubt { // the request that last had to wait (delivery_doubt.h)
+        int64_t at_ms;   // Unix time since which it may have run, or 0 if none waits
+        struct node_id gateway;
+    } doubt;
 };
 
 struct inbox_read { // a disk query

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "node/core/deliveries/delivery_doubt.h"
 #include "node/core/deliveries/delivery_runs.h"
 #include "node/core/deliveries/inbox_arrivals.h"
 #include "node/core/deliveries/inbox_sync.h"
@@ -293,9 +294,5 @@ int64_t inbox_upkeep_find_problem(const struct deliveries *deliveries, const str
             reason_make(REASON_DELIVERIES_OWNER_TOO_OLD, fleet_node_name(deliveries->jobs->fleet, owner));
         return stamp_wall_ms(job->spec.since);
     }
-    if (!inbox->runs.doubt_ms || !backlog_is_responsible(job) ||
-        evidence_at(deliveries->jobs, job, inbox->runs.doubt_ms) != EVIDENCE_AWAITED)
-        return 0;
-    *ret_problem = reason_make(REASON_DELIVERIES_IN_DOUBT, evidence_awaited_name(deliveries->jobs, job));
-    return inbox->runs.doubt_ms;
+    return delivery_doubt_find_problem(inbox, job, ret_problem);
 }

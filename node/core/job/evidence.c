@@ -356,6 +356,13 @@ enum evidence_state evidence_at(const struct jobs *jobs, const struct job *job, 
     return evidence_judge(jobs, job, evidence_horizon_ms(jobs, job), at_ms);
 }
 
+bool evidence_is_expected(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    const int64_t horizon_ms = evidence_cause_horizon_ms(jobs, job);
+    return horizon_ms > jobs->self->wall_ms - EVIDENCE_HOLD_MS &&
+           evidence_judge(jobs, job, horizon_ms, at_ms) == EVIDENCE_AWAITED;
+}
+
 struct reason evidence_why_unknown(const struct jobs *jobs, const struct job *job)
 {
     const char *node = evidence_awaited_name(jobs, job);

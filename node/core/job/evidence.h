@@ -49,6 +49,7 @@ enum {
     EVIDENCE_NEW_JOB_MS = 10 * 1000, // a node that becomes a replica of a job this young has missed nothing
     // Nodes whose last contacts with offline peers differ by more than this were in different partitions
     EVIDENCE_PARTITION_MS = 15 * 1000,
+    EVIDENCE_HOLD_MS = 3 * 60 * 1000,    // how long an offline node holds up a job's later causes
     EVIDENCE_WAIT_MS = 24 * 3600 * 1000, // after this, occurrences before the horizon are closed as unknown
 };
 
@@ -98,6 +99,9 @@ enum evidence_state evidence_judge(const struct jobs *jobs, const struct job *jo
                                    int64_t at_ms);
 // Like evidence_judge() with evidence_horizon_ms().
 enum evidence_state evidence_at(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+// Returns true if a cause from the Unix time `at_ms` is in doubt, and its horizon is younger than
+// EVIDENCE_HOLD_MS.
+bool evidence_is_expected(const struct jobs *jobs, const struct job *job, int64_t at_ms);
 // Returns true if `node` is online, but may still hold records that the replicas of some job lack.
 bool evidence_is_delivering(const struct jobs *jobs, const struct node_id *node);
 // Returns true if this replica has the records of the job that the online `node` holds: anti-entropy has had

@@ -241,6 +241,32 @@ void open_note_waiting(struct job *job)
     get_list(job)->is_waiting = true;
 }
 
+// --- keeping the order ---
+
+bool open_keeps_place(const struct jobs *jobs, const struct job *job, int64_t at_ms)
+{
+    // The alert that a node is offline must not wait for that node.
+    return definition_parallel_count(jobs_definition(jobs, job)) == 1 && !job->spec.has_alert_trigger &&
+           evidence_is_expected(jobs, job, at_ms);
+}
+
+void open_hold_claim(const struct jobs *jobs, struct job *job, const struct open_claim *claim)
+{
+    struct open_occurrences *open = get_list(job);
+    size_t at = open->claim_count;
+    while (at && open->claims[at - 1].caused_ms > claim->caused_ms)
+        at--;
+    if (!FIND_BY(open->claims, open->claim_count, key.cause, &claim->key.cause))
+        *SORTED_INSERT(open->claims, open->claim_count, open->claim_capacity, at) = *claim;
+    open->review_ms = MIN_OF(open->review_ms, jobs->self->now_ms + REVIEW_MS_MIN);
+}
+
+enum reason_code open_wait_before(const struct job *job, int64_t caused_ms)
+{
+    const struct open_claim *oldest = job->open && job->open->claim_count ? job->open->claims : NULL;
+    return oldest && oldest->caused_ms < caused_ms ? oldest->wait : REASON_NONE;
+}
+
 // --- passing ranges to the next owner ---
 
 size_t open_export(const struct job *job, struct message_open ranges[OPEN_RANGE_MAX])
@@ -320,6 +346,7 @@ bool open_begin_review(struct jobs *jobs, struct job *job)
     open->interval_ms = backoff_next_ms(&REVIEW, open->interval_ms);
     open->review_ms = jobs->self->now_ms + open->interval_ms;
     open->is_waiting = false;
+    open->claim_count = 0;
     if (open->next >= open->count)
         open->next = 0;
     return true;
@@ -362,7 +389,7 @@ void open_tidy(struct jobs *jobs, struct job *job)
     if (open->is_unwritten)
         write_list(jobs, job);
     update_warning(jobs, job);
-    if (open->count || open->is_waiting)
+    if (open->count || open->claim_count || open->is_waiting)
         return;
     open_free(open);
     OWN(job, open) = NULL;

@@ -7,7 +7,7 @@
 // reply.
 //
 // An occurrence whose claim is known but whose result is not stays open in the attempt table and is not
-// listed.
+// listed. If later runs wait for it, it is noted as a held claim until the next review.
 #ifndef NODE_CORE_JOB_OPEN_OCCURRENCES_H
 #define NODE_CORE_JOB_OPEN_OCCURRENCES_H
 
@@ -28,6 +28,7 @@ enum {
     OPEN_CAUSE_MAX = BOUND(64, 2),
     OPEN_RANGE_MAX = MESSAGE_OPEN_MAX, // ranges of due times per job; beyond this, the oldest are joined
     OPEN_NEWEST_COUNT = BOUND(16, 2),
+    OPEN_URGENT_MS = 6000, // this close to its expiry, a cause passes those that are in doubt
 };
 
 struct open_item { // a range of one trigger's due times, or one event or run request
@@ -39,7 +40,16 @@ struct open_item { // a range of one trigger's due times, or one event or run re
     int64_t query_ms; // Unix time before which a former owner does not query the cause again; not stored
 };
 
+struct open_claim { // a triggered or manual run that is not claimed again yet, and keeps its place
+    struct attempts_key key;
+    uint32_t attempt;
+    int64_t caused_ms;     // Unix time of its cause
+    enum reason_code wait; // what `katydid queue` shows
+};
+
 struct open_occurrences {
+    struct open_claim *claims; // owned; oldest cause first; not stored
+    size_t claim_count, claim_capacity;
     struct open_item *items; // owned
     size_t count, capacity;
     bool is_waiting;   // the owner has postponed something since it last reviewed the job, listed or not
@@ -61,6 +71,13 @@ bool open_hold_cause(struct jobs *jobs, struct job *job, const struct attempts_k
 int64_t open_add_range(struct job *job, const struct trigger_state *state, int64_t after_ms,
                        int64_t until_ms);
 void open_note_waiting(struct job *job); // for a postponed attempt or alert, which is not listed
+// Returns true if the job's later causes wait for one that may have run since the Unix time `at_ms`.
+bool open_keeps_place(const struct jobs *jobs, const struct job *job, int64_t at_ms);
+// Notes a held claim, and has the job reviewed within 2 s.
+void open_hold_claim(const struct jobs *jobs, struct job *job, const struct open_claim *claim);
+// Returns what the oldest held claim waits for, or REASON_NONE unless its cause precedes the Unix time
+// `caused_ms`.
+enum reason_code open_wait_before(const struct job *job, int64_t caused_ms);
 
 // Copies the ranges of due times for a takeover reply. Returns their number.
 size_t open_export(const struct job *job, struct message_open ranges[OPEN_RANGE_MAX]);
@@ -100,6 +117,7 @@ static inline void open_free(struct open_occurrences *open)
 {
     if (!open)
         return;
+    free(open->claims);
     free(open->items);
     free(open->warning);
     free(open);

@@ -143,7 +143,8 @@ bool starts_may_await(const struct schedule *schedule, const struct job *job, co
         return false;
     const bool holds_up_others = job->spec.fanout_kind == SPREAD_TASKS
                                      ? definition->group.limit != 0
-                                     : job->spec.fanout_kind || due->key.due_ms || job->pending.count;
+                                     : job->spec.fanout_kind || due->key.due_ms || job->pending.count ||
+                                           backlog_has_undecided(job, INT64_MAX);
     return fleet_is_offline(fleet, &open->executor) && !fleet_is_expelled(fleet, &open->executor) &&
            fleet_silent_ms(fleet, &open->executor) <
                (holds_up_others ? AWAIT_MS : DEFINITION_WAIT_LIMIT_MS_MAX);
@@ -155,25 +156,15 @@ bool starts_is_awaited(const struct job *job, const struct attempt *attempt)
            job->ownership.role == OWNER_STATE_OWNER;
 }
 
-const struct attempts_row *starts_find_awaited(const struct job *job)
+int64_t starts_find_problem(const struct schedule *schedule, const struct job *job, struct reason *ret)
 {
-    const struct attempts_row *first = NULL;
     for (size_t i = 0; i < job->attempts.count; i++) {
         const struct attempts_row *due = &job->attempts.items[i];
         const struct attempt *open = run_task_may_be_open(due) ? attempts_open_attempt(due) : NULL;
-        if (open && starts_is_awaited(job, open) &&
-            (!first || due->earliest_claim_ms < first->earliest_claim_ms))
-            first = due;
+        if (open && starts_is_awaited(job, open)) {
+            *ret = reason_make(REASON_START_UNKNOWN, fleet_node_name(schedule->fleet, &open->executor));
+            return due->earliest_claim_ms;
+        }
     }
-    return first;
-}
-
-int64_t starts_find_problem(const struct schedule *schedule, const struct job *job, struct reason *ret)
-{
-    const struct attempts_row *due = starts_find_awaited(job);
-    if (!due)
-        return 0;
-    *ret = reason_make(REASON_START_UNKNOWN,
-                       fleet_node_name(schedule->fleet, &attempts_open_attempt(due)->executor));
-    return due->earliest_claim_ms;
+    return 0;
 }

@@ -35,9 +35,7 @@ bool starts_may_await(const struct schedule *schedule, const struct job *job, co
                       const struct attempt *open);
 // Returns true if it does, and no takeover has asked the node since.
 bool starts_is_awaited(const struct job *job, const struct attempt *attempt);
-// Returns the earliest run or task with such an attempt, or NULL.
-const struct attempts_row *starts_find_awaited(const struct job *job);
-// Returns the wall time at which that was claimed, and a report for `status`; or 0.
+// Returns the wall time at which a run with such an attempt was claimed, and a report for `status`; or 0.
 int64_t starts_find_problem(const struct schedule *schedule, const struct job *job, struct reason *ret);
 
 #endif

@@ -4,6 +4,7 @@
 #include "crdt/job_table.h"
 #include "node/calendar/due_times.h"
 #include "node/core/clock/clock_trust.h"
+#include "node/core/deliveries/delivery_doubt.h"
 #include "node/core/deliveries/delivery_runs.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/executor_placement.h"
@@ -23,6 +24,7 @@
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/attempt_table.h"
 #include "node/ledger/occurrence_id.h"
 #include "node/ledger/retry_backoff.h"
@@ -469,11 +471,28 @@ static bool is_in_doubt(struct schedule *schedule, struct job *job, const struct
     // Likewise, the remaining tasks of a rollout can run only on the offline nodes that it waits for.
     if (rollout_awaits_nodes(due))
         return false;
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &due->key.cause);
+    const bool is_request = event && event->is_pinned && event->is_webhook && !job->spec.is_per_node;
     const enum evidence_state state = evidence_at(schedule->jobs, job, at_ms);
-    if (state == EVIDENCE_KNOWN || closing_status(schedule, job, due, plan) == LEDGER_CANCELLED)
+    if ((state == EVIDENCE_KNOWN && !is_request) ||
+        closing_status(schedule, job, due, plan) == LEDGER_CANCELLED)
         return false;
     if (!plan->open && closing_status(schedule, job, due, plan) != LEDGER_OPEN)
         return false; // the last result stands, whatever happened since
+    struct open_claim claim = {due->key, plan->attempt, cause_order_ms(schedule->sources, job, due),
+                               REASON_NONE};
+    if (is_request)
+        claim.wait = delivery_doubt_check(&schedule->sources->deliveries, job,
+                                          (struct inbox_doubt){at_ms, event->signer});
+    else if (!due->key.due_ms && open_keeps_place(schedule->jobs, job, at_ms))
+        claim.wait = REASON_WAITS_FOR_RECORDS;
+    if (claim.wait)
+        open_hold_claim(schedule->jobs, job, &claim);
+    // A request runs when the wait ends, unless its job would rather lose a run than repeat it.
+    if (is_request && (claim.wait || state == EVIDENCE_KNOWN ||
+                       jobs_definition(schedule->jobs, job)->on_lost != DEFINITION_ON_LOST_REPORT ||
+                       job->spec.is_at_most_once))
+        return claim.wait != REASON_NONE;
     // An upgrade that went back on this node has itself cost the records, but the runner still has its
     // result.
     struct attempts_key own_task = due->key;
@@ -526,6 +545,23 @@ static bool awaits_reboot(const struct schedule *schedule, const struct job *job
     return fleet_is_offline(schedule->fleet, &plan->open->executor) &&
            fleet_silent_ms(schedule->fleet, &plan->open->executor) < limit_ms &&
            !recovery_is_cancelled(schedule, job, due, plan->since_ms);
+}
+
+// Returns true while the open attempt waits for its offline executor to say whether it has started.
+static bool await_executor(struct schedule *schedule, struct job *job, const struct attempts_row *due,
+                           const struct plan *plan)
+{
+    const bool is_awaited = plan->is_lost && plan->first_ms <= schedule->self->wall_ms &&
+                            starts_may_await(schedule, job, due, plan->open) &&
+                            closing_status(schedule, job, due, plan) == LEDGER_OPEN;
+    attempts_find_attempt(due, &plan->open->run)->awaited_in = is_awaited ? job->attempts.takeover : 0;
+    if (is_awaited && !due->key.due_ms && !job->spec.fanout_kind &&
+        definition_parallel_count(jobs_definition(schedule->jobs, job)) == 1)
+        open_hold_claim(schedule->jobs, job,
+                        &(struct open_claim){due->key, plan->attempt,
+                                             cause_order_ms(schedule->sources, job, due),
+                                             REASON_WAITS_FOR_RECORDS});
+    return is_awaited;
 }
 
 // A claim by a clock that was ahead counts as just made, or it would hold due times back until they pile up.
@@ -602,12 +638,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct at
         plan.queued_ms = due->queued_ms;
     if (jobs_is_task(job, &due->key.target) && !plan_task(schedule, job, ended != NULL, &plan))
         return;
-    const bool is_awaited = plan.is_lost && plan.first_ms <= schedule->self->wall_ms &&
-                            starts_may_await(schedule, job, due, plan.open) &&
-                            closing_status(schedule, job, due, &plan) == LEDGER_OPEN;
-    if (plan.open)
-        attempts_find_attempt(due, &plan.open->run)->awaited_in = is_awaited ? job->attempts.takeover : 0;
-    if (is_awaited || awaits_reboot(schedule, job, due, &plan)) {
+    if ((plan.open && await_executor(schedule, job, due, &plan)) ||
+        awaits_reboot(schedule, job, due, &plan)) {
         owner_recheck_later(schedule->jobs, job);
         return;
     }

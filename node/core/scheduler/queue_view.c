@@ -2,6 +2,7 @@
 
 #include "node/core/groups/held_permits.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/queue/start_forecast.h"
 #include "node/core/run/local_runs.h"
@@ -50,6 +51,11 @@ static size_t count_lanes(const struct job *job)
     return job->backlog && backlog_is_responsible(job) ? job->backlog->lane_count : 0;
 }
 
+static uint32_t count_held_claims(const struct job *job)
+{
+    return job->open && backlog_is_responsible(job) ? (uint32_t)job->open->claim_count : 0;
+}
+
 static void count_outside_queue(const struct schedule *schedule, struct control_queue *summary)
 {
     for (size_t i = 0; i < schedule->runs->count; i++)
@@ -59,6 +65,7 @@ static void count_outside_queue(const struct schedule *schedule, struct control_
         }
     for (size_t i = 0; i < schedule->jobs->count; i++) {
         const struct job *job = schedule->jobs->items[i];
+        summary->waiting += count_held_claims(job);
         for (size_t k = 0; k < job->pending.count; k++)
             summary->waiting += is_held_back(job, &job->pending.items[k]);
         for (size_t k = 0; k < count_lanes(job); k++)
@@ -244,6 +251,12 @@ static uint32_t emit_outside_queue(const struct schedule *schedule, const struct
                                    const struct job *job, uint32_t limit)
 {
     uint32_t count = 0;
+    for (; count < limit && count < count_held_claims(job); count++) {
+        const struct open_claim *claim = &job->open->claims[count];
+        const struct jobs_pending run = {
+            .key = claim->key, .attempt = claim->attempt, .progress.caused_ms = claim->caused_ms};
+        emit_held(schedule, view, job, &run, claim->wait);
+    }
     for (size_t i = 0; job->row && count < limit && i < job->pending.count; i++) {
         const struct jobs_pending *pending = &job->pending.items[i];
         if (!is_held_back(job, pending))

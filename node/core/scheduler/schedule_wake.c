@@ -9,11 +9,11 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/live_runs.h"
 #include "node/core/job/local_due_times.h"
+#include "node/core/job/open_occurrences.h"
 #include "node/core/job/owner_ranking.h"
 #include "node/core/job/run_version.h"
 #include "node/core/job/zone_agreement.h"
 #include "node/core/membership/fleet_membership.h"
-#include "node/core/scheduler/confirmed_starts.h"
 #include "node/core/scheduler/misfire_catch_up.h"
 #include "node/core/scheduler/queue_admission.h"
 #include "node/core/scheduler/vote_deferral.h"
@@ -158,9 +158,10 @@ bool schedule_is_before(const struct job *job, const struct jobs_pending *a, con
 // Returns true if the attempt has to let the run of an earlier cause go first, even if that run waits for a
 // retry. The days of a backfill are ordered among themselves. For a run that waits for votes, see
 // vote_wait_gives_way().
-static bool follows_cause(const struct definition *definition, const struct job *job,
+static bool follows_cause(const struct schedule *schedule, const struct job *job,
                           const struct jobs_pending *pending)
 {
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
     if (!pending->progress.caused_ms || definition->busy == DEFINITION_BUSY_REPLACE)
         return false;
     for (size_t i = 0; definition_parallel_count(definition) == 1 && i < job->pending.count; i++) {
@@ -171,12 +172,11 @@ static bool follows_cause(const struct definition *definition, const struct job 
             !other->key.due_ms == !pending->key.due_ms && schedule_is_before(job, other, pending))
             return true;
     }
-    if (definition->on_lost == DEFINITION_ON_LOST_REPORT && definition_parallel_count(definition) == 1) {
-        const struct attempts_row *awaited = starts_find_awaited(job);
-        if (awaited && !awaited->key.due_ms && awaited->earliest_claim_ms <= claimed_ms(job, pending))
-            return true;
-    }
-    return backlog_has_undecided(job, pending->progress.caused_ms);
+    const struct event_set_item *event = event_set_find(&schedule->self->events, &pending->key.cause);
+    if (event && pending->attempt == 1 && event->expires_ms < schedule->self->wall_ms + OPEN_URGENT_MS)
+        return false;
+    return open_wait_before(job, pending->progress.caused_ms) == REASON_WAITS_FOR_RECORDS ||
+           backlog_has_undecided(job, pending->progress.caused_ms);
 }
 
 bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending)
@@ -211,8 +211,7 @@ bool schedule_is_unblocked(const struct schedule *schedule, const struct job *jo
         return false;
     const uint32_t limit = MAX_OF(jobs_definition(schedule->jobs, job)->max_parallel, 1u);
     return (attempt_awaits_votes(&pending->progress) || !is_preceded(schedule, job, pending)) &&
-           !follows_vote(job, pending) &&
-           !follows_cause(jobs_definition(schedule->jobs, job), job, pending) &&
+           !follows_vote(job, pending) && !follows_cause(schedule, job, pending) &&
            count_active(schedule, job, false, limit) < limit;
 }
 

@@ -158,11 +158,11 @@ static struct sim *begin_requests(enum definition_on_lost on_lost)
                                                      .waits = &HOOK,
                                                      .on_lost = on_lost,
                                                      .work = {"for=40000"},
-                                                     .webhook = {.gateways = "n1", .port = 5281}});
+                                                     .webhook = {.gateways = "n3", .port = 5281}});
     sim_run(sim, MINUTES(1));
     for (uint8_t i = 1; i <= REQUEST_COUNT; i++) {
         const struct webhook_report request = {.job = "main/job", .id = {{i}}};
-        assert_int_equal(sim_client_response(sim, sim_client_post(sim->nodes[0], request)), WEBHOOK_ACCEPTED);
+        assert_int_equal(sim_client_response(sim, sim_client_post(sim->nodes[2], request)), WEBHOOK_ACCEPTED);
     }
     sim_run(sim, SECONDS(3));
     return sim;
@@ -181,6 +181,32 @@ static void death_loses_only_the_running_request(void **state)
     sim_node_power_cut(executor);
     expect_starts(sim, REQUEST_COUNT);
     scenario_end(sim);
+}
+
+// The owner claims manual runs as they come, so the others cannot tell whether it has started them.
+static void claims_of_a_dead_node_hold_up_later_runs_for_minutes(void **state)
+{
+    (void)state;
+    for (int returns = 0; returns < 2; returns++) {
+        struct sim *sim = begin(0);
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "job",
+                                                         .waits = &HOOK,
+                                                         .on_lost = DEFINITION_ON_LOST_REPORT,
+                                                         .work = {"for=40000"}});
+        for (int i = 0; i < 3; i++) {
+            scenario_run_now(sim->nodes[0], "job");
+            sim_run(sim, SECONDS(5));
+        }
+        sim_node_power_cut(executor);
+        sim_run(sim, SECONDS(20));
+        scenario_run_now(scenario_other(sim, NULL), "job");
+        sim_run(sim, MINUTES(1));
+        assert_int_equal(scenario_starts(sim, "job"), 1);
+        if (returns)
+            sim_node_switch_on(executor);
+        expect_starts(sim, returns ? 4 : 2);
+        scenario_end(sim);
+    }
 }
 
 static void guard_holds_requests_and_discards_none(void **state)
@@ -216,6 +242,7 @@ int main(void)
         cmocka_unit_test(unconfirmed_start_is_not_repeated),
         cmocka_unit_test(orderly_stops_cost_no_attempt),
         cmocka_unit_test(death_loses_only_the_running_request),
+        cmocka_unit_test(claims_of_a_dead_node_hold_up_later_runs_for_minutes),
         cmocka_unit_test(guard_holds_requests_and_discards_none),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
