@@ -29,7 +29,7 @@ enum attempt_hold {
                             // The others are for at-most-once jobs (scheduler/vote_wait.h).
     ATTEMPT_HOLD_CAUSE,     // its event or run request has not arrived
     ATTEMPT_HOLD_VOTES,     // a majority has answered, but has not voted for it
-    ATTEMPT_HOLD_VOTERS,    // too few voters have answered, so later runs need not try
+    ATTEMPT_HOLD_VOTERS,    // later runs do not try: too few voters have answered, or it keeps its place
     ATTEMPT_HOLD_RESULT,    // another node has the votes, and its result is awaited
 };
 

@@ -136,6 +136,23 @@ bool vote_wait_is_prompt(const struct schedule *schedule, const struct run *run)
 
 // --- waiting ---
 
+// Returns true for a triggered or manual run of a serial job.
+static bool is_ordered(const struct schedule *schedule, const struct job *job, const struct run *run)
+{
+    return !run->key.due_ms && definition_parallel_count(jobs_definition(schedule->jobs, job)) == 1;
+}
+
+// Returns true if a task, or an attempt for another owner, keeps its job busy while it waits for votes.
+// The owner's own attempts keep their order through vote_wait_gives_way().
+static bool keeps_job_busy(const struct schedule *schedule, const struct job *job, const struct run *run)
+{
+    if (!is_ordered(schedule, job, run) ||
+        !schedule_is_admitted(job, &(struct jobs_pending){.key = run->key}))
+        return false;
+    const int64_t since_ms = vote_wait_since_ms(schedule, job);
+    return !since_ms || schedule->self->wall_ms - since_ms < EVIDENCE_HOLD_MS;
+}
+
 static void try_again(const struct schedule *schedule, struct job *job, const struct run *run,
                       int64_t limit_ms, enum attempt_hold hold)
 {
@@ -143,7 +160,8 @@ static void try_again(const struct schedule *schedule, struct job *job, const st
     int64_t pause_ms =
         MIN_OF(MAX_OF((self->wall_ms - run->progress.ready_ms) / 10, PAUSE_MS_MIN), PAUSE_MS_MAX);
     pause_ms += (int64_t)random_below(&self->random, (uint64_t)pause_ms);
-    const bool is_deferred = hold != ATTEMPT_HOLD_RESULT && vote_deferral_begin(schedule, job, run);
+    const bool is_deferred = hold != ATTEMPT_HOLD_RESULT && !keeps_job_busy(schedule, job, run) &&
+                             vote_deferral_begin(schedule, job, run);
     if (is_deferred) // the owner sets the pace
         pause_ms = 0;
     struct jobs_pending pending = runs_hold(
@@ -160,16 +178,19 @@ static void try_again(const struct schedule *schedule, struct job *job, const st
 bool vote_wait_gives_way(struct schedule *schedule, struct job *job, struct run *run)
 {
     const struct jobs_pending own = {.key = run->key, .progress = run->progress};
-    if (run->key.due_ms || !vote_wait_can_yield(run) || !vote_round_has_majority(run->round) ||
-        definition_parallel_count(jobs_definition(schedule->jobs, job)) > 1)
+    if (!vote_wait_can_yield(run) || !vote_round_has_majority(run->round) || !is_ordered(schedule, job, run))
         return false;
+    // An admitted run has already waited at its owner.
+    const bool may_pass = schedule_is_admitted(job, &own) ||
+                          schedule->self->wall_ms + VOTE_WAIT_MS_MIN >
+                              until_ms(schedule, job, &run->key, run->attempt, run->progress.ready_ms);
     if (!run->progress.approved_ms)
         run->progress.approved_ms = schedule->self->now_ms;
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *other = &job->pending.items[i];
-        const bool is_hopeless = other->progress.refused_ms >= run->progress.approved_ms &&
-                                 (schedule->self->now_ms - other->progress.held_ms > VOTE_WAIT_REBOOT_MS ||
-                                  !vote_round_reaches_all(run->round, schedule->voter));
+        const bool is_hopeless =
+            other->progress.refused_ms >= run->progress.approved_ms &&
+            (schedule->self->now_ms - other->progress.held_ms > EVIDENCE_HOLD_MS || may_pass);
         if (other->key.due_ms || jobs_is_task(job, &other->key.target) ||
             !attempt_awaits_votes(&other->progress) || is_hopeless || !schedule_is_before(job, other, &own))
             continue;
@@ -251,7 +272,9 @@ void vote_wait_on_failure(struct schedule *schedule, struct job *job, const stru
         free(job->vote_problem);
         OWN(job, vote_problem) = base_copy_text(reason.packed);
         try_again(schedule, job, run, limit_ms,
-                  vote_round_lacks_voters(run->round) ? ATTEMPT_HOLD_VOTERS : ATTEMPT_HOLD_VOTES);
+                  vote_round_lacks_voters(run->round) || keeps_job_busy(schedule, job, run)
+                      ? ATTEMPT_HOLD_VOTERS
+                      : ATTEMPT_HOLD_VOTES);
     }
 }
 

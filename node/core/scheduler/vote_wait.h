@@ -41,8 +41,8 @@ bool vote_wait_can_yield(const struct run *run);
 // answers, because it might otherwise last until the run is missed.
 bool vote_wait_is_prompt(const struct schedule *schedule, const struct run *run);
 // Makes a triggered run pending again and returns true, if it has won its pre-vote but an earlier run has not
-// asked since then, or may only be waiting for voters that have restarted. Split votes may never give a
-// majority, so otherwise later runs pass. The caller then frees `run`.
+// asked since then, or has waited for less than EVIDENCE_HOLD_MS. That run may never get a majority, so later
+// ones then pass, as does one that is about to expire. The caller then frees `run`.
 bool vote_wait_gives_way(struct schedule *schedule, struct job *job, struct run *run);
 
 // Handles a failed round: makes the attempt pending again, or records its outcome. This node must be allowed

@@ -12,14 +12,6 @@ static bool is_reachable(const struct voter *voter, const struct node_id *node)
            (!fleet_is_offline(voter->fleet, node) && !fleet_is_worker(voter->fleet, node));
 }
 
-bool vote_round_reaches_all(const struct vote_round *round, const struct voter *voter)
-{
-    for (size_t i = 0; i < round->list.count; i++)
-        if (!is_reachable(voter, &round->list.nodes[i]))
-            return false;
-    return true;
-}
-
 static size_t count_of(const struct vote_round *round, enum vote_answer answer)
 {
     size_t count = 0;

@@ -37,7 +37,6 @@ bool vote_round_on_reply(struct vote_round *round, const struct voter *voter, co
 // Sends what is due and updates the state. On winning, passes the votes to the runner.
 void vote_round_advance(struct vote_round *round, struct voter *voter);
 bool vote_round_has_majority(const struct vote_round *round); // in its current phase
-bool vote_round_reaches_all(const struct vote_round *round, const struct voter *voter); // no voter is offline
 bool vote_round_lacks_voters(const struct vote_round *round); // true unless a majority has answered
 // Returns the outcome of a round that has ended: REASON_VOTED, _VOTES_TAKEN, _VOTES_TOO_OLD,
 // _NO_MAJORITY or _NO_VOTERS.
