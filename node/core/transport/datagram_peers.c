@@ -207,13 +207,13 @@ static void seal_and_send(struct net *net, struct peer_state *peer, const struct
         peers_send_packet(net, to, &packet);
 }
 
-// Returns true if the node is silent, and so may have lost the session.
+// Returns true if the node is silent, and so may have lost the session. A datagram that has just come from it
+// proves the session, whatever the probes say. Each answer to a session request starts a probe, so a new
+// request with that probe's ping would repeat at every round trip.
 static bool may_have_restarted(const struct net *net, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(net->fleet->gossip, id);
-    // The state of another peer's worker does not follow its replies. Each answer to a session request is
-    // followed by a ping, so asking again with that ping would never end.
-    const struct path *path = member && member->is_attached ? paths_find(net, id) : NULL;
+    const struct path *path = paths_find(net, id);
     if (!member || (path && path->heard_ms && net->self->now_ms - path->heard_ms < PEERS_RETRY_MS))
         return false;
     return member->unanswered > 0 || member->state != MEMBERS_ALIVE ||
