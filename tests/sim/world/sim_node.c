@@ -12,7 +12,6 @@
 #include <string.h>
 
 enum {
-    HELD_MAX = 512,       // socket backlog of a stopped process; further datagrams are dropped
     SPIN_MAX = 1000,      // more timer events than this in 1 ms mean a busy loop
     SERVICE_MIN_MS = 200, // delay from power-on to agent start
     SERVICE_MAX_MS = 900,
@@ -28,15 +27,6 @@ enum {
 
 #define BUILT_MS (40LL * 24 * 3600 * 1000) // age of the build when the simulation starts
 
-struct sim_delivery {
-    struct sim_delivery *next;
-    struct sim_node *node;
-    uint64_t process;
-    struct event event;
-    size_t size;
-    uint8_t bytes[];
-};
-
 struct sim_node *sim_node_new(struct sim *sim, size_t index)
 {
     struct sim_node *node = base_alloc(1, sizeof *node);
@@ -50,21 +40,10 @@ struct sim_node *sim_node_new(struct sim *sim, size_t index)
     return node;
 }
 
-static void drop_held(struct sim_node *node)
-{
-    struct sim_delivery *delivery;
-    while ((delivery = node->held_first)) {
-        node->held_first = delivery->next;
-        free(delivery);
-    }
-    node->held_last = NULL;
-    node->held_count = 0;
-}
-
 void sim_node_free(struct sim_node *node)
 {
     core_free(node->core);
-    drop_held(node);
+    sim_input_drop(&node->input);
     sim_disk_deinit(&node->disk);
     sim_runner_deinit(&node->runner);
     free(node->firewall.flows);
@@ -311,79 +290,6 @@ void sim_node_step(struct sim_node *node, struct event *event)
         set_timer(node);
 }
 
-static void deliver_request(struct sim_node *node, struct event *event, struct bytes message)
-{
-    struct arena arena = {0};
-    arena_allow(&arena, message.size);
-    int outcome = control_request_decode(message, &arena, &event->is.control.request);
-    assert(outcome == 0);
-    if (event->is.control.request.kind == CONTROL_LEAVE)
-        node->leaving_ms = node->sim->now_ms;
-    sim_node_step(node, event);
-    arena_deinit(&arena);
-}
-
-static void deliver(struct sim_node *node, const struct sim_delivery *delivery)
-{
-    struct event event = delivery->event;
-    struct bytes data = bytes_of(delivery->bytes, delivery->size);
-    if (event.kind == EVENT_CONTROL) {
-        deliver_request(node, &event, data);
-        return;
-    }
-    if (event.kind == EVENT_FRAME) {
-        int outcome = frame_decode(data, &event.is.frame);
-        assert(outcome == 0);
-    } else if (event.kind == EVENT_OUTPUT) {
-        event.is.output.data = data;
-    } else if (event.kind == EVENT_DATAGRAM) {
-        event.is.datagram.data = data;
-    } else if (event.kind == EVENT_STREAM_BYTES) {
-        event.is.stream.data = data;
-    }
-    sim_node_step(node, &event);
-}
-
-static void hold(struct sim_node *node, const struct sim_delivery *delivery)
-{
-    if (node->held_count >= HELD_MAX && delivery->event.kind == EVENT_DATAGRAM)
-        return;
-    struct sim_delivery *kept = base_copy(delivery, sizeof *delivery + delivery->size);
-    kept->next = NULL;
-    if (node->held_last)
-        node->held_last->next = kept;
-    else
-        node->held_first = kept;
-    node->held_last = kept;
-    node->held_count++;
-}
-
-static void arrive(struct sim *sim, void *context, uint64_t number)
-{
-    const struct sim_delivery *delivery = context;
-    struct sim_node *node = delivery->node;
-    (void)sim;
-    (void)number;
-    if (!node->core || node->process != delivery->process)
-        return;
-    if (sim_node_is_up(node))
-        deliver(node, delivery);
-    else
-        hold(node, delivery);
-}
-
-void sim_node_post(struct sim_node *node, uint64_t delay_ms, const struct event *event, struct bytes data)
-{
-    struct sim_delivery *delivery = base_alloc(1, sizeof *delivery + data.size);
-    delivery->node = node;
-    delivery->process = node->process;
-    delivery->event = *event;
-    delivery->size = data.size;
-    if (data.size)
-        memcpy(delivery->bytes, data.data, data.size);
-    sim_after_owned(node->sim, delay_ms, arrive, delivery);
-}
-
 static void random_bytes(struct sim *sim, uint8_t *out, size_t size)
 {
     for (size_t i = 0; i < size; i++)
@@ -450,7 +356,7 @@ void sim_node_end_network(struct sim_node *node)
     node->process++;
     node->wake++;
     node->gap_ms = 0;
-    drop_held(node);
+    sim_input_drop(&node->input);
     sim_disk_detach(&node->disk);
     sim_clients_drop(node->sim, node);
     sim_net_end_process(node, node->is_on);
@@ -558,15 +464,7 @@ static void thaw(struct sim_node *node)
         struct event event = {.kind = EVENT_DEADLINE};
         sim_node_step(node, &event);
     }
-    struct sim_delivery *delivery;
-    while (node->process == process && (delivery = node->held_first)) {
-        node->held_first = delivery->next;
-        if (!node->held_first)
-            node->held_last = NULL;
-        node->held_count--;
-        deliver(node, delivery);
-        free(delivery);
-    }
+    sim_input_thaw(node);
     if (node->process != process)
         return;
     struct event event = {.kind = EVENT_DEADLINE};

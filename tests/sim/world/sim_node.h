@@ -7,6 +7,7 @@
 //   stopped    both processes are paused (SIGSTOP) while clocks and jobs continue; gap_ms reports it
 //   asleep     the machine is suspended: the monotonic clock stops, boottime does not
 //   starved    both processes run for only 0.1 s in every 2.5 s, as on a machine that is thrashing
+//   slow       the network process takes time for each input, so inputs queue up (sim_input.h)
 //   power cut  everything is lost except what the disk and the runner's journal have synced
 #ifndef TESTS_SIM_WORLD_SIM_NODE_H
 #define TESTS_SIM_WORLD_SIM_NODE_H
@@ -16,9 +17,8 @@
 #include "tests/sim/world/sim_disk.h"
 #include "tests/sim/world/sim_firewall.h"
 #include "tests/sim/world/sim_fleet.h"
+#include "tests/sim/world/sim_input.h"
 #include "tests/sim/world/sim_runner.h"
-
-struct sim_delivery; // an event in transit to the core
 
 struct sim_node {
     struct sim *sim;
@@ -64,8 +64,8 @@ struct sim_node {
     bool has_left;          // the core emitted EFFECT_EXIT
     uint64_t left_heard_by; // bit set of the running nodes that it could reach then
     bool is_malicious;      // has sent forged messages (sim_malicious.h)
-    struct sim_delivery *held_first, *held_last; // owned; events that arrived while stopped
-    size_t held_count;
+    uint64_t input_ms;      // time that it takes for each input; 0 unless a scenario makes the node slow
+    struct sim_input input;
     uint64_t wake, wake_ms; // sequence number and true time of the current timer
     uint64_t spin_ms;
     size_t spin_count;
