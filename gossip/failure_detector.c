@@ -74,7 +74,7 @@ static uint64_t suspicion_end_ms(const struct gossip *gossip, const struct membe
                               : gossip->needed;
     // For a local suspicion, each failed probe takes the place of an accuser.
     const size_t accusers = node->accusation_count ? node->accusation_count : MAX_OF(node->unanswered, 1U);
-    uint64_t timeout_ms = suspicion_timeout_ms(minimum_ms, accusers, needed);
+    uint64_t timeout_ms = suspicion_timeout_ms(minimum_ms, accusers, needed) + gossip->probe.patience_ms;
     timeout_ms = MAX_OF(timeout_ms + overload_backoff_ms(gossip), stream_patience_ms(gossip, node));
     return MIN_OF(MAX_OF(node->state_ms, node->evidence_ms) + timeout_ms, closed_port_end_ms(gossip, node));
 }
@@ -343,9 +343,8 @@ static void suspect_locally(struct gossip *gossip, struct members_node *node)
     detector_reset_timer(gossip, node);
 }
 
-void detector_failed(struct gossip *gossip, struct probe_action *action)
+static void count_failure(struct gossip *gossip, struct members_node *node, const struct probe_action *action)
 {
-    struct members_node *node = members_find(&gossip->members, &action->target);
     if (action->probe != PROBE_CONTACT &&
         ++gossip->failures == (gossip->home.is_active ? 1 : DETECTOR_ISOLATED_COUNT))
         // The network may be partitioned. Probe everyone, so that the reachable nodes can carry on sooner.
@@ -366,6 +365,15 @@ void detector_failed(struct gossip *gossip, struct probe_action *action)
         else
             accuse(gossip, node, action);
     }
+}
+
+void detector_failed(struct gossip *gossip, struct probe_action *action)
+{
+    struct members_node *node = members_find(&gossip->members, &action->target);
+    // To a patient worker, a peer that has sent something else meanwhile is only busy.
+    const bool is_busy = gossip->probe.patience_ms && node && node->evidence_ms > action->sent_ms;
+    if (!is_busy)
+        count_failure(gossip, node, action);
     for (size_t i = 0; i < action->suspicion_count; i++)
         buffer_deinit(&action->suspicions[i].record);
     action->suspicion_count = 0;
@@ -432,7 +440,9 @@ static void suspect_due(struct gossip *gossip, struct members_node *node)
         node->accusation_count < (gossip->now_ms < gossip->cut_off_until_ms ? gossip->needed : 1);
     const bool needs_probe =
         is_remote(gossip, node) || node->evidence_ms > node->state_ms || may_miss || lacks_accusers;
-    if (needs_probe && !overload_postpones(gossip))
+    const bool awaits_refutation =
+        node->accusation_count && gossip->now_ms < node->state_ms + gossip->probe.patience_ms;
+    if (needs_probe && !awaits_refutation && !overload_postpones(gossip))
         detector_check(gossip, node, NULL);
     set_timer(gossip, node, MIN_OF(end_ms, gossip->now_ms + probe_limit_ms(&gossip->probe, node)));
 }

@@ -213,6 +213,7 @@ static void handle_packet(struct gossip *gossip, const struct packet_builder_tar
         handle_ping(gossip, peer, &packet);
         break;
     case PACKET_ACK:
+        home_peer_read_patience(gossip, packet.items);
         (peer->over_stream ? handle_stream_ack : handle_ack)(gossip, peer, &packet);
         break;
     case PACKET_PING_REQ:

@@ -10,6 +10,7 @@ enum {
     STEADY_MS = 30000, // how long a peer must have been online before workers move back to it
     REVIEW_MS = 60000, // they do so within this much more time
     HURRY_COUNT = 3,
+    PATIENCE_MS_MAX = 10000,
 };
 
 static bool is_usable(const struct gossip *gossip, const struct members_node *node)
@@ -103,6 +104,15 @@ void home_peer_tick(struct gossip *gossip)
     home->hurry_count -= home->hurry_count > 0;
     home->beat_ms = gossip->now_ms + (home->hurry_count ? GOSSIP_RETRY_MS : gossip->interval_ms);
     detector_check(gossip, members_find(&gossip->members, &home->id), NULL);
+}
+
+void home_peer_read_patience(struct gossip *gossip, struct bytes items)
+{
+    struct bytes item;
+    const bool has_item = gossip->home.is_active && packet_find_item(items, PACKET_PATIENCE, &item) &&
+                          item.size == sizeof(uint16_t);
+    gossip->probe.patience_ms =
+        has_item ? MIN_OF(bytes_load(item.data, item.size), (uint64_t)PATIENCE_MS_MAX) : 0;
 }
 
 uint64_t home_peer_deadline_ms(const struct home_peer *home)

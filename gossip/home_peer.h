@@ -11,6 +11,7 @@
 #ifndef GOSSIP_HOME_PEER_H
 #define GOSSIP_HOME_PEER_H
 
+#include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 
 struct gossip;
@@ -25,6 +26,8 @@ struct home_peer {
 
 // Chooses the home, and sends the heartbeat that is due. Call after every input.
 void home_peer_tick(struct gossip *gossip);
+// Takes the patience from the items of a peer's ack. It is 0 unless this node is an attached worker.
+void home_peer_read_patience(struct gossip *gossip, struct bytes items);
 uint64_t home_peer_deadline_ms(const struct home_peer *home);
 
 #endif

@@ -112,6 +112,16 @@ static void draft_add_roster(struct draft *draft, const struct members_node *to)
         draft_add(draft, PACKET_ROSTER, bytes_of(data, sizeof data));
 }
 
+// The slow profiles wait long enough anyway, and would pay for the bytes.
+static void draft_add_patience(struct draft *draft, const struct members_node *to)
+{
+    const uint64_t patience_ms = roster_patience_ms(draft->gossip);
+    uint8_t data[sizeof(uint16_t)];
+    bytes_store(patience_ms, data, sizeof data);
+    if (patience_ms && to && to->is_attached && to->profile == PROFILE_LAN)
+        draft_add(draft, PACKET_PATIENCE, bytes_of(data, sizeof data));
+}
+
 static void draft_add_dependence(struct draft *draft)
 {
     const struct members_node *node = members_find(&draft->gossip->members, &draft->to.node);
@@ -261,6 +271,7 @@ void packet_builder_ack(struct gossip *gossip, const struct packet_builder_targe
     draft_add_load(&draft);
     draft_add_roster(&draft, node);
     draft_add_dependence(&draft);
+    draft_add_patience(&draft, node);
     struct packet_fingerprint proof;
     if (relay_prove(gossip, ping, &proof))
         draft_add(&draft, PACKET_PROOF, bytes_of(proof.b, sizeof proof.b));

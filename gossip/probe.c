@@ -131,7 +131,7 @@ static uint64_t direct_ms(const struct probe *probe, const struct members_node *
                           uint64_t now_ms)
 {
     uint64_t wait_ms = kind == PROBE_CONTACT ? probe_limit_ms(probe, node) : probe_timeout_ms(probe, node);
-    return wait_ms + stream_ms(probe, node, now_ms) / 4 + lag_allowance_ms(probe);
+    return wait_ms + stream_ms(probe, node, now_ms) / 4 + lag_allowance_ms(probe) + probe->patience_ms;
 }
 
 static uint64_t indirect_ms(const struct probe *probe, const struct members_node *node, uint64_t now_ms)
@@ -284,6 +284,12 @@ static void start_indirect(struct probe *probe, struct probe_pending *pending, u
         return;
     if (!node->answered && !node->unanswered) {
         ping_again(probe, pending, node);
+        return;
+    }
+    // Each helper costs the peers three packets, which is too much if all workers ask at once.
+    if (probe->patience_ms && node->route.has_link) {
+        ping_again(probe, pending, node);
+        ping_over_stream(probe, pending, now_ms);
         return;
     }
     pending->helper_count =

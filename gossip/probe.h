@@ -100,6 +100,7 @@ struct probe {
     uint64_t interval_ms;
     uint32_t sequence;
     uint64_t backoff_ms;           // set by the caller from overload.h
+    uint64_t patience_ms;          // an attached worker's extra time for a probe (gossip/roster.h)
     uint64_t lag_ms, lag_since_ms; // recent event loop lag, and when it was recorded
     uint64_t next_ms;              // time of the next round-robin probe
     bool is_on_demand;             // the round runs only after probe_hurry(), as on an attached worker

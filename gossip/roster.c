@@ -44,6 +44,13 @@ static uint64_t lease_ms(const struct gossip *gossip, const struct members_node 
            MAX_OF(suspicion_minimum_ms(gossip->members.all_count), 2 * probe_limit_ms(&gossip->probe, node));
 }
 
+uint64_t roster_patience_ms(const struct gossip *gossip)
+{
+    if (gossip->home.is_active)
+        return gossip->probe.patience_ms;
+    return suspicion_minimum_ms(gossip->roster.enrolled_count) - suspicion_minimum_ms(1);
+}
+
 // --- rosters ---
 
 static void queue_change(struct gossip *gossip, struct members_node *node)
@@ -97,7 +104,7 @@ static void clear_roster(struct gossip *gossip, const struct members_node *peer,
         if (!node_id_equal(&node->worker.peer, &peer->id))
             continue;
         node->contact_ms = members_contact_ms(&gossip->members, node);
-        start_lease(gossip, node, lease_ms(gossip, node) - spent_ms);
+        start_lease(gossip, node, lease_ms(gossip, node) + roster_patience_ms(gossip) - spent_ms);
     }
 }
 
@@ -149,7 +156,7 @@ void roster_on_heartbeat(struct gossip *gossip, struct members_node *node, bool 
         queue_change(gossip, node);
     node->worker.free_slots = node->free_slots;
     node->worker.lease_end_ms = gossip->now_ms + lease_ms(gossip, node) + (over_stream ? STREAM_LEASE_MS : 0);
-    set_timer(gossip, node, gossip->now_ms + overdue_ms(gossip, node));
+    set_timer(gossip, node, gossip->now_ms + overdue_ms(gossip, node) + roster_patience_ms(gossip));
 }
 
 void roster_read_clock(struct gossip *gossip, struct members_node *node, struct bytes items)

@@ -9,6 +9,10 @@
 // to move to another peer, and is dead when that ends. Only the worker's signature moves it, so the order in
 // which the reports of two peers arrive does not matter.
 //
+// A command for all workers keeps the peers busy for seconds. If each worker then probed harder, the probes
+// alone would keep them busy. So peers grant their workers *patience*, a time that grows with their number:
+// workers wait that much longer for an ack or a refutation, and peers for a heartbeat or a move.
+//
 // Source: node leases in Kubernetes (KEP-589); Gray and Cheriton, "Leases" (SOSP 1989).
 #ifndef GOSSIP_ROSTER_H
 #define GOSSIP_ROSTER_H
@@ -51,6 +55,9 @@ struct roster {
 // --- for the caller of gossip.h ---
 
 bool roster_is_own(const struct gossip *gossip, const struct members_node *node); // on this node's roster
+// Returns the patience that this peer grants, or that this worker was granted: 0 for up to 8 workers, 2.4 s
+// for 100 and 6.5 s for 10,000. A lease grows by as much, so a patient worker still renews it in time.
+uint64_t roster_patience_ms(const struct gossip *gossip);
 // Sets the digest that the worker's heartbeats are answered with. Returns true if it replaces a different
 // one.
 bool roster_set_view(struct gossip *gossip, const struct node_id *id, const struct packet_fingerprint *view);

@@ -65,6 +65,8 @@ enum packet_class {
     // Since 1.1; in a PING of an attached worker: its clock minus the receiver's in seconds, i32; absent if
     // they agree
     PACKET_CLOCK,
+    PACKET_PATIENCE, // since 1.1.1; in an ACK to an attached worker: see gossip/roster.h; ms, u16; absent if
+                     // 0
 };
 
 struct packet_fingerprint {

@@ -6,6 +6,7 @@
 #include "gossip/members.h"
 #include "gossip/overload.h"
 #include "gossip/random.h"
+#include "gossip/roster.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/state/outbox.h"
 #include "node/core/state/self.h"
@@ -214,7 +215,8 @@ static bool may_have_restarted(const struct net *net, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(net->fleet->gossip, id);
     const struct path *path = paths_find(net, id);
-    if (!member || (path && path->heard_ms && net->self->now_ms - path->heard_ms < PEERS_RETRY_MS))
+    const uint64_t recent_ms = PEERS_RETRY_MS + roster_patience_ms(net->fleet->gossip);
+    if (!member || (path && path->heard_ms && net->self->now_ms - path->heard_ms < recent_ms))
         return false;
     return member->unanswered > 0 || member->state != MEMBERS_ALIVE ||
            (member->route.datagram_misses && fleet_is_attached(net->fleet, &net->self->id));
