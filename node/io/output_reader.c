@@ -13,10 +13,11 @@ struct output_pipe { // stdout or stderr of a run
     struct output_run *run;
     int fd; // -1 if closed
     uint8_t stream;
-    bool has_ended;    // all writers have closed the pipe
+    bool has_ended;    // all writers have closed the pipe, or the run is over
     bool is_late;      // became readable while reading was paused
     uint64_t consumed; // bytes consumed by the runner
     uint64_t seen;     // stream offset up to which data has been delivered
+    uint64_t end;      // stream offset at the first check with `has_ended`; UINT64_MAX before
 };
 
 struct output_run {
@@ -69,16 +70,20 @@ static void free_removed(struct output *output)
     }
 }
 
+static void emit_end(const struct output *output, struct run_id id)
+{
+    feed_event(output->feed, &(struct event){.kind = EVENT_OUTPUT, .is.output = {.run = id, .end = true}});
+}
+
 // Closes the pipe, and emits the end event if it was the run's last open pipe.
 static void end_pipe(struct output_pipe *pipe)
 {
     struct output_run *run = pipe->run;
-    struct event event = {.kind = EVENT_OUTPUT, .is.output = {.run = run->id, .end = true}};
     close_pipe(pipe);
     if (run->pipes[0].fd >= 0 || run->pipes[1].fd >= 0)
         return;
     remove_run(run->output, find(run->output, &run->id));
-    feed_event(run->output->feed, &event);
+    emit_end(run->output, run->id);
 }
 
 // Copies the start of the pipe into the read buffer without consuming it. Returns the number of bytes.
@@ -113,15 +118,15 @@ static void check_pipe(struct output_pipe *pipe)
     int size = 0;
     if (pipe->fd < 0 || pipe->run->is_held)
         return;
-    pipe->is_late = pipe->run->output->is_paused;
-    if (pipe->is_late)
-        return;
     if (ioctl(pipe->fd, FIONREAD, &size) != 0)
         size = 0;
     uint64_t until = pipe->consumed + (uint64_t)size;
-    if (until > pipe->seen)
+    if (pipe->has_ended)
+        pipe->end = MIN_OF(pipe->end, until);
+    pipe->is_late = pipe->run->output->is_paused;
+    if (until > pipe->seen && !pipe->is_late)
         deliver(pipe);
-    if (pipe->has_ended && pipe->fd >= 0 && pipe->seen >= until)
+    if (pipe->fd >= 0 && pipe->seen >= pipe->end)
         end_pipe(pipe);
 }
 
@@ -147,8 +152,12 @@ static void open_pipe(struct output_run *run, size_t index, int fd, uint64_t con
 {
     struct output_pipe *pipe = &run->pipes[index];
     struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.ptr = pipe};
-    *pipe = (struct output_pipe){
-        .run = run, .fd = fd, .stream = (uint8_t)(index + 1), .consumed = consumed, .seen = consumed};
+    *pipe = (struct output_pipe){.run = run,
+                                 .fd = fd,
+                                 .stream = (uint8_t)(index + 1),
+                                 .consumed = consumed,
+                                 .seen = consumed,
+                                 .end = UINT64_MAX};
     if (epoll_ctl(run->output->set, EPOLL_CTL_ADD, fd, &event) == 0)
         return;
     close(fd); // epoll rejected the descriptor, so it is not a pipe and there is nothing to read
@@ -176,6 +185,8 @@ void output_add(struct output *output, const struct run_id *id, const int descri
     *link = run;
     open_pipe(run, 0, descriptors[0], consumed[0]);
     open_pipe(run, 1, descriptors[1], consumed[1]);
+    if (run->pipes[0].fd < 0 && run->pipes[1].fd < 0)
+        remove_run(output, link);
 }
 
 void output_hold(struct output *output, const struct run_id *id)
@@ -185,21 +196,37 @@ void output_hold(struct output *output, const struct run_id *id)
         run->is_held = true;
 }
 
+static void check_run(struct output *output, struct output_run *run)
+{
+    output->is_reading = true;
+    for (size_t i = 0; i < COUNT_OF(run->pipes); i++)
+        check_pipe(&run->pipes[i]);
+    output->is_reading = false;
+    free_removed(output);
+}
+
 void output_consumed(struct output *output, const struct run_id *id, const uint64_t consumed[2])
 {
     struct output_run *run = *find(output, id);
     if (!run)
         return;
     run->is_held = false;
-    output->is_reading = true;
     for (size_t i = 0; i < COUNT_OF(run->pipes); i++) {
         run->pipes[i].consumed = consumed[i];
         run->pipes[i].seen = MAX_OF(run->pipes[i].seen, consumed[i]);
     }
-    for (size_t i = 0; i < COUNT_OF(run->pipes); i++)
-        check_pipe(&run->pipes[i]);
-    output->is_reading = false;
-    free_removed(output);
+    check_run(output, run);
+}
+
+void output_finish(struct output *output, const struct run_id *id)
+{
+    struct output_run *run = *find(output, id);
+    if (!run) {
+        emit_end(output, *id);
+        return;
+    }
+    run->pipes[0].has_ended = run->pipes[1].has_ended = true;
+    check_run(output, run);
 }
 
 void output_remove(struct output *output, const struct run_id *id)

@@ -43,6 +43,9 @@ void output_add(struct output *output, const struct run_id *run, const int descr
 // output_consumed resumes reading. Both ignore unknown runs.
 void output_hold(struct output *output, const struct run_id *run);
 void output_consumed(struct output *output, const struct run_id *run, const uint64_t consumed[2]);
+// Ends a run's output with what its pipes hold, even if a process outside the run still has them open. The
+// `end` event follows that output, and comes at once for an unknown run. Not to be called from an event.
+void output_finish(struct output *output, const struct run_id *run);
 // Closes a run's pipes without emitting an event. Ignores unknown runs.
 void output_remove(struct output *output, const struct run_id *run);
 void output_pause(struct output *output, bool paused);

@@ -35,6 +35,8 @@ static void deliver(struct runner_peer *peer, const struct link_delivery *delive
         control_server_adopt_helper(peer->control, delivery->descriptors[0], delivery->frame.data);
     else
         feed_event(peer->feed, &event);
+    if (delivery->frame.kind == FRAME_ENDED)
+        output_finish(peer->output, &delivery->frame.run);
 }
 
 static void receive(struct runner_peer *peer)

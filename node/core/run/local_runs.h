@@ -67,11 +67,10 @@ struct run {
     uint64_t secrets_stamp;
     uint64_t table_generation; // of the job table when they were last compared
     bool is_frozen;            // the runner was told to freeze the run (scheduler/queue_dispatch.h)
-    int64_t limit_ms;      // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never
-    bool is_overdue;       // limit_ms has passed and the runner was told to stop the run
-    struct frame ended;    // the ENDED or DENIED frame
-    struct buffer values;  // owned; the data of the ENDED frame
-    uint64_t ended_now_ms; // monotonic time at which the run ended
+    int64_t limit_ms;     // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never
+    bool is_overdue;      // limit_ms has passed and the runner was told to stop the run
+    struct frame ended;   // the ENDED or DENIED frame
+    struct buffer values; // owned; the data of the ENDED frame
     struct buffer cause_record; // owned; the event or run request, which may expire before the run ends
     struct run_payload payload;
     struct log log;

@@ -120,9 +120,13 @@ static void set_result(struct run *run, enum ledger_status status, const char *w
 {
     const char *failure = collection_failure_find(run->ended.reason),
                *note = failure ? failure : reason_find(run->ended.reason, REASON_COLLECT_NO_MATCH);
+    const bool lacks_output = reason_find(run->ended.reason, REASON_OUTPUT_INCOMPLETE) != NULL;
     struct reason reason = {0};
     reason_append(&reason, why);
     reason_append(&reason, note ? note : "");
+    if (lacks_output &&
+        !reason_find(reason.packed, REASON_OUTPUT_INCOMPLETE)) // `note` includes later clauses
+        reason_append(&reason, REASON_CONST(OUTPUT_INCOMPLETE));
     run->ended.result.status = status;
     reason_copy(run->ended.reason, sizeof run->ended.reason, reason.packed);
 }

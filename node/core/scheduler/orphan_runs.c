@@ -84,6 +84,13 @@ bool orphans_hold(struct schedule *schedule, const struct frame *frame)
     return true;
 }
 
+void orphans_on_dropped(struct orphans *orphans, const struct event_output *output)
+{
+    struct frame *frame = FIND_BY(orphans->items, orphans->count, run, &output->run);
+    if (frame)
+        frame->consumed[output->stream - 1] = output->position + output->data.size;
+}
+
 void orphans_on_job(struct schedule *schedule, const struct job *job)
 {
     struct orphans *orphans = &schedule->orphans;

@@ -41,9 +41,6 @@
 enum {
     RUNS_CHECK_MS =
         100, // runs are checked at multiples of this time, so that they share wake-ups and commits
-    // How long to wait for more output after the command exits, in case a child process still has the pipe
-    // open.
-    RUNS_OUTPUT_WAIT_MS = 2000,
     // The rule number that the runner reports when it denies a start as too early or too late.
     RUNS_RULE_DUE = 4,
 };
@@ -257,11 +254,11 @@ void run_events_on_service(struct schedule *schedule, struct job *job)
     live_reports_announce_predecessor(schedule, job);
 }
 
+// The end of the output follows each ENDED frame (io/output_reader.h). It has no timeout, because a busy
+// process may need seconds to get to the pipes.
 static void finish_if_over(struct schedule *schedule, struct run *run)
 {
-    if (run->progress.state == ATTEMPT_ENDED && !run->log.query &&
-        (run->output_ended || !run->started_ms ||
-         schedule->self->now_ms - run->ended_now_ms >= RUNS_OUTPUT_WAIT_MS))
+    if (run->progress.state == ATTEMPT_ENDED && !run->log.query && (run->output_ended || !run->started_ms))
         finish_run(schedule, run);
     else
         plan_check(schedule, run);
@@ -332,12 +329,11 @@ static bool renew_start(const struct schedule *schedule, struct run *run)
            run_version_find(schedule->jobs, job, &run->key, run->attempt, &run->start.definition);
 }
 
-static void record_end(const struct schedule *schedule, struct run *run, const struct frame *frame)
+static void record_end(struct run *run, const struct frame *frame)
 {
     run->ended = *frame;
     run->ended.data = (struct bytes){0};
     buffer_add(&run->values, frame->data.data, frame->data.size);
-    run->ended_now_ms = schedule->self->now_ms;
     attempt_move(&run->progress, ATTEMPT_ENDED);
 }
 
@@ -374,7 +370,7 @@ static void handle_missing_payload(struct schedule *schedule, struct run *run, c
     if (run->is_cancelled || !job || !job->row)
         return;
     if (failure) {
-        record_end(schedule, run, frame);
+        record_end(run, frame);
         reason_copy(run->ended.reason, sizeof run->ended.reason, failure);
         finish_if_over(schedule, run);
     } else if (payload_wait_on_refusal(schedule, job, run)) {
@@ -419,7 +415,7 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     if (job)
         event_log_add(schedule->self, job, &run->key, REASON_LOG_RUNNER_DENIED, frame->denied.rule,
                       frame->reason);
-    record_end(schedule, run, frame);
+    record_end(run, frame);
     finish_if_over(schedule, run);
 }
 
@@ -465,7 +461,7 @@ static void handle_ended(struct schedule *schedule, struct run *run, const struc
         record_start(schedule, run, frame->started_ms);
     // If the run was never reported as started, its command never ran and there is no output to wait for.
     run->output_ended |= attempt_is_starting(&run->progress);
-    record_end(schedule, run, frame);
+    record_end(run, frame);
     finish_if_over(schedule, run);
 }
 
@@ -518,6 +514,7 @@ static void drop_output(struct schedule *schedule, const struct event_output *ou
     struct frame frame = {.kind = FRAME_SAVED, .run = output->run};
     if (!output->data.size)
         return;
+    orphans_on_dropped(&schedule->orphans, output);
     frame.consumed[output->stream - 1] = output->position + output->data.size;
     outbox_frame(&schedule->self->outbox, &frame);
 }
@@ -585,7 +582,7 @@ static void resend_start(struct schedule *schedule, struct run *run, const struc
                         .result.status = is_deleted ? LEDGER_CANCELLED : LEDGER_SKIPPED,
                         .result.exit_code = -1};
     reason_copy(end.reason, sizeof end.reason, reason);
-    record_end(schedule, run, &end);
+    record_end(run, &end);
 }
 
 // Advances a start that needs votes. Once binding votes were requested, no other node can start the run, so

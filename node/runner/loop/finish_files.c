@@ -82,7 +82,7 @@ void finish_files_begin(struct runner *runner, struct processes_run *run)
     struct frame provisional = run->frame;
     if (run->files.task.grants.size)
         add_collection(&provisional, &INTERRUPTION);
-    (void)!journal_end(&runner->journal, &provisional);
+    (void)!start_journal_result(runner, run, provisional);
     durable_start_sync_soon(runner);
     run->deadline_ms = clock_now_ms() + LIMIT_MS;
     advance(runner, run);

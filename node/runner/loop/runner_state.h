@@ -158,6 +158,10 @@ int start_run(void *context, struct check *check) WARN_UNUSED;
 void start_on_change(void *context, const struct children_entry *child);
 // Writes a run's result to the journal and sends it to the network process.
 void start_ended(struct runner *runner, struct processes_run *run);
+// Writes the result that a later runner reports if this one dies. The pipes are gone by then, so unless the
+// run was silent, it says that output may be missing. Returns 0 or a negative errno.
+int start_journal_result(struct runner *runner, const struct processes_run *run,
+                         struct frame result) WARN_UNUSED;
 
 // Submits the run's prepared spawn, at once or when its journal entry is durable (durable_start.c).
 void durable_start_add(struct runner *runner, const struct check *check, struct processes_run *run);

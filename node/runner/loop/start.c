@@ -156,13 +156,20 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
     return run;
 }
 
+int start_journal_result(struct runner *runner, const struct processes_run *run, struct frame result)
+{
+    if (run->output >= 0 && !reason_find(result.reason, REASON_OUTPUT_INCOMPLETE))
+        frame_add_reason(&result, REASON_CONST(OUTPUT_INCOMPLETE));
+    return journal_end(&runner->journal, &result);
+}
+
 void start_ended(struct runner *runner, struct processes_run *run)
 {
     if (ledger_status_is(run->frame.result.status, LEDGER_IS_COMMAND_FAILURE) ||
         (run->frame.result.status == LEDGER_OK && run->has_output_patterns))
         run->frame.result.receipt = run->receipt;
     script_file_remove(runner->dir.directory, &run->id);
-    int r = journal_end(&runner->journal, &run->frame);
+    int r = start_journal_result(runner, run, run->frame);
     if (r != 0)
         process_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));
     if (run->frame.result.status != LEDGER_LOST)

@@ -9,6 +9,7 @@ import fleet
 import fleet_case
 import http_client
 import needs
+import processes
 
 
 class Exec(fleet_case.FleetCase):
@@ -268,6 +269,25 @@ class Exec(fleet_case.FleetCase):
         self.assertEqual((self.a.runs(), self.a.ask("batches")["items"]), ([], []))
         self.exec("--not-node", "database", "--", "true")
         self.a.run("submit", *fleet.USER, "--where", "role=*", "--", "true")
+
+    def test_output_that_dies_with_the_agent_is_reported(self):
+        self.grow()
+        gate, pid = (pathlib.Path(self.fleet.path(name)) for name in ("gate", "pid"))
+        process = self.start("--node", "b", "--shell", f"echo $$ >{pid}; until [ -e {gate} ]; do sleep 0.02; done; echo marker")
+        fleet.wait_until(lambda: pid.exists() and pid.read_text(), 30, "the command runs")
+        journal = pathlib.Path(self.b.directory, "runner", "journal")
+        before = journal.read_bytes()
+        process.send_signal(signal.SIGSTOP)  # or it might see the node offline
+        processes.send(self.b.network_process(), signal.SIGSTOP)
+        gate.touch()
+        fleet.wait_until(lambda: journal.read_bytes() != before, 30, "the runner has the result")
+        self.b.kill()
+        self.b.start()
+        self.wait_alive(3)
+        process.send_signal(signal.SIGCONT)
+        output, errors = process.communicate(timeout=60)
+        self.assertEqual((process.returncode, output), (5, ""), errors)
+        self.assertIn("incomplete", errors)
 
     def test_refusals(self):
         for status, text, *options in ((4, "no node matches", "--where", "role=none"), (4, "no node matches", "--node", "x"),

@@ -208,6 +208,8 @@ static void plan_output(struct sim_runner *runner, const struct sim_run *run, ui
 
 // --- ending runs ---
 
+static sim_event_fn repeat_ended;
+
 static void report_ended(struct sim *sim, void *context, uint64_t number)
 {
     struct sim_run *run = context;
@@ -216,7 +218,18 @@ static void report_ended(struct sim *sim, void *context, uint64_t number)
         return; // sim_processes_report_runs informs a new process
     if (!runner->node->is_stopped && !runner->node->is_asleep)
         sim_runner_send(runner, &run->ended);
-    sim_after(sim, ENDED_AGAIN_MS, report_ended, context, number);
+    sim_after(sim, ENDED_AGAIN_MS, repeat_ended, context, number);
+}
+
+// Also repeats the end of the output, as output_finish() does.
+static void repeat_ended(struct sim *sim, void *context, uint64_t number)
+{
+    struct sim_run *run = context;
+    struct sim_node *node = sim->nodes[number >> 32];
+    report_ended(sim, context, number);
+    if (run->state == SIM_RUN_ENDED && sim_node_is_up(node) &&
+        (uint32_t)node->runner.forks == (uint32_t)number)
+        send_output(&node->runner, run, run->written_bytes, true);
 }
 
 static struct processes_run *get_process(const struct sim_runner *runner, const struct sim_run *run)

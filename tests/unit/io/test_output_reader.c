@@ -117,6 +117,25 @@ static void output_before_close_is_delivered(void **state)
     assert_true(feed.events[1].is.output.end);
 }
 
+static void finished_run_ends_after_what_its_open_pipes_hold(void **state)
+{
+    (void)state;
+    struct job job = start(&run);
+    write_text(job.out, "last words");
+    output_pause(&output, true);
+    output_finish(&output, &run);
+    assert_int_equal(feed.count, 0);
+    output_pause(&output, false);
+    support_feed_run(&feed, EVENT_OUTPUT, 2);
+    assert_memory_equal(feed.data[0].data, "last words", 10);
+    assert_true(feed.events[1].is.output.end);
+    output_finish(&output, &run); // the runner repeats its report
+    assert_int_equal(feed.count, 3);
+    assert_true(feed.events[2].is.output.end);
+    close(job.out);
+    close(job.err);
+}
+
 static void reads_are_limited_in_size(void **state)
 {
     (void)state;
@@ -282,6 +301,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(streams_are_distinguished_and_end_comes_last),
         TEST(output_before_close_is_delivered),
+        TEST(finished_run_ends_after_what_its_open_pipes_hold),
         TEST(reads_are_limited_in_size),
         TEST(reading_does_not_consume_the_pipe),
         TEST(held_run_is_not_read),

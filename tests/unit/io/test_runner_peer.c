@@ -143,6 +143,13 @@ static void the_pipes_of_a_run_are_read(void **state)
     support_feed_run(&feed, EVENT_OUTPUT, 1);
     assert_int_equal(feed.events[0].kind, EVENT_FRAME); // the frame arrives before the output
     assert_int_equal(feed.events[1].is.output.run.b[0], 9);
+    // The run's end also ends its output, although the pipes stay open.
+    struct frame ended = frame;
+    ended.kind = FRAME_ENDED;
+    ended.result.status = LEDGER_OK;
+    assert_int_equal(link_send(&runner, &ended, NULL, 0), 0);
+    support_feed_run(&feed, EVENT_OUTPUT, 2);
+    assert_true(feed.events[3].is.output.end);
     for (int i = 0; i < 2; i++) {
         close(out[i]);
         close(err[i]);

@@ -124,11 +124,12 @@ static void timer_is_set_only_while_a_run_needs_it(void **state)
     struct run *run = start(support_definition("backup"));
     report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
     assert_false(timer_is_running(&run->timer));
-    report(run,
-           (struct frame){.kind = FRAME_ENDED, .result.status = LEDGER_OK}); // a child keeps the pipe open
+    report(run, (struct frame){.kind = FRAME_ENDED, .result.status = LEDGER_OK}); // its pipes are unread
     assert_true(timer_is_running(&run->timer));
     support_core_advance(core, 10000);
     support_core_run_timers(core);
+    assert_int_equal(core->ledger.writer.result_count, 0);
+    run_events_output(&core->schedule, &(struct event_output){.run = run->id, .end = true});
     assert_int_equal(result()->status, LEDGER_OK);
 }
 
