@@ -316,7 +316,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "history": queries.measure_history, "worker": workers.measure_cost, "mass-start": workers.measure_start,
          "events": events.measure, "files": files.measure, "file-memory": files.measure_memory,
          "flash": flash.measure, "exec": ad_hoc.measure, "submit": batches.measure, "endurance": batches.measure_endurance,
-         "batch": batches.measure_size,
+         "batch": batches.measure_size, "mass-exec": workers.measure_exec,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle, "jobs": tables.measure_idle_jobs,
          "steady": tables.measure_steady,
@@ -333,7 +333,7 @@ def main():
     parser = argparse.ArgumentParser(description="compares katydid with minimal baseline programs")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--soak-minutes", type=float, default=25, help="for drain: how long faults are injected first")
-    parser.add_argument("--nodes", type=int, default=300, help="for fleet and mass-start: the number of agents")
+    parser.add_argument("--nodes", type=int, default=300, help="for fleet, mass-start and mass-exec: the number of agents")
     parser.add_argument("--tasks", type=int, default=500000, help="for endurance: the number of tasks")
     parser.add_argument("--runs", type=int, default=20000, help="for history: the number of runs")
     parser.add_argument("--against", default="1.0.0", metavar="VERSION|PROGRAM", help="for regression and batch: the baseline")
@@ -352,6 +352,7 @@ def main():
     parts["batch"] = functools.partial(PARTS["batch"], against=options.against)
     parts["fleet"] = functools.partial(PARTS["fleet"], node_count=options.nodes)
     parts["mass-start"] = functools.partial(PARTS["mass-start"], node_count=options.nodes)
+    parts["mass-exec"] = functools.partial(PARTS["mass-exec"], node_count=options.nodes)
     parts["history"] = functools.partial(PARTS["history"], run_count=options.runs, build=BUILD)
     parts["endurance"] = functools.partial(PARTS["endurance"], build=BUILD, task_count=options.tasks)
     for name in options.parts or parts:

@@ -1,4 +1,4 @@
-"""Measures what a worker pays for other nodes' work, and how fast a fleet of workers starts. Needs root."""
+"""Measures what a worker pays for other nodes' work, and how fast a fleet of workers starts and runs a command. Needs root."""
 import concurrent.futures
 import os
 import pathlib
@@ -13,6 +13,8 @@ import traffic
 
 PEER_COUNT = 3
 MEASURED_SECONDS = 65
+IDLE_SECONDS = 4
+SETTLE_SECONDS = 10
 
 
 def start_peers(agents):
@@ -92,3 +94,39 @@ def measure_start(table, rounds, node_count):
             table.add(f"{len(nodes)} workers start and run an exec (bare: lone agents)", ours[0], lone[0], "s", "<= 3")
             table.add("  CPU time of all agents", ours[1], lone[1], "s", "<= 3")
             table.add("  traffic of all agents", (agents.network.total_bytes() - before) / 1e6, None, "MB")
+
+
+def idle_rate(agents):
+    """Returns the traffic of all agents in kB/s."""
+    before = agents.network.total_bytes()
+    time.sleep(IDLE_SECONDS)
+    return (agents.network.total_bytes() - before) / 1e3 / IDLE_SECONDS
+
+
+def time_exec(agents, peer):
+    """Returns the seconds, the agents' CPU seconds and the megabytes of one `exec` on all nodes."""
+    sent, spent_s, begun = agents.network.total_bytes(), cpu_seconds_of(agents), time.monotonic()
+    rows = peer.ask("exec", "--workers", *fleet.USER, "--", "uname")["nodes"]
+    seconds = time.monotonic() - begun
+    assert [row["stdout"] for row in rows] == ["Linux\n"] * len(agents.nodes), "an output is missing"
+    return seconds, cpu_seconds_of(agents) - spent_s, (agents.network.total_bytes() - sent) / 1e6
+
+
+def measure_exec(table, rounds, node_count):
+    if not traffic.can_run(table, "mass-exec"):
+        return
+    with tables.Agents(traffic.CountedNetwork) as agents:
+        peer, costs = start_peers(agents), []
+        for count in (node_count // 2, node_count):
+            fleet.start_together(enrol(agents, peer, count - len(agents.nodes)))
+            fleet.wait_until(lambda: control.count(peer, "members") == len(agents.nodes), 300, "all are online")
+            time.sleep(SETTLE_SECONDS)
+            before = idle_rate(agents)
+            time_exec(agents, peer)  # the first one opens the links
+            costs.append([time_exec(agents, peer) for _ in range(rounds)])
+        for half, whole in zip(*costs):
+            table.add(f"repeated exec on {node_count} nodes (bare: on half of them)", whole[0], half[0], "s", "<= 2.5")
+            table.add("  CPU time of all agents for it", whole[1], half[1], "s")
+            table.add("  its traffic", whole[2], half[2], "MB")
+        time.sleep(SETTLE_SECONDS)
+        table.add("  idle traffic afterwards (bare: before)", idle_rate(agents), before, "kB/s", "<= 5")
