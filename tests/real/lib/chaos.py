@@ -165,6 +165,7 @@ class Chaos:
                 time.sleep(chaos_rules.SETTLE_S + max(map(chaos_rules.NOTICE_S.get, self.profiles.values())))
                 self.censuses.append({"at": time.time(), "copies": self.workload.find_copies()})
             wait(self.rng.choice(PAUSE_SECONDS[self.load]))
+        self.backlog.dismiss_losses()
         self.end = time.time()
 
     def _view(self, node, logged_runs):

@@ -47,6 +47,11 @@ class Backlog:
         while time.time() < deadline and not all(item["ends" if item["may_repeat"] else "starts"] for item in self.evidence()):
             time.sleep(1)
 
+    def dismiss_losses(self):
+        """`status` rightly reports the requests that a fault has cut off, if they may not be repeated."""
+        if self.urls:
+            self.fleet.nodes["n1"].run("cancel", "unrepeated", "--dropped")
+
     def evidence(self):
         lines = self.witness.read_text().splitlines()
         return [{**item, **{f"{mark}s": [at for at, line in enumerate(lines) if line == f"{mark} {item['token']}"]
