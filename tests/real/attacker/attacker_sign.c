@@ -60,6 +60,12 @@ static struct definition definition_of(char **words)
     if (sscanf(slash + 1, "%63[^,],%63[^=]=%63s", definition.name, where.key, where.value) == 3)
         definition.where = (struct labels){&where, 1};
     definition.is_upgrade = getenv("ATTACKER_UPGRADE_FLAG") != NULL;
+    if (getenv("ATTACKER_EDIT_WITH_INPUT")) { // claims to be an edit, but names no base
+        definition.version = 2;
+        definition.standard_input = "marker";
+        definition.trigger_count = 0;
+        definition.time_limit_ms = 60000;
+    }
     static const char *const LABELS[] = {"marker"};
     if (getenv("ATTACKER_PATH_WITHOUT_CONTENT")) // no job file can say this
         definition.files = (struct definition_files){.sources = LABELS, .source_count = 1};
@@ -95,7 +101,7 @@ int attacker_sign_node(int argc, char **argv)
                                  .runner_key = signer.key,
                                  .labels = {&site, 1},
                                  .weight = 100,
-                                 .serial = (uint64_t)clock_wall_ms(),
+                                 .serial = (uint64_t)clock_wall_ms() & ~(1ULL << NODE_RECORD_DRAIN_SHIFT),
                                  .authority_number = strtoull(argv[2], NULL, 10),
                                  .is_expelled = argc > 6};
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};

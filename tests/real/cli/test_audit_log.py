@@ -2,6 +2,7 @@
 import pathlib
 import re
 import subprocess
+import time
 
 import fleet
 import fleet_case
@@ -76,6 +77,18 @@ class History(fleet_case.FleetCase):
         self.assertRegex(changes(one, "--diff")[0]["diff"], "task 1: first\n.*task 2: second")
         one.run("run", one.ask("exec", "-n", *fleet.USER, "--", "true")["name"])
         self.assertEqual([change["action"] for change in changes(one, "exec")], ["run", "exec"])
+
+    @needs.attacker
+    def test_a_command_cannot_pose_as_an_edit(self):
+        one, record = self.fleet.first_node(), self.fleet.path("record")
+        for number in range(2):
+            name = f"main/exec.{number:08}.tmp{int(time.time()) // 3600 + 26}"
+            for words in (["sign", record, f"{self.fleet.keys}/operator.key", "own", "1", name, "nobody", "echo marker"],
+                          ["put", one.directory, record]):
+                subprocess.run([fleet.ATTACKER, *words], stdout=subprocess.DEVNULL, check=True,
+                               env={**self.fleet.environment, "ATTACKER_EDIT_WITH_INPUT": "1"})
+        self.assertEqual([(row["action"], "echo marker" in row["detail"], "echo marker" in row["diff"])
+                          for row in changes(one, "exec")], [("exec", True, True)] * 2)
 
     def test_the_search_for_missing_versions_is_bounded(self):
         needs.program("strace").check()

@@ -97,6 +97,14 @@ static void say_command(struct change_text *out, const struct definition *job)
 // entry, and a row may show the whole job.
 enum { SEARCHED_BYTES_MAX = 4 * 1024 * 1024 };
 
+// Record ids are hashes and form no cycle, so each chain of bases ends at a row that shows the whole job.
+static bool is_base(const struct change *older, const struct change *change, const struct definition *job)
+{
+    return older->is_verified && older->entry.role == AUDIT_VERSION &&
+           hash_equal(&older->id.hash, &job->edited_from) &&
+           strcmp(older->entry.subject, change->entry.subject) == 0;
+}
+
 // Finds the version that `job` was edited from, and prints it to `out`. Leaves that empty if it is gone.
 static int print_base(struct change_list *list, const struct change *change, const struct definition *job,
                       struct buffer *out)
@@ -106,12 +114,12 @@ static int print_base(struct change_list *list, const struct change *change, con
                               .cursor = change->entry.key};
     const struct change *base = NULL;
     for (size_t i = list->count; i-- > 0 && list->items[i] != change;) // the rest of the page
-        if (hash_equal(&list->items[i]->id.hash, &job->edited_from))
+        if (is_base(list->items[i], change, job))
             base = list->items[i];
     for (size_t i = 0; !base; i++) {
         const struct change *older;
         RETURN_IF_ERROR(change_list_get(&own, i, &older));
-        if (older && hash_equal(&older->id.hash, &job->edited_from))
+        if (older && is_base(older, change, job))
             base = older;
         else if (older && list->searched_bytes < SEARCHED_BYTES_MAX)
             list->searched_bytes += older->entry.envelope.raw.size;
@@ -167,7 +175,8 @@ static int describe_definition(struct change_list *list, const struct change *ch
 {
     CLEANUP(buffer_deinit) struct buffer before = {0}, after = {0};
     DECODE(definition, change, job);
-    if (job.version > 1)
+    const bool is_version = change->entry.role == AUDIT_VERSION; // one-off work is none, whatever it claims
+    if (is_version && job.version > 1 && !hash_is_zero(&job.edited_from))
         RETURN_IF_ERROR(print_base(list, change, &job, &before));
     if (!job.batch.count || out->lists_tasks) {
         job_yaml_print_brief(&job, out->subject, &after);
@@ -186,7 +195,7 @@ static int describe_definition(struct change_list *list, const struct change *ch
     else
         say_command(out, &job);
     out->submission = out->lists_tasks ? 0 : job.batch.submission + job.batch.round;
-    if (change->entry.role == AUDIT_VERSION || job.version > 1) {
+    if (is_version) {
         out->action = job.version > 1 ? "edit" : "add";
         out->version = job.version;
     }
