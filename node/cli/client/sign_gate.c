@@ -75,7 +75,8 @@ int gate_pass(const struct command_line *line, const struct gate_origin *origin,
     if (!gate_warn(origin) && !origin->is_adopted)
         return COMMAND_DONE;
     if (origin->is_adopted)
-        print_notice("adopting %s, by %s", origin->subject, origin->author);
+        print_notice("taking over from %s, by %s%s", origin->subject, origin->author,
+                     content.size ? "; your key signs this:" : "");
     terminal_escape(content, TERMINAL_MANY_LINES, &escaped);
     if (escaped.size)
         fwrite(escaped.data, 1, escaped.size, stderr);

@@ -72,7 +72,7 @@ class Gate(fleet_case.FleetCase):
         for command in commands[:2]:
             node.run("--operator", key, "set", "lab/x", "--attach", file, "--note", command[0])
             pathlib.Path(jobs, "all.yaml").write_text(node.run("export").stdout)
-            self.assertRegex(node.run(*command).stderr, "(?s)lab/x, by bob.*planted")
+            self.assertRegex(node.run(*command).stderr, "(?s)lab/x, by bob; your key signs this:.*planted")
         self.assertNotIn("planted", node.run("set", "lab/x", "--note", "own").stderr)
 
     def test_revoked_key(self):
