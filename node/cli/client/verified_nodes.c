@@ -162,6 +162,40 @@ bool nodes_is_outdated(const struct session *session, const struct directory_nod
     return false;
 }
 
+// Returns the node's own runner key, or NULL if that is unknown. If its records disagree, only admissions
+// count, and a first record (as from `init`) whose signer is not revoked. Later ones prove nothing, because
+// each edit by version 1.1.0 copies the key in effect.
+static const struct public_key *find_own_key(const struct authority_log *log,
+                                             const struct directory_node *node)
+{
+    const struct public_key *original = NULL;
+    bool is_changed = false, is_disputed = false, has_revoked_signer = false;
+    for (const struct directory_record *record = node->records; record; record = record->next) {
+        const bool is_admission = record->kind != ENVELOPE_NODE;
+        const bool is_revoked = authority_log_find_revocation(log, &record->signer) != NULL;
+        const struct public_key *key =
+            is_admission ? &record->body.admission.runner_key : &record->body.node.runner_key;
+        const bool is_in_effect = public_key_equal(key, &node->runner_key);
+        if (is_admission && (is_in_effect || node->has_runner_conflict))
+            return &node->runner_key;
+        is_changed |= !is_in_effect;
+        has_revoked_signer |= is_revoked;
+        if (is_admission || (!is_revoked && record->body.node.serial == 1)) {
+            is_disputed |= original && !public_key_equal(original, key);
+            original = key;
+        }
+    }
+    if (!is_changed && (node->has_keys || !has_revoked_signer))
+        return &node->runner_key;
+    return is_disputed ? NULL : original;
+}
+
+bool nodes_has_unvouched_key(const struct session *session, const struct directory_node *node)
+{
+    const struct public_key *own = find_own_key(&session->trust.log, node);
+    return !own || !public_key_equal(own, &node->runner_key);
+}
+
 bool nodes_are_partial(const struct session *session)
 {
     const struct directory_node *self = directory_find(&session->directory, &session->trust.node);
@@ -248,6 +282,23 @@ struct record_id nodes_sign(const struct session *session, const struct node_rec
     CLEANUP(buffer_deinit) struct buffer body = {0};
     node_record_encode(record, &body);
     return envelope_sign(&session->signer.key, ENVELOPE_NODE, buffer_view(&body), out);
+}
+
+int nodes_sign_edit(struct session *session, const struct directory_node *node, struct node_record record)
+{
+    const struct public_key *own = find_own_key(&session->trust.log, node);
+    if (!own)
+        return print_failure(
+            "a stolen key may have chosen the runner key of %s, and the original is unknown; "
+            "run `katydid expel %s`, then `katydid join --new-identity` there",
+            node->name, node->name);
+    if (!public_key_equal(own, &node->runner_key))
+        print_notice("restoring the runner key of %s, which an operator has replaced; change the secrets "
+                     "that were sealed to it since",
+                     node->name);
+    record.runner_key = *own;
+    nodes_sign(session, &record, session_add(session));
+    return COMMAND_DONE;
 }
 
 // Lists the admissions in effect that the node `inviter` signed, or else those for the token of `invite`.

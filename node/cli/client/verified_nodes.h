@@ -26,6 +26,11 @@ bool nodes_are_partial(const struct session *session);
 // Returns true if this user has seen a later record about the node, such as its expulsion, than the agent
 // shows. A record does not count once a checkpoint has made its signer's grant void.
 bool nodes_is_outdated(const struct session *session, const struct directory_node *node);
+// Returns true if an operator has replaced the node's runner key, which no command does, or if only a revoked
+// key vouches for a node that has never run. Check it before sealing anything to the node.
+bool nodes_has_unvouched_key(const struct session *session, const struct directory_node *node);
+#define NODES_UNVOUCHED_TEXT                                                                                 \
+    "a stolen key may have chosen its runner key; `katydid label` restores the original"
 // Finds a node by name or by id prefix. Current members take precedence over former ones.
 int nodes_find(struct session *session, const char *text, const struct directory_node **ret_node) WARN_UNUSED;
 
@@ -41,6 +46,9 @@ int nodes_check_unrestricted(const struct session *session) WARN_UNUSED;
 // Returns a copy of the node's current record with the next serial number, ready to be modified and signed.
 // The copy points into `node`.
 struct node_record nodes_record(const struct session *session, const struct directory_node *node);
+// Signs the modified copy into the session, with the node's original runner key. Fails if that is unknown.
+int nodes_sign_edit(struct session *session, const struct directory_node *node,
+                    struct node_record record) WARN_UNUSED;
 // Fails if the name or id prefix `text` also matches a node other than `node`, including a former node that
 // had the same name.
 int nodes_check_unique(const struct directory *directory, const char *text,

@@ -21,6 +21,8 @@ int copy_key_pair(const struct copy_key *key, struct session *session, const str
         return print_failure("the agent lacks the expulsion or the labels of %s that you have seen; use "
                              "another peer, or remove %s/versions if that change is void",
                              entry->name, session->trust.keys);
+    if (entry && nodes_has_unvouched_key(session, entry))
+        return print_failure("cannot encrypt files for %s: " NODES_UNVOUCHED_TEXT, entry->name);
     if (!entry || !name || strcmp(entry->name, name) != 0 || entry->is_revoked ||
         !sealed_pair_key(&key->secret, &entry->runner_key, &key->signer, key->user, ret_pair_key))
         return print_failure("%s has no valid runner key for the encryption of files; see `katydid status`",

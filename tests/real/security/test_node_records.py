@@ -66,6 +66,28 @@ class NodeRecords(fleet_case.FleetCase):
         self.only_admin_may(*self.restricted_key(), moved, "moved", "lab")
         self.assertEqual(self.members()["moved"], {"site": "lab"})
 
+    def replace_runner_key(self, key, node):
+        self.attack("sign-node", self.record, key, str(self.first.ask("key", "grant", "bob")["number"]), node.directory, node.name, "lab")
+        self.attack("put", self.first.directory, self.record)
+
+    def test_replaced_runner_key_gets_no_copy_until_label_restores_it(self):
+        key, nodes = self.first.operator("bob"), [self.first, self.fleet.join("second", self.first)]
+        for node in nodes:
+            self.replace_runner_key(key, node)
+        self.first.run("key", "revoke", "bob")
+        for node in nodes:
+            copy = ["cp", self.record, f"{node.name}:{self.fleet.path('copy')}", *fleet.USER]
+            self.assertIn("chosen its runner key", self.first.run(*copy, status=fleet.FAILED).stderr)
+            self.assertIn("restoring the runner key", self.first.run("label", node.name, "a=b").stderr)
+            self.first.run(*copy)
+
+    def test_label_refuses_if_the_original_runner_key_is_unknown(self):
+        [founder] = [row["subject"] for row in self.first.ask("history")["changes"] if row["action"] == "key grant"]
+        key = self.first.operator("bob")
+        self.replace_runner_key(self.admin, self.first)
+        self.first.run("key", "revoke", founder, "--operator", key)
+        self.assertIn("katydid expel first", self.first.run("label", "first", "a=b", "--operator", key, status=fleet.FAILED).stderr)
+
     def test_narrowed_key_relabels(self):
         key = self.first.operator("bob")
         number = self.first.ask("key", "grant", "bob")["number"]

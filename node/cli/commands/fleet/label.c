@@ -133,7 +133,7 @@ static int label_matches(const struct command_line *line, struct session *sessio
         RETURN_IF_ERROR(change_all(line, node, labelling));
         struct node_record record = nodes_record(session, node);
         record.labels = (struct labels){labelling->items, labelling->count};
-        nodes_sign(session, &record, session_add(session));
+        RETURN_IF_ERROR(nodes_sign_edit(session, node, record));
         json_array_append_new(
             items, json_pack("{s:s, s:o}", "node", node->name, "labels", document_labels(&record.labels)));
     }
@@ -163,7 +163,7 @@ int commands_label(const struct command_line *line)
     struct labels labels = {labelling.items, labelling.count};
     struct node_record record = nodes_record(&session, node);
     record.labels = labels;
-    nodes_sign(&session, &record, session_add(&session));
+    RETURN_IF_ERROR(nodes_sign_edit(&session, node, record));
     RETURN_IF_ERROR(session_put(&session));
     RESULT_SHOW(json_pack("{s:s, s:o}", "node", node->name, "labels", document_labels(&labels)),
                 print_labels(node->name, &labels));
@@ -214,7 +214,7 @@ int commands_role(const struct command_line *line)
         RETURN_IF_ERROR(voter_advice_check_demotion(&session, &node->id, node->name));
     struct node_record record = nodes_record(&session, node);
     record.is_worker = is_worker;
-    nodes_sign(&session, &record, session_add(&session));
+    RETURN_IF_ERROR(nodes_sign_edit(&session, node, record));
     RETURN_IF_ERROR(session_put(&session));
     RESULT_SHOW(json_pack("{s:o, s:s}", "node", document_text(node->name), "role", role),
                 print_line("%s is a %s now", node->name, role));

@@ -121,7 +121,7 @@ static int drain_signed(const struct command_line *line, const char *name)
         return print_failure("the record of %s has the highest serial; run `katydid drain` there",
                              node->name);
     record.serial = request << NODE_RECORD_DRAIN_SHIFT;
-    nodes_sign(&session, &record, session_add(&session));
+    RETURN_IF_ERROR(nodes_sign_edit(&session, node, record));
     RETURN_IF_ERROR(session_put(&session));
     return await_node(line, &session.client, node->name);
 }

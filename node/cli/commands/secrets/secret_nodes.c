@@ -103,21 +103,6 @@ static bool was_chosen(struct table_job *entry, const struct directory_node *nod
            (node_id_equal(&signer, &newest) && secret_find_recipient(&page->secret, &signer));
 }
 
-// Returns true if the node's runner key rests on the word of a revoked operator: that key has signed its
-// latest record, and has either changed the runner key or made up a node that has never run.
-static bool has_unvouched_key(const struct authority_log *log, const struct directory_node *node)
-{
-    const struct directory_record *record = directory_node_find_record(node, &node->record.hash);
-    if (record->kind != ENVELOPE_NODE || !authority_log_find_revocation(log, &record->signer))
-        return false;
-    for (record = node->records; record; record = record->next)
-        if (!public_key_equal(&node->runner_key, record->kind == ENVELOPE_NODE
-                                                     ? &record->body.node.runner_key
-                                                     : &record->body.admission.runner_key))
-            return true;
-    return !node->admission && !node->has_keys;
-}
-
 // Chooses the number of pages. Version 1.0 takes one page for the whole secret, so the secret stays in one
 // piece while a peer or a recipient may have that version. If it cannot, nodes that were never heard from are
 // passed over.
@@ -177,11 +162,9 @@ int secret_nodes_find(const struct secret_command *command, const struct secret 
         else if (nodes_is_outdated(&command->session, node))
             *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) = (struct secret_node){
                 .node = node, .is_new = true, .doubt = "the agent lacks its expulsion or its latest labels"};
-        else if (has_unvouched_key(&command->session.trust.log, node))
-            *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) = (struct secret_node){
-                .node = node,
-                .is_new = true,
-                .doubt = "only a revoked key vouches for it; `katydid label` signs it anew"};
+        else if (nodes_has_unvouched_key(&command->session, node))
+            *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) =
+                (struct secret_node){.node = node, .is_new = true, .doubt = NODES_UNVOUCHED_TEXT};
         else
             *APPEND(ret_nodes->items, ret_nodes->count, ret_nodes->capacity) = (struct secret_node){
                 .node = node, .is_new = !was_chosen(before, node), .doubt = find_doubt(names, node)};
