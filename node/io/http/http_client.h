@@ -28,10 +28,12 @@ struct http_client {
     bool is_trusted, is_being_parsed, has_begun, has_head, is_in_value, is_complete, keep_alive, is_chunked;
     bool ends_by_close; // the response is streamed in HTTP/1.0, which has no chunks
     bool is_paused;     // its socket is not read
-    bool is_charge_lasting;
+    bool has_limited_share;
     struct node_id share; // of the last http_charge(), or zero
     uint64_t idle_ms;     // time of the accept or of the last response
     uint64_t deadline_ms; // timeout in the states HTTP_READING and HTTP_CLOSING
+    uint64_t slow_ms;     // time from which its upload counts as slow
+    uint64_t paused_ms;   // start of its last pause
     uint64_t progress_ms; // last time the client accepted output or had none pending
     size_t queued_size;   // size of libuv's write queue at the last check for stalled clients
     struct buffer input;  // unparsed input
@@ -45,6 +47,7 @@ struct http_client {
 
 int http_start_reading(struct http_client *client); // returns 0 or a libuv error
 void http_handle_input(struct http_client *client);
+void http_drop_slow(struct http_client *client); // has `refuse_slow` respond first
 void http_defer(struct http *http); // continues with waiting connections and input in the next loop iteration
 
 #endif

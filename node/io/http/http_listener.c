@@ -28,18 +28,23 @@ static bool is_overdue(struct http_client *client)
            uv_now(client->tcp.loop) >= client->deadline_ms;
 }
 
+static bool has_unread_input(const struct http_client *client)
+{
+    int socket = -1;
+    (void)uv_fileno((const uv_handle_t *)&client->tcp, &socket);
+    return recv(socket, &(char){0}, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
+}
+
 // Returns true if closing the connection would interrupt no valid request. Until its headers are complete, a
 // request is charged to no share, and so cannot keep others waiting.
 static bool is_idle(const struct http_client *client)
 {
-    int socket = -1;
     const bool has_request = client->http->is_draining ? client->has_begun : client->has_head;
     if (uv_now(client->tcp.loop) <
             client->idle_ms + (client->is_trusted ? TRUSTED_IDLE_MS : UNTRUSTED_IDLE_MS) ||
         (client->is_trusted && has_request))
         return false;
-    (void)uv_fileno((const uv_handle_t *)&client->tcp, &socket);
-    return client->state == HTTP_CLOSING || recv(socket, &(char){0}, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
+    return client->state == HTTP_CLOSING || !has_unread_input(client);
 }
 
 static void drop_idle_clients(struct http *http)
@@ -55,8 +60,10 @@ static void sweep(uv_timer_t *timer)
     for (struct http_client *client = http->clients; client; client = client->next)
         if (is_overdue(client))
             http_drop(client);
-    if (http->has_connection)
+    if (http->has_connection) {
         drop_idle_clients(http);
+        http_defer(http); // an upload may have become slow
+    }
     if (!http->clients)
         uv_timer_stop(timer);
 }
@@ -94,28 +101,63 @@ static void accept_client(struct http *http)
         uv_timer_start(&http->sweep, sweep, SWEEP_MS, SWEEP_MS);
 }
 
-static bool is_charged(const struct http_client *client)
-{
-    return client->is_trusted &&
-           (client->is_charge_lasting || (client->state == HTTP_READING && client->has_head));
-}
-
-bool http_charge(struct http_client *client, const struct node_id *share, bool is_lasting)
+bool http_charge(struct http_client *client, const struct node_id *share, bool is_limited)
 {
     size_t charged_count = 0, own_count = 0;
     for (const struct http_client *other = client->http->clients; other; other = other->next) {
-        if (other == client || !is_charged(other))
+        if (other == client || !other->is_trusted || !other->has_limited_share)
             continue;
         charged_count++;
         own_count += node_id_equal(&other->share, share);
     }
     client->share = *share;
-    client->is_charge_lasting = is_lasting;
-    return !own_count || own_count + charged_count < client->http->client_count_max;
+    client->has_limited_share = is_limited;
+    return !is_limited || !client->http->is_shared || !own_count ||
+           own_count + charged_count < client->http->client_count_max;
+}
+
+// Connections without a request form a share of their own, so that a stranger's displace no upload.
+static bool is_same_share(const struct http_client *a, const struct http_client *b)
+{
+    return a->has_head == b->has_head && (!a->has_head || node_id_equal(&a->share, &b->share));
+}
+
+// Returns the newest client of the share that holds the most connections, or NULL if there are none.
+static struct http_client *find_largest_share(const struct http *http)
+{
+    struct http_client *largest = NULL;
+    size_t count_max = 0;
+    for (struct http_client *client = http->clients; client; client = client->next) {
+        if (largest && is_same_share(client, largest))
+            continue;
+        size_t count = 0;
+        for (const struct http_client *other = client; other; other = other->next)
+            count += is_same_share(client, other);
+        largest = count > count_max ? client : largest;
+        count_max = MAX_OF(count, count_max);
+    }
+    return largest;
+}
+
+static bool is_slow(const struct http_client *client)
+{
+    return client->state == HTTP_READING && client->has_head && !client->is_paused &&
+           uv_now(client->tcp.loop) >= client->slow_ms && !has_unread_input(client);
+}
+
+static void drop_one_slow_upload(struct http *http)
+{
+    struct http_client *largest = find_largest_share(http), *client = largest;
+    while (client && !(is_same_share(client, largest) && is_slow(client)))
+        client = client->next;
+    if (client)
+        http_drop_slow(client);
 }
 
 static void accept_if_room(struct http *http)
 {
+    if (http->is_shared && http->client_count >= http->client_count_max)
+        drop_one_slow_upload(http);
     if (!http->refuse_body || http->client_count < http->client_count_max)
         accept_client(http);
     else if (uv_timer_get_due_in(&http->sweep) > UNTRUSTED_IDLE_MS)

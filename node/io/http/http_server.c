@@ -9,6 +9,7 @@
 #include "node/io/http/http_status.h"
 
 enum { LINGER_MS = 2000, BODY_BYTES_PER_MS_MIN = 8 };
+enum { SLOW_LAG_MS = 2000, SLOW_BYTES_PER_MS = 64 };
 
 // Security headers: the page may load only resources from this server, and other sites may not frame or read
 // it.
@@ -357,6 +358,19 @@ static struct http_request request_of(const struct http_client *client, char *pa
                                  .body = buffer_view(&client->body)};
 }
 
+void http_drop_slow(struct http_client *client)
+{
+    char path[HTTP_HEAD_SIZE_MAX + 1];
+    const struct http_request request = request_of(client, path);
+    client->http->refuse_slow(client->http, client, &request);
+    http_drop(client);
+}
+
+static void credit_upload(struct http_client *client, uint64_t earned_ms)
+{
+    client->slow_ms = MIN_OF(client->slow_ms + earned_ms, now_ms(client) + SLOW_LAG_MS);
+}
+
 // Returns true if the body may grow by `size` bytes. Otherwise it refuses the request.
 static bool allows_body(struct http_client *client, uint64_t size)
 {
@@ -403,6 +417,7 @@ static int on_head(llhttp_t *parser)
     const char *coding = http_find_header(client, "Transfer-Encoding");
     const bool takes_chunks = client->http->refuse_body && coding && strcasecmp(coding, "chunked") == 0;
     client->has_head = true;
+    client->slow_ms = now_ms(client) + SLOW_LAG_MS;
     if (!request.host || !request.origin || !request.authorization)
         http_refuse(client, 400, "duplicate Host, Origin or Authorization header");
     else if (!takes_chunks && (!coding || coding[0] || parser->flags & F_CHUNKED))
@@ -426,6 +441,7 @@ static int on_body(llhttp_t *parser, const char *data, size_t size)
         if (!allows_body(client, size))
             return -1;
         charge_body(client, size);
+        credit_upload(client, size / SLOW_BYTES_PER_MS);
         client->deadline_ms =
             MIN_OF(client->deadline_ms + size / BODY_BYTES_PER_MS_MIN, now_ms(client) + HTTP_REQUEST_MS);
     }
@@ -511,6 +527,10 @@ static void apply_backpressure(struct http_client *client)
     if (must_wait == client->is_paused)
         return;
     client->is_paused = must_wait;
+    if (must_wait)
+        client->paused_ms = now_ms(client);
+    else
+        credit_upload(client, now_ms(client) - client->paused_ms);
     client->deadline_ms = MAX_OF(client->deadline_ms, now_ms(client) + HTTP_REQUEST_MS);
     if (must_wait ? uv_read_stop(stream_of(client)) : http_start_reading(client))
         http_drop(client);

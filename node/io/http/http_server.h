@@ -15,6 +15,8 @@
 // - Bodies count from their arrival until the response. When they fill the memory, only the small ones and
 //   the oldest one of each share are read on. The time limit pauses meanwhile, and any body may take 1 s for
 //   each 8 kB.
+// - For each connection that waits at a shared port, a slow upload of the share with the most connections
+//   gives way. An upload is slow if it is 2 s behind 64 kB/s, not counting pauses.
 //
 // llhttp does the parsing. Sources: RFC 9110 and 9112.
 #ifndef NODE_IO_HTTP_HTTP_SERVER_H
@@ -68,6 +70,9 @@ struct http {
     void (*serve)(struct http *http, struct http_client *client, const struct http_request *request);
     // Makes the server patient, and lets it accept chunks. Responds to a request whose body is too large.
     void (*refuse_body)(struct http *http, struct http_client *client, const struct http_request *request);
+    // Responds to a slow upload that gives way. Required if `is_shared`.
+    void (*refuse_slow)(struct http *http, struct http_client *client, const struct http_request *request);
+    bool is_shared; // the port serves several parties, so shares are enforced; may change at any time
     uv_tcp_t listener;
     uv_timer_t sweep;
     uv_idle_t idle;              // resumes deferred accepts and pipelined requests
@@ -113,10 +118,9 @@ const char *http_find_header(const struct http_client *client, const char *wante
 void http_watch(struct http_client *client, struct http_watcher *watcher);
 void http_trust(struct http_client *client); // marks the client as authenticated
 struct node_id;
-// Charges the connection to `share` while this request arrives or, if `is_lasting`, also afterwards. Returns
-// false if the share already holds as many connections as are uncharged: half for the first, a quarter for
-// the next.
-bool http_charge(struct http_client *client, const struct node_id *share, bool is_lasting) WARN_UNUSED;
+// Charges the connection to `share`. Returns false only if the share `is_limited`, and already holds as many
+// connections as the limited shares leave free: half for the first, a quarter for the next.
+bool http_charge(struct http_client *client, const struct node_id *share, bool is_limited) WARN_UNUSED;
 size_t http_unsent_size(const struct http_client *client);
 void http_drop(struct http_client *client);
 

@@ -112,6 +112,14 @@ static bool serves(const struct listener *listener, const struct webhook_endpoin
     return listener->port == endpoint->port && listener->is_loopback == endpoint->is_loopback;
 }
 
+static size_t count_served(const struct listener *listener, const struct endpoints *all)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < all->count; i++)
+        count += serves(listener, &all->items[i]);
+    return count;
+}
+
 static struct listener *listener_of(struct http *http)
 {
     return CONTAINER_OF(http, struct listener, http);
@@ -154,23 +162,15 @@ static const struct webhook_endpoint *authenticate(struct http *http, struct htt
     return NULL;
 }
 
-// Charges the request to its job, or to the job's key if that is restricted. Returns false if that share is
-// used up and another webhook needs the port. A job pays only for the time that its senders control, so a
-// burst of complete requests waits instead.
-static bool charge(const struct listener *listener, struct http_client *client,
-                   const struct webhook_endpoint *endpoint)
+// Charges the request to its job, or to the job's key if that is restricted. Returns false if such a key has
+// used up its share. Other requests wait instead, because most senders try only once.
+static bool charge(struct http_client *client, const struct webhook_endpoint *endpoint)
 {
-    const struct endpoints *all = &listener->thread->endpoints;
     const bool is_restricted = endpoint->owner.class == SHARE_RESTRICTED;
     struct node_id share = endpoint->owner.id;
     if (!is_restricted)
         memcpy(&share, &endpoint->token, sizeof share); // stands for the job
-    if (http_charge(client, &share, is_restricted))
-        return true;
-    for (size_t i = 0; i < all->count; i++)
-        if (&all->items[i] != endpoint && serves(listener, &all->items[i]))
-            return false;
-    return true;
+    return http_charge(client, &share, is_restricted);
 }
 
 static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
@@ -178,7 +178,7 @@ static bool admit(struct http *http, struct http_client *client, const struct ht
     const struct webhook_endpoint *endpoint = authenticate(http, client, request);
     if (!endpoint)
         return false;
-    if (!charge(listener_of(http), client, endpoint)) {
+    if (!charge(client, endpoint)) {
         refuse(http, client, endpoint, WEBHOOK_KEY_BUSY);
         return false;
     }
@@ -191,6 +191,13 @@ static void refuse_body(struct http *http, struct http_client *client, const str
     const struct webhook_endpoint *endpoint = authenticate(http, client, request);
     if (endpoint)
         refuse(http, client, endpoint, WEBHOOK_BODY_TOO_LARGE);
+}
+
+static void refuse_slow(struct http *http, struct http_client *client, const struct http_request *request)
+{
+    const struct webhook_endpoint *endpoint = authenticate(http, client, request);
+    if (endpoint)
+        refuse(http, client, endpoint, WEBHOOK_KEY_BUSY);
 }
 
 // Returns the client id of a new call, or 0 if too many are waiting.
@@ -296,11 +303,12 @@ static const char *ensure_listener(struct webhook_thread *thread, const struct w
     const int socket = held ? held_ports_take(held, &address) : -1;
     if (held && socket < 0)
         return "";
-    *spare = (struct listener){.http = {.admit = admit, .serve = serve, .refuse_body = refuse_body},
-                               .thread = thread,
-                               .state = LISTENER_OPEN,
-                               .port = endpoint->port,
-                               .is_loopback = endpoint->is_loopback};
+    *spare = (struct listener){
+        .http = {.admit = admit, .serve = serve, .refuse_body = refuse_body, .refuse_slow = refuse_slow},
+        .thread = thread,
+        .state = LISTENER_OPEN,
+        .port = endpoint->port,
+        .is_loopback = endpoint->is_loopback};
     spare->error = http_adopt(&spare->http, &thread->loop, &address, socket);
     if (!spare->error)
         return "";
@@ -322,6 +330,7 @@ static void share_connections(struct webhook_thread *thread)
             (size_t)MIN_OF(files.rlim_cur / 8, (rlim_t)CLIENT_COUNT_MAX - 1) / open_count + 1;
         http->bodies_size_max = BODIES_SIZE_MAX / open_count;
         http->body_size_max = LIMIT_PAYLOAD_SIZE_MAX;
+        http->is_shared = count_served(&thread->listeners[i], &thread->endpoints) > 1;
     }
 }
 
@@ -353,12 +362,9 @@ static void update_listeners(uv_timer_t *timer)
     struct webhook_thread *thread = timer->data;
     const struct endpoints *all = &thread->endpoints;
     for (struct listener *each = thread->listeners; each < thread->listeners + LISTENER_COUNT_MAX; each++) {
-        bool is_needed = false;
-        for (size_t i = 0; i < all->count; i++)
-            is_needed |= serves(each, &all->items[i]);
         if (each->state == LISTENER_CLOSING)
             each->state = LISTENER_FREE;
-        if (!is_needed)
+        if (!count_served(each, all))
             close_listener(each);
     }
     struct held_ports held = held_ports_receive(HELD_READ_FD);

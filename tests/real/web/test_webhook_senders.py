@@ -233,7 +233,20 @@ class Senders(fleet_case.FleetCase):
             with contextlib.suppress(TimeoutError):
                 link.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n".encode() + bytes(size))
         self.assertEqual(post(other, "x" * 900_000), ACCEPTED)
-        self.assertEqual(post(url), (429, "key_busy"))  # so the uploads have not timed out yet
+        # A timeout would leave no record.
+        fleet.wait_until(lambda: "HTTP 429" in str(self.node.status()["problems"]), 30, "status reports the dropped uploads")
+
+    def test_a_burst_of_unfinished_uploads_is_not_refused(self):
+        self.node.add("form", "--", "true")
+        parts, other = urllib.parse.urlsplit(self.hook("add", "--filter", "0=y")), self.node.run("hook", "add", "form").stdout.strip()
+        links = [self.enterContext(socket.create_connection((parts.hostname, parts.port), 60)) for _ in range(200)]
+        for link in links:
+            link.sendall(f"POST {parts.path} HTTP/1.1\r\nContent-Length: 2\r\n\r\n[".encode())
+        time.sleep(0.3)
+        for link in links:
+            link.sendall(b"]")
+        self.assertEqual({link.recv(12) for link in links}, {b"HTTP/1.1 200"})
+        self.assertEqual(post(other), ACCEPTED)
 
     def test_fields_of_json_forms_and_queries(self):
         url = self.hook("add", "--allow-get")
