@@ -11,6 +11,7 @@
 #include "node/cli/output/table_grid.h"
 #include "node/core/queue/discipline_setting.h"
 #include "node/os/clock.h"
+#include "proto/reason/reason.h"
 
 static void print_head(const struct control_queue *queue)
 {
