@@ -52,7 +52,7 @@ void expulsion_notify(struct core *core, struct link *link, const struct node_id
     link->is_closing = true;
 }
 
-// The node's stored address stays, unused, because a checkpoint can make the expulsion void.
+// The node's stored address stays unless it is purged, because a checkpoint can make the expulsion void.
 static void expel_peer(struct core *core, const struct directory_node *node)
 {
     if (links_is_open(&core->net, &node->id)) {
@@ -61,6 +61,8 @@ static void expel_peer(struct core *core, const struct directory_node *node)
     }
     event_log_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
     gossip_expel(core->fleet.gossip, &node->id);
+    if (node->is_purged)
+        fleet_write_member(&core->fleet, &node->id, EFFECT_WRITE_MUST, (struct bytes){0});
     sync_forget(&core->net, &node->id);
 }
 
