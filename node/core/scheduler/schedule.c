@@ -317,7 +317,8 @@ static bool close_if_obsolete(struct schedule *schedule, struct job *job, const 
         schedule_skip(schedule, job, pending, blackout);
     else if (start_time_is_expired(schedule->jobs, job, key))
         schedule_close_expired(schedule, job, key);
-    else if (is_too_late(schedule, job, pending) || is_overtaken(schedule, job, pending))
+    else if (is_too_late(schedule, job, pending) || is_overtaken(schedule, job, pending) ||
+             (key->due_ms && job->suspension && jobs_zone_problem(schedule->jobs, job)))
         close_late(schedule, job, pending);
     else if (schedule->self->wall_ms > admission_limit_ms(schedule, job, pending))
         admission_give_up(schedule, job, pending);

@@ -108,6 +108,23 @@ static void node_without_zone_owns_no_job_in_it(void **state)
     scenario_end(sim);
 }
 
+static void retry_is_not_started_without_its_zone(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(202, 1, NOON);
+    struct sim_job job = in_berlin("j0");
+    job.spread = DEFINITION_SPREAD_ALL;
+    job.work[1] = "exit=1";
+    job.retry_times = 1;
+    job.retry_delay_ms = SECONDS(40);
+    scenario_define(sim->nodes[0], &job);
+    scenario_until(sim, "2026-09-22 12:01:05");
+    sim_runner_set_zones(&sim->nodes[0]->runner, "");
+    sim_run(sim, MINUTES(2)); // a denial by the runner fails the simulation
+    assert_int_equal(scenario_starts(sim, "j0"), 1);
+    scenario_end(sim);
+}
+
 // The job's two other replicas have broken disks and would lose its records at a restart. The remaining nodes
 // lack the time zone, but can store records.
 static void node_with_broken_disk_is_last_choice_as_replica(void **state)
@@ -299,6 +316,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(node_without_zone_owns_no_job_in_it),
         cmocka_unit_test(a_job_moves_when_its_owner_loses_the_data),
+        cmocka_unit_test(retry_is_not_started_without_its_zone),
         cmocka_unit_test(node_with_broken_disk_is_last_choice_as_replica),
         cmocka_unit_test(untargeted_claim_settles_no_per_node_run),
         cmocka_unit_test(zone_unknown_on_all_nodes_is_reported),
