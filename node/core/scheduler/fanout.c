@@ -652,6 +652,10 @@ void fanout_abandon(struct schedule *schedule, struct job *job, const char *reas
         struct reason edited = reason_make(REASON_VERSION_UNUSABLE);
         struct ledger_result result = {.status = job->row ? LEDGER_MISSED : LEDGER_SKIPPED,
                                        .reason = job->row ? edited.packed : reason};
+        for (const struct attempts_row *task = NULL;
+             (task = attempts_next_task(&job->attempts, &due->key, task));)
+            if (run_status_so_far(task) == LEDGER_MISSED) // a deletion does not excuse it
+                result.status = LEDGER_MISSED;
         if (job->row)
             result.files =
                 store_index(&(struct fanout){.schedule = schedule, .job = job, .key = due->key}, &edited);
