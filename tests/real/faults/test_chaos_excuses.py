@@ -29,7 +29,8 @@ def evidence(job=(), **facts):
     row = {"due": history.text_of(DUE * 1000), "outcome": "skipped", "reason_code": "busy_running", "reason": "", "tasks": []}
     view = {"rows": {"job": [row]}, "duplicates": [], "logs": {}, "problems": [], "incomplete": []}
     return {"nodes": list("abc"), "voters": list("abc"), "begin": DUE - 10, "end": DUE + 10, "jobs": {"job": dict(job)},
-            "views": {"a": view}, "faults": [], "executions": [], "requests": [], "transfers": [], "upgrades": [], "memory": [], **facts}
+            "views": {"a": view}, "faults": [], "executions": [], "requests": [], "transfers": [], "upgrades": [], "memory": [],
+            "backlog": [], **facts}
 
 
 def faulty(**facts):

@@ -65,7 +65,7 @@ static void kills_of_both_processes_lose_nothing_acknowledged(void **state)
             sim_run(sim, sim_between(sim, 0, 2000));
             sim_node_start(node);
         }
-        sim_run(sim, MINUTES(2));
+        sim_run(sim, MINUTES(62)); // the poison-job guard may hold a due time for an hour
         expect_outcomes(node);
         scenario_end(sim);
     }

@@ -300,6 +300,7 @@ static void define_triggered(struct sim *sim, struct sim_job job)
     for (size_t i = 0; i < COUNT_OF(TRIGGERED); i++) {
         job.name = TRIGGERED[i];
         job.waits = waits[i];
+        job.catch_up_within_ms = waits[i] == &AFTER_UP ? HOURS(1) : 0; // the lifetime of the other causes
         job.at_ms = waits[i] ? 0 : scenario_time("2027-01-01 00:00:00");
         define(sim, job);
     }
