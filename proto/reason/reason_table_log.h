@@ -287,7 +287,7 @@
         "a replaced key has named other root keys, and the nodes that it reached first obey those|; compare " \
         "`katydid key log` on each node, and expel those that differ") \
     ROW(FINDING_AUDIT_FILLING, OTHER, \
-        "key {key} has used three quarters of its share of the history of changes, and is refused once that is " \
+        "key {key} has used three quarters of its space in the history of changes, and is refused once that is " \
         "full|; replace the key, or raise `agent --store-size` on each peer") \
     ROW(FINDING_JOB_VOID, OTHER, \
         "job {job:job} is missing: its last change is no longer authorized, and no valid version is stored|; " \
