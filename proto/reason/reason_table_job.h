@@ -53,7 +53,8 @@
         "resume` lets it go on") \
     ROW(START_UNKNOWN, OTHER, \
         "a run waits for {node}, which is offline and alone knows whether it has started|; bring the node back, or " \
-        "give the run up with `katydid cancel`") \
+        "give the run up with `katydid cancel {run}`") \
+    ROW(CLAIMED_BY_OFFLINE, OTHER, "no result; it may have started before its node went offline") \
     ROW(WAITS_FOR_GUARD, OTHER, "the poison-job guard") \
     ROW(UPSTREAM_ARRIVED_LATE, OTHER, \
         "the result of {upstream:job} arrived {late:duration} after it ended, beyond the catch-up window") \

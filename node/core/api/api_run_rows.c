@@ -130,6 +130,8 @@ static const char *open_reason(const struct api *api, const struct history_item 
     if (job && run && node_id_equal(&run->executor, &api->self->id) &&
         history_time_ms(due) <= api->self->wall_ms && vote_wait_since_ms(api->ingest->schedule, job))
         return job->vote_problem;
+    if (run && history_time_ms(due) <= api->self->wall_ms && fleet_is_offline(api->fleet, &run->executor))
+        return REASON_CONST(CLAIMED_BY_OFFLINE);
     return run && run->is_unasked ? REASON_CONST(CLAIMED_ON_WORKER) : REASON_CONST(CLAIMED);
 }
 

@@ -180,6 +180,14 @@ static void write_all(struct runs *runs, enum envelope_kind kind, struct row_lis
     }
 }
 
+// Returns true if the executor may write the final result after a reboot, when it no longer has the event
+// that `retry` needs (scheduler/confirmed_starts.h).
+static bool reports_loss(const struct runs *runs, const char *name)
+{
+    const struct job *job = jobs_find(runs->jobs, name);
+    return job && job->row && jobs_definition(runs->jobs, job)->on_lost == DEFINITION_ON_LOST_REPORT;
+}
+
 // A worker gets the outcomes of the jobs that its own depend on, but must not learn their events. It never
 // gets their claims.
 static void move_causes_to_claims(struct runs *runs, struct ledger_writer *writer)
@@ -189,7 +197,8 @@ static void move_causes_to_claims(struct runs *runs, struct ledger_writer *write
         const struct attempts_key key = attempts_key_of(&claim->occurrence, claim->occurrence.due_ms);
         const bool has_copy = run_kind_of_key(&key) != RUN_CALENDAR &&
                               run_target_of(&key.target) != RUN_NUMBERED &&
-                              completions_may_reach_worker(runs->sources, claim->occurrence.job);
+                              (completions_may_reach_worker(runs->sources, claim->occurrence.job) ||
+                               reports_loss(runs, claim->occurrence.job));
         claim->cause_record = has_copy ? cause_find_record(runs->sources, &key) : (struct bytes){0};
     }
     for (size_t i = 0; i < writer->result_count; i++)

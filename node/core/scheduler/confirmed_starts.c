@@ -33,11 +33,12 @@ static bool has_feature(const struct fleet *fleet, const struct node_id *node)
 
 // --- confirming ---
 
-static void send_confirmation(struct schedule *schedule, const struct job *job, const struct run *run)
+static void send_confirmation(struct schedule *schedule, const struct job *job, const struct run *run,
+                              int64_t started_ms)
 {
     const struct self *self = schedule->self;
     const struct message_dispatch message = {.kind = MESSAGE_DISPATCH_STARTED,
-                                             .since_ms = run->started_ms,
+                                             .since_ms = started_ms,
                                              .claim = {.occurrence = jobs_occurrence(job, &run->key),
                                                        .run = run->id,
                                                        .executor = self->id,
@@ -46,7 +47,7 @@ static void send_confirmation(struct schedule *schedule, const struct job *job, 
                                                        .epoch = {1, self->id},
                                                        .definition = run->start.definition,
                                                        .count = 1,
-                                                       .at_ms = run->started_ms}};
+                                                       .at_ms = self->wall_ms}};
     CLEANUP(buffer_deinit) struct buffer body = {0};
     struct owner_rank rank;
     message_dispatch_encode(&message, &body);
@@ -59,21 +60,51 @@ static void send_confirmation(struct schedule *schedule, const struct job *job, 
     }
 }
 
+// Returns the run's job if another node could take over from this one, or else NULL.
+static const struct job *find_movable_job(const struct schedule *schedule, const struct run *run)
+{
+    const struct self *self = schedule->self;
+    const struct job *job = jobs_find_incarnation(schedule->jobs, run->job, run->incarnation);
+    if (!job || !job->row || job->spec.is_per_node || run->is_service || self->directory.nodes.count == 1 ||
+        jobs_definition(schedule->jobs, job)->node[0] ||
+        !worker_may_speak(schedule->jobs, &self->id, MESSAGE_DISPATCH, job->name))
+        return NULL;
+    return job;
+}
+
+static bool is_routine(const struct schedule *schedule, const struct job *job, const struct run *run)
+{
+    return run->attempt == 1 && outcomes_of(job)->good_ms >= schedule->self->wall_ms - FREQUENT_MS;
+}
+
+void starts_announce(struct schedule *schedule, struct run *run)
+{
+    const struct job *job = find_movable_job(schedule, run);
+    run->is_announced = job && !is_routine(schedule, job, run) && !job->spec.is_at_most_once &&
+                        jobs_definition(schedule->jobs, job)->on_lost == DEFINITION_ON_LOST_RERUN;
+    if (run->is_announced)
+        send_confirmation(schedule, job, run, schedule->self->wall_ms);
+}
+
+void starts_retract(struct schedule *schedule, const struct run *run)
+{
+    const struct job *job = run->is_announced ? find_movable_job(schedule, run) : NULL;
+    if (job)
+        send_confirmation(schedule, job, run, 0);
+}
+
 bool starts_confirm(struct schedule *schedule, struct run *run)
 {
     const struct self *self = schedule->self;
     if (self->now_ms < run->confirm_ms)
         return run->confirm_ms != UINT64_MAX;
-    const struct job *job = jobs_find_incarnation(schedule->jobs, run->job, run->incarnation);
-    // No other node takes over from the only one that can run a job.
-    if (!job || !job->row || job->spec.is_per_node || run->is_service || self->directory.nodes.count == 1 ||
-        jobs_definition(schedule->jobs, job)->node[0] ||
-        !worker_may_speak(schedule->jobs, &self->id, MESSAGE_DISPATCH, job->name)) {
+    const struct job *job = find_movable_job(schedule, run);
+    if (!job) {
         run->confirm_ms = UINT64_MAX;
         return false;
     }
-    if (run->confirm_ms || run->attempt > 1 || outcomes_of(job)->good_ms < self->wall_ms - FREQUENT_MS)
-        send_confirmation(schedule, job, run);
+    if (run->confirm_ms || !is_routine(schedule, job, run))
+        send_confirmation(schedule, job, run, run->started_ms);
     const int64_t wait_ms =
         MIN_OF(CONFIRM_GROWTH * (self->wall_ms - run->started_ms), (int64_t)CONFIRM_MS_MAX);
     run->confirm_ms = self->now_ms + (uint64_t)MAX_OF(wait_ms, (int64_t)CONFIRM_MS_MIN);
@@ -162,7 +193,10 @@ int64_t starts_find_problem(const struct schedule *schedule, const struct job *j
         const struct attempts_row *due = &job->attempts.items[i];
         const struct attempt *open = run_task_may_be_open(due) ? attempts_open_attempt(due) : NULL;
         if (open && starts_is_awaited(job, open)) {
-            *ret = reason_make(REASON_START_UNKNOWN, fleet_node_name(schedule->fleet, &open->executor));
+            char id[2 * RUN_ID_SIZE + 1];
+            hex_encode(open->run.b, RUN_ID_SIZE, id);
+            id[8] = 0;
+            *ret = reason_make(REASON_START_UNKNOWN, fleet_node_name(schedule->fleet, &open->executor), id);
             return due->earliest_claim_ms;
         }
     }

@@ -16,6 +16,11 @@ struct message_dispatch;
 struct run;
 struct schedule;
 
+// Confirms a start in advance; call before sending START. A command that takes its node down at once would
+// otherwise leave no evidence, and be repeated on every node.
+void starts_announce(struct schedule *schedule, struct run *run);
+// Takes that back, after the runner has refused the START.
+void starts_retract(struct schedule *schedule, const struct run *run);
 // Confirms the start of a running command if that is due. Returns true if it is due again at
 // `run->confirm_ms`.
 bool starts_confirm(struct schedule *schedule, struct run *run);

@@ -6,6 +6,7 @@
 #include "node/core/job/run_version.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/condition_wait.h"
+#include "node/core/scheduler/confirmed_starts.h"
 #include "node/core/scheduler/exit_policy.h"
 #include "node/core/scheduler/payload_wait.h"
 #include "node/core/scheduler/schedule.h"
@@ -64,6 +65,7 @@ void launch_resend(struct schedule *schedule, struct run *run)
     // that the runner can check the node's labels.
     if (run->start.member.change)
         (void)member_events_feed(schedule->sources, &run->start.cause_record);
+    starts_announce(schedule, run);
     outbox_frame(&schedule->self->outbox, &frame);
 }
 

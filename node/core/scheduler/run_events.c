@@ -383,6 +383,7 @@ static void handle_denied(struct schedule *schedule, struct run *run, const stru
     if (!attempt_is_starting(&run->progress))
         return;
     attempt_move(&run->progress, ATTEMPT_REFUSED);
+    starts_retract(schedule, run);
     plan_check(schedule, run);
     if (run->round && run->round->state == VOTE_ROUND_OPEN) {
         runs_check_now(schedule->runs, run); // answers may have come since the ballot

@@ -233,6 +233,67 @@ static void guard_holds_requests_and_discards_none(void **state)
     }
 }
 
+static bool has_executor(struct sim *sim, void *context)
+{
+    (void)sim, (void)context;
+    return executor;
+}
+
+static void command_that_kills_at_once_takes_down_two_nodes(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(WORKER_COUNT);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "job",
+                                                     .at_ms = sim_wall_ms(sim) + 9000,
+                                                     .workers = DEFINITION_WORKERS_YES,
+                                                     .where = {&EDGE, 1},
+                                                     .work = {"for=40000"}});
+    for (int i = 0; i < 2; i++) {
+        executor = NULL;
+        scenario_wait(sim, has_executor, NULL, MINUTES(5));
+        sim_node_power_cut(executor);
+    }
+    expect_starts(sim, 2);
+    scenario_end(sim);
+}
+
+static void add_size(const struct control_reply *reply, void *size)
+{
+    *(size_t *)size += reply->kind == CONTROL_REPLY_LOG ? reply->is.log.data.size : 0;
+}
+
+static void request_that_a_rebooted_node_reports_lost_keeps_its_data(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(1);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "job",
+                                                     .waits = &HOOK,
+                                                     .on_lost = DEFINITION_ON_LOST_REPORT,
+                                                     .workers = DEFINITION_WORKERS_YES,
+                                                     .where = {&EDGE, 1},
+                                                     .work = {"for=40000"},
+                                                     .webhook = {.gateways = "n3", .port = 5281}});
+    sim_run(sim, MINUTES(1));
+    struct webhook_report request = {.job = "main/job"};
+    buffer_add(&request.data, "body", 4);
+    executor = NULL;
+    struct sim_answer *answer = sim_client_post(sim->nodes[2], request);
+    buffer_deinit(&request.data);
+    scenario_wait(sim, has_executor, NULL, MINUTES(1));
+    for_workers(sim, sim_node_power_cut, MINUTES(1));
+    for_workers(sim, sim_node_switch_on, 0);
+    assert_int_equal(sim_client_response(sim, answer), WEBHOOK_ACCEPTED);
+    expect_starts(sim, 1);
+    char cause[2 * HASH_SIZE + 1];
+    size_t size = 0;
+    hex_encode(sim->check->starts[0].cause.b, HASH_SIZE, cause);
+    scenario_request(sim->nodes[0],
+                     &(struct control_request){.kind = CONTROL_DATA, .job = "main/job", .run = cause},
+                     add_size, &size);
+    assert_int_equal(size, 4);
+    scenario_end(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -244,6 +305,8 @@ int main(void)
         cmocka_unit_test(death_loses_only_the_running_request),
         cmocka_unit_test(claims_of_a_dead_node_hold_up_later_runs_for_minutes),
         cmocka_unit_test(guard_holds_requests_and_discards_none),
+        cmocka_unit_test(command_that_kills_at_once_takes_down_two_nodes),
+        cmocka_unit_test(request_that_a_rebooted_node_reports_lost_keeps_its_data),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
