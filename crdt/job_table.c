@@ -195,11 +195,11 @@ static void record_forget(struct table *table, struct table_record *record)
         (struct reconcile_item){record->stamp, record->id.hash};
 }
 
-static void drop_from_job(struct table *table, struct table_job *job, struct table_record *record)
+// The caller frees the record.
+static void remove_from_job(struct table *table, struct table_job *job, struct table_record *record)
 {
-    record_forget(table, record);
     table_job_remove(job, record);
-    table_record_free(record);
+    record_forget(table, record);
 }
 
 // Returns the wall time from which a superseded record may be dropped, or INT64_MAX for any other.
@@ -217,15 +217,19 @@ static int64_t old_ms(const struct table_record *record)
                       : stamp_wall_ms(is_replaced ? active->stamp : record->stamp) + TABLE_OLD_MS + 1;
 }
 
+static void plan_record_pruning(struct table *table, const struct table_record *record)
+{
+    table->prunable_ms = MIN_OF(table->prunable_ms, old_ms(record));
+    if (record->expires_ms)
+        table->prunable_ms = MIN_OF(table->prunable_ms, record->expires_ms);
+}
+
 static void plan_pruning(struct table *table, const struct table_job *job)
 {
     if (!job->records)
         table->prunable_ms = 0;
-    for (const struct table_record *record = job->records; record; record = record->next) {
-        table->prunable_ms = MIN_OF(table->prunable_ms, old_ms(record));
-        if (record->expires_ms)
-            table->prunable_ms = MIN_OF(table->prunable_ms, record->expires_ms);
-    }
+    for (const struct table_record *record = job->records; record; record = record->next)
+        plan_record_pruning(table, record);
 }
 
 // Releases the request from its signer's share if `job`, which may be NULL, has been deleted since.
@@ -259,10 +263,33 @@ static void update_job(struct table *table, struct table_job *job)
         review_requests(table, job);
     for (struct table_record *record = job->records; record; record = record->next)
         table_shares_update(&table->shares, record);
-    struct table_record *surplus;
-    while ((surplus = table_job_find_surplus(job)))
-        drop_from_job(table, job, surplus);
+    for (struct table_record *surplus; (surplus = table_job_find_surplus(job)); table_record_free(surplus))
+        remove_from_job(table, job, surplus);
     plan_pruning(table, job);
+}
+
+// Does nothing unless `id` is a pause or resume of the job.
+static void update_pause(struct table *table, struct table_job *job, const struct hash *id)
+{
+    struct table_record *record = tree_find(&table->records, &(struct record_id){*id});
+    if (!record || record->job != job || !table_record_is_pause_or_resume(record))
+        return;
+    if (table_job_update_pause(job, record, &table->live))
+        mark_job(table, job);
+    table_shares_update(&table->shares, record);
+    plan_record_pruning(table, record);
+}
+
+// Updates what depends on a record that was added or removed. A job may have thousands of pauses and resumes.
+static void update_affected(struct table *table, struct table_job *job, const struct table_record *record)
+{
+    if (!table_record_is_pause_or_resume(record) || !job->records) {
+        update_job(table, job);
+        return;
+    }
+    update_pause(table, job, &record->id.hash);
+    for (size_t i = 0; i < record->lift_count; i++)
+        update_pause(table, job, &record->lifts[i]);
 }
 
 static void update_request(struct table *table, struct table_record *record)
@@ -314,8 +341,9 @@ static void drop(struct table *table, struct table_record *record)
         struct table_job *job = record->job;
         if (record->is_live || record->kind == TABLE_RECORD_OUTLINE)
             mark_job(table, job);
-        drop_from_job(table, job, record);
-        update_job(table, job);
+        remove_from_job(table, job, record);
+        update_affected(table, job, record);
+        table_record_free(record);
         return;
     }
     struct table_run_request *request = tree_remove(&table->requests, &record->id);
@@ -327,33 +355,11 @@ static void drop(struct table *table, struct table_record *record)
     request_free(request);
 }
 
-// What one key has of a job's records. The limits of a job apply to each key, so none can lock others out.
-struct own_records {
-    size_t count;
-    bool has_open_pause;
-    struct table_record *dispensable; // the lowest superseded record, or else the highest
-};
-
-static struct own_records find_own(const struct table_job *job, const struct node_id *key)
-{
-    struct own_records own = {0};
-    for (struct table_record *record = job->records; record; record = record->next) {
-        const struct node_id signer = table_record_signer(record);
-        if (!node_id_equal(&signer, key))
-            continue;
-        own.count++;
-        own.has_open_pause |= record->is_live && record->kind == TABLE_RECORD_PAUSE;
-        if (!own.dispensable || !record->is_live)
-            own.dispensable = record;
-    }
-    return own;
-}
-
 // Drops what the key has beyond its limits, in the table and in `job`, which may be NULL.
 static void drop_excess(struct table *table, const struct node_id *key, const struct table_job *job)
 {
     if (job && job->record_count > table->job_record_count_max) {
-        const struct own_records own = find_own(job, key);
+        const struct table_job_own own = table_job_find_own(job, key);
         if (own.count > table->job_record_count_max)
             drop(table, own.dispensable);
     }
@@ -367,7 +373,7 @@ static int add_to_job(struct table *table, struct table_record *record, struct t
     table_job_add(job, record);
     struct record_id id = record->id; // copied because update_job() may free the record
 
-    update_job(table, job);
+    update_affected(table, job, record);
     const struct table_record *kept = table_find_record(table, &id);
     if (kept && table_record_places_job(kept))
         // Report the job as changed even if a newer definition already exists, because this older one may
@@ -504,15 +510,15 @@ static int check_submission(const struct table *table, const struct arrival *arr
         return TABLE_NO_JOB;
     if (fields->incarnation != (fields->kind == TABLE_RECORD_DELETE ? incarnation + 1 : incarnation))
         return TABLE_STALE;
-    if (fields->kind != TABLE_RECORD_PAUSE)
-        return 0;
-    const struct own_records own = find_own(job, &arrival->envelope.signer);
-    if (own.has_open_pause && job->open_pause_count >= LIMIT_OPEN_PAUSE_COUNT_MAX)
-        return TABLE_TOO_MANY_PAUSES;
     // The last eighth is kept free, so that the job can still be resumed, edited and deleted.
-    if (own.count >= table->job_record_count_max / 8 * 7)
-        return TABLE_PAUSED_TOO_OFTEN;
-    return 0;
+    const size_t count_max = table->job_record_count_max / 8 * 7;
+    const bool has_many_open = job->open_pause_count >= LIMIT_OPEN_PAUSE_COUNT_MAX;
+    if (fields->kind != TABLE_RECORD_PAUSE || (!has_many_open && job->record_count < count_max))
+        return 0;
+    const struct table_job_own own = table_job_find_own(job, &arrival->envelope.signer);
+    if (own.has_open_pause && has_many_open)
+        return TABLE_TOO_MANY_PAUSES;
+    return own.count >= count_max ? TABLE_PAUSED_TOO_OFTEN : 0;
 }
 
 // Validates and stores a record. `wall_ms` is non-NULL only for records from a local client.
@@ -622,13 +628,14 @@ static bool is_expired(const struct table *table, const struct table_record *rec
 static void drop_where(struct table *table, struct table_job *job,
                        bool (*should_drop)(const struct table *, const struct table_record *))
 {
-    struct table_record *record = job->records;
-    while (record) {
-        bool is_dropped = should_drop(table, record);
-        if (is_dropped)
-            // Dropping one record may remove others too, so the scan restarts afterwards.
-            drop(table, record);
-        record = is_dropped ? job->records : record->next;
+    for (struct table_record *record = job->records, *next; record; record = next) {
+        next = record->next;
+        if (!should_drop(table, record))
+            continue;
+        const bool may_remove_others = !table_record_is_pause_or_resume(record);
+        drop(table, record);
+        if (may_remove_others)
+            next = job->records;
     }
 }
 

@@ -1,7 +1,6 @@
 #include "crdt/table_job_merge.h"
 
 #include "crdt/hlc_stamp.h"
-#include "proto/base/sorted_array.h"
 #include "proto/record/incarnation.h"
 #include "proto/record/secret_record.h"
 
@@ -14,6 +13,9 @@ struct page_map { // a secret's pages by node id, in slots as narrow as the narr
         const struct table_record *record; // the page in effect, or NULL
         struct table_job_page *page;       // NULL until the record is decoded
     } * slots;                             // 2^bits
+    // For each possible page, at 2^(its bits) + its number: the highest page in effect that overlaps it, or
+    // NULL
+    const struct table_record **overlaps;
 };
 
 struct table_job_decoded {
@@ -97,6 +99,8 @@ static struct page_map map_new(const struct table_job *entry, struct arena *aren
         map.bits = MAX_OF(map.bits, record->page.bits);
     arena_allow(arena, sizeof *map.slots << map.bits);
     map.slots = arena_alloc(arena, (size_t)1 << map.bits, sizeof *map.slots);
+    arena_allow(arena, 2 * sizeof(void *) << map.bits);
+    map.overlaps = arena_alloc(arena, (size_t)2 << map.bits, sizeof(void *));
     return map;
 }
 
@@ -114,13 +118,15 @@ static size_t end_slot(const struct page_map *map, const struct table_record *re
 // those. Records must be offered in descending order.
 static const struct table_record *map_offer(struct page_map *map, const struct table_record *record)
 {
-    const struct table_record *winner = record;
-    for (size_t i = first_slot(map, record); i < end_slot(map, record); i++)
-        if (map->slots[i].record && table_record_compare(map->slots[i].record, winner) < 0)
-            winner = map->slots[i].record;
-    for (size_t i = first_slot(map, record); winner == record && i < end_slot(map, record); i++)
+    const size_t at = ((size_t)1 << record->page.bits) + record->page.number;
+    if (map->overlaps[at])
+        return map->overlaps[at];
+    for (size_t i = first_slot(map, record); i < end_slot(map, record); i++) {
         map->slots[i].record = record;
-    return winner;
+        for (size_t wider = ((size_t)1 << map->bits) + i; wider && !map->overlaps[wider]; wider /= 2)
+            map->overlaps[wider] = record;
+    }
+    return record;
 }
 
 static const struct page_map *get_map(struct table_job *entry)
@@ -172,6 +178,53 @@ const struct table_job_page *table_job_next_page(struct table_job *entry, const 
     return NULL;
 }
 
+// --- the index of resumes ----------------------------------------------------
+
+struct lift {
+    struct tree_node by_pause; // must be the first member
+    const struct hash *pause;
+    const struct table_record *resume;
+};
+
+static int compare_lift(const struct tree_node *node, const void *key)
+{
+    const struct lift *a = (const void *)node, *b = key;
+    const int order = id_compare(a->pause, b->pause, sizeof *a->pause);
+    return order ? order : table_record_compare(b->resume, a->resume);
+}
+
+static void add_lifts(struct table_job *job, const struct table_record *resume)
+{
+    if (!job->lifts) {
+        job->lifts = base_alloc(1, sizeof *job->lifts);
+        tree_init(job->lifts, compare_lift);
+    }
+    for (size_t i = 0; i < resume->lift_count; i++) {
+        const struct lift lift = {.pause = &resume->lifts[i], .resume = resume};
+        if (!tree_find(job->lifts, &lift))
+            tree_add(job->lifts, base_copy(&lift, sizeof lift), &lift);
+    }
+}
+
+static void remove_lifts(struct table_job *job, const struct table_record *resume)
+{
+    for (size_t i = 0; i < resume->lift_count; i++)
+        free(tree_remove(job->lifts, &(struct lift){.pause = &resume->lifts[i], .resume = resume}));
+}
+
+// Returns the earliest resume that has ended the pause, or NULL.
+static const struct table_record *find_resume(const struct table_job *job, const struct table_record *pause)
+{
+    // Precedes all resumes of the pause's incarnation
+    const struct table_record start = {.incarnation = pause->incarnation};
+    const struct lift key = {.pause = &pause->id.hash, .resume = &start}, *lift = &key;
+    while (job->lifts && (lift = tree_find_after(job->lifts, lift)) && hash_equal(lift->pause, key.pause) &&
+           lift->resume->incarnation == pause->incarnation)
+        if (table_record_counts(lift->resume))
+            return lift->resume;
+    return NULL;
+}
+
 // --- the job and its record list ---------------------------------------------
 
 struct table_job *table_job_new(const struct table_job_key *key)
@@ -191,6 +244,9 @@ void table_job_free(struct table_job *job)
     if (!job)
         return;
     cache_evict(job);
+    while (job->lifts && job->lifts->count)
+        free(tree_pop_any(job->lifts));
+    free(job->lifts);
     while (job->records) {
         struct table_record *record = job->records;
         job->records = record->next;
@@ -223,6 +279,8 @@ void table_job_add(struct table_job *job, struct table_record *record)
     record->job = job;
     *link = record;
     job->record_count++;
+    if (record->kind == TABLE_RECORD_RESUME)
+        add_lifts(job, record);
 }
 
 void table_job_remove(struct table_job *job, struct table_record *record)
@@ -234,6 +292,9 @@ void table_job_remove(struct table_job *job, struct table_record *record)
     record->next = NULL;
     record->job = NULL;
     job->record_count--;
+    job->open_pause_count -= record->is_live && record->kind == TABLE_RECORD_PAUSE;
+    if (record->kind == TABLE_RECORD_RESUME)
+        remove_lifts(job, record);
     if (job->active == record || job->is_secret)
         cache_evict(job);
     if (job->active == record)
@@ -246,8 +307,6 @@ struct derived {
     uint64_t incarnation;
     const struct table_record *active;
     const struct table_record *last_delete;
-    struct hash *lifted; // sorted ids of the pauses that a resume has ended
-    size_t lifted_count;
     struct page_map pages; // of a secret
 };
 
@@ -257,37 +316,6 @@ static const struct table_record *find_first(const struct table_job *job, enum t
     while (record && (record->kind != kind || !table_record_counts(record)))
         record = record->next;
     return record;
-}
-
-static bool is_resume_of(const struct table_record *record, uint64_t incarnation)
-{
-    return record->kind == TABLE_RECORD_RESUME && record->incarnation == incarnation &&
-           table_record_counts(record);
-}
-
-static void collect_lifted(const struct table_job *job, struct derived *derived)
-{
-    size_t count = 0;
-    for (const struct table_record *record = job->records; record; record = record->next)
-        if (is_resume_of(record, derived->incarnation))
-            count += record->lift_count;
-    if (!count)
-        return;
-    derived->lifted = base_alloc(count, sizeof *derived->lifted);
-    for (const struct table_record *record = job->records; record; record = record->next) {
-        if (!is_resume_of(record, derived->incarnation))
-            continue;
-        memcpy(derived->lifted + derived->lifted_count, record->lifts,
-               record->lift_count * sizeof *record->lifts);
-        derived->lifted_count += record->lift_count;
-    }
-    qsort(derived->lifted, count, sizeof *derived->lifted, sorted_by_hash);
-}
-
-static bool is_lifted(const struct derived *derived, const struct table_record *pause)
-{
-    return derived->lifted_count && bsearch(&pause->id.hash, derived->lifted, derived->lifted_count,
-                                            sizeof *derived->lifted, sorted_by_hash);
 }
 
 // Returns true if the author of the job's current definition, `active`, knew of the definition `record` when
@@ -316,22 +344,22 @@ static const struct table_record *find_winner(struct derived *derived, const str
     return derived->pages.slots ? map_offer(&derived->pages, record) : derived->active;
 }
 
-static bool should_be_live(const struct derived *derived, const struct table_record *record,
-                           const struct table_record *winner)
+// Returns true if the record lost to a concurrent `winner`, and the job has space for a further conflict.
+static bool is_conflict(const struct table_job *job, const struct table_record *record,
+                        const struct table_record *winner)
 {
-    if (!table_record_counts(record))
-        return false;
-    switch (record->kind) {
-    case TABLE_RECORD_DEFINITION:
-    case TABLE_RECORD_SECRET:
-        return winner && is_concurrent(winner, record);
-    case TABLE_RECORD_PAUSE:
-        return derived->active && record->incarnation == derived->incarnation && !is_lifted(derived, record);
-    case TABLE_RECORD_RESUME:
-        return derived->active && record->incarnation == derived->incarnation;
-    default:
-        return record == derived->last_delete;
-    }
+    const size_t count_max = job->is_secret ? TABLE_SECRET_CONFLICT_COUNT_MAX : TABLE_JOB_CONFLICT_COUNT_MAX;
+    return winner && winner != record && job->conflict_count < count_max && is_concurrent(winner, record);
+}
+
+bool table_job_update_pause(struct table_job *job, struct table_record *record, struct fingerprint *live)
+{
+    const bool is_pause = record->kind == TABLE_RECORD_PAUSE;
+    const bool is_live = job->active && record->incarnation == job->incarnation &&
+                         table_record_counts(record) && !(is_pause && find_resume(job, record));
+    if (is_pause)
+        job->open_pause_count = job->open_pause_count - record->is_live + is_live;
+    return table_record_set_live(record, is_live, live);
 }
 
 static void derived_init(struct derived *derived, const struct table_job *job)
@@ -345,7 +373,6 @@ static void derived_init(struct derived *derived, const struct table_job *job)
         derived->incarnation = derived->last_delete->incarnation;
     if (incarnation_exists(derived->incarnation))
         derived->active = definition;
-    collect_lifted(job, derived);
 }
 
 bool table_job_update(struct table_job *job, struct fingerprint *live)
@@ -361,40 +388,49 @@ bool table_job_update(struct table_job *job, struct fingerprint *live)
     job->is_withdrawn &= job->active == derived.active && job->records;
     job->incarnation = derived.incarnation;
     job->active = derived.active;
-    job->open_pause_count = 0;
     job->conflict_count = 0;
     for (struct table_record *record = job->records; record; record = record->next) {
+        if (table_record_is_pause_or_resume(record)) {
+            is_changed |= table_job_update_pause(job, record, live);
+            continue;
+        }
         const struct table_record *winner = find_winner(&derived, record);
-        is_changed |= table_record_set_live(record, should_be_live(&derived, record, winner), live);
-        if (record->is_live && record->kind == TABLE_RECORD_PAUSE)
-            job->open_pause_count++;
-        if (record->is_live && winner && winner != record)
-            job->conflict_count++;
+        const bool has_lost = is_conflict(job, record, winner);
+        job->conflict_count += has_lost;
+        is_changed |= table_record_set_live(
+            record, has_lost || record == winner || record == derived.last_delete, live);
     }
     if (is_changed && job->is_secret)
         cache_evict(job);
-    free(derived.lifted);
     return is_changed;
-}
-
-static struct table_record *find_surplus(const struct table_job *job, enum table_record_kind kind)
-{
-    struct table_record *lowest = NULL;
-    size_t count = 0;
-    for (struct table_record *record = job->records; record; record = record->next) {
-        if (record->kind != kind || record->is_live)
-            continue;
-        lowest = record;
-        count++;
-    }
-    return count > TABLE_JOB_OLD_DEFINITION_COUNT_MAX ? lowest : NULL;
 }
 
 struct table_record *table_job_find_surplus(const struct table_job *job)
 {
-    struct table_record *surplus =
-        find_surplus(job, job->is_secret ? TABLE_RECORD_SECRET : TABLE_RECORD_DEFINITION);
-    return surplus ? surplus : find_surplus(job, TABLE_RECORD_OUTLINE);
+    size_t counts[TABLE_RECORD_OUTLINE + 1] = {0};
+    for (struct table_record *record = job->records; record; record = record->next) {
+        const size_t count_max = record->kind == TABLE_RECORD_DELETE ? TABLE_JOB_OLD_DELETE_COUNT_MAX
+                                                                     : TABLE_JOB_OLD_DEFINITION_COUNT_MAX;
+        if (!record->is_live && !table_record_is_pause_or_resume(record) &&
+            ++counts[record->kind] > count_max)
+            return record;
+    }
+    return NULL;
+}
+
+struct table_job_own table_job_find_own(const struct table_job *job, const struct node_id *key)
+{
+    struct table_job_own own = {0};
+    for (struct table_record *record = job->records; record; record = record->next) {
+        const struct node_id signer = table_record_signer(record);
+        if (!node_id_equal(&signer, key))
+            continue;
+        own.count++;
+        own.has_open_pause |= record->is_live && record->kind == TABLE_RECORD_PAUSE;
+        if (!own.dispensable || !record->is_live)
+            own.dispensable = record;
+    }
+    return own;
 }
 
 // --- queries -----------------------------------------------------------------
@@ -464,19 +500,16 @@ const struct table_record *table_job_next_pause(const struct table_job *job, con
 // Returns the wall time at which the pause expires or was first lifted, or INT64_MAX if neither applies.
 static int64_t pause_end_ms(const struct table_job *job, const struct table_record *pause)
 {
-    int64_t end_ms = pause->until_ms ? pause->until_ms : INT64_MAX;
-    for (const struct table_record *record = job->records; record; record = record->next)
-        for (size_t i = 0; is_resume_of(record, pause->incarnation) && i < record->lift_count; i++)
-            if (hash_equal(&record->lifts[i], &pause->id.hash))
-                end_ms = MIN_OF(end_ms, stamp_wall_ms(record->stamp));
-    return end_ms;
+    const struct table_record *resume = find_resume(job, pause);
+    const int64_t end_ms = pause->until_ms ? pause->until_ms : INT64_MAX;
+    return resume ? MIN_OF(end_ms, stamp_wall_ms(resume->stamp)) : end_ms;
 }
 
 const struct table_record *table_job_find_ended_pause(const struct table_job *job, int64_t after_ms,
                                                       int64_t wall_ms, int64_t *ret_end_ms)
 {
     const struct table_record *first = NULL;
-    bool has_recent_resume = false; // usually false, which saves the quadratic search
+    bool has_recent_resume = false; // usually false, which saves the lookups
     for (const struct table_record *record = job->records; record; record = record->next)
         has_recent_resume |= record->kind == TABLE_RECORD_RESUME && stamp_wall_ms(record->stamp) > after_ms;
     for (const struct table_record *record = job->records; record; record = record->next) {

@@ -4,7 +4,8 @@
 //   incarnation  the highest among the definitions and deletes: odd = exists, even = deleted, 0 = none
 //   active       the definition of that incarnation with the highest (version, stamp, record id)
 //   conflicts    concurrent edits that lost: other definitions of the same version, and those of the previous
-//                version that the author of the active one had not seen
+//                version that the author of the active one had not seen. Only the highest count, up to a
+//                limit.
 //   pauses       the pauses of that incarnation that no resume has lifted
 // The live records determine this state: the active definition, conflicts, open pauses, resumes and the
 // highest delete. Only they are fingerprinted and synchronized. Older records are kept for a while, because a
@@ -21,6 +22,9 @@
 enum {
     TABLE_JOB_RECORD_COUNT_MAX = 16384,
     TABLE_JOB_OLD_DEFINITION_COUNT_MAX = 8, // superseded definitions kept per job
+    TABLE_JOB_OLD_DELETE_COUNT_MAX = 64,
+    TABLE_JOB_CONFLICT_COUNT_MAX = 64,
+    TABLE_SECRET_CONFLICT_COUNT_MAX = 1 << SECRET_PAGE_BITS_MAX, // all pages of a version
 };
 
 struct table_job_decoded;
@@ -41,6 +45,7 @@ struct table_job {
     const struct table_record *active; // the definition in effect, or NULL if the job is deleted or has none
     struct table_job_decoded *decoded; // owned; cache entry for `active`, or NULL
     struct table_job *next_changed;    // link in the table's list of changed jobs
+    struct tree *lifts;                // owned; the resumes by the pauses that they name, or NULL
     uint64_t incarnation;
     uint32_t record_count;
     uint32_t open_pause_count; // number of pauses that no resume has ended, including expired ones
@@ -71,9 +76,20 @@ void table_job_remove(struct table_job *job, struct table_record *record);
 // Recomputes the job's state from its records and updates `live`, the table's fingerprint. Returns true if
 // anything changed.
 bool table_job_update(struct table_job *job, struct fingerprint *live);
-// Returns the job's oldest superseded definition if the job has more than TABLE_JOB_OLD_DEFINITION_COUNT_MAX
-// superseded definitions, and likewise for outlines. Otherwise returns NULL.
+// The part of table_job_update() for one pause or resume. Such a record affects only itself and the pauses
+// that it names.
+bool table_job_update_pause(struct table_job *job, struct table_record *record, struct fingerprint *live);
+// Returns a superseded definition, page, outline or delete below the highest ones that are kept, or NULL.
 struct table_record *table_job_find_surplus(const struct table_job *job);
+
+// What one key has of a job's records. The limits of a job apply to each key, so none can lock others out.
+struct table_job_own {
+    size_t count;
+    bool has_open_pause;
+    struct table_record *dispensable; // the lowest superseded record, or else the highest
+};
+
+struct table_job_own table_job_find_own(const struct table_job *job, const struct node_id *key);
 
 // Returns the job's newest outline, or NULL if there is none or a later definition or deletion is known.
 const struct table_record *table_job_outline(const struct table_job *job);

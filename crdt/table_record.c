@@ -289,7 +289,7 @@ bool table_record_places_job(const struct table_record *record)
 
 void table_record_pause(const struct table_record *record, struct arena *arena, struct pause *ret)
 {
-    assert(record->kind == TABLE_RECORD_PAUSE || record->kind == TABLE_RECORD_RESUME);
+    assert(table_record_is_pause_or_resume(record));
     int outcome = pause_decode(table_record_envelope(record).body, arena, ret);
     assert(outcome == 0);
 }
@@ -316,6 +316,11 @@ bool table_record_set_live(struct table_record *record, bool is_live, struct fin
 bool table_record_is_versioned(const struct table_record *record)
 {
     return record->kind == TABLE_RECORD_DEFINITION || record->kind == TABLE_RECORD_SECRET;
+}
+
+bool table_record_is_pause_or_resume(const struct table_record *record)
+{
+    return record->kind == TABLE_RECORD_PAUSE || record->kind == TABLE_RECORD_RESUME;
 }
 
 bool table_record_counts(const struct table_record *record)

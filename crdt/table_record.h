@@ -114,6 +114,7 @@ bool table_record_places_job(const struct table_record *record); // true for a d
 bool table_record_set_live(struct table_record *record, bool is_live, struct fingerprint *live);
 // Returns true for a definition or a secret, of which the highest version is in effect.
 bool table_record_is_versioned(const struct table_record *record);
+bool table_record_is_pause_or_resume(const struct table_record *record);
 // Returns true if the record passed the permission check, so that it counts when the job's state is computed.
 bool table_record_counts(const struct table_record *record);
 // Returns true if the record may not start runs because its signer has lost permission.

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -182,6 +183,46 @@ static void pauses_of_one_key_lock_no_other_out(void **state)
     assert_int_equal(share_count_outside_reserve(&fx.table.shares.superseded), 8);
 }
 
+static void conflicts_are_limited_alike_in_any_order(void **state)
+{
+    (void)state;
+    enum { COUNT = 101 };
+    struct hash digests[3];
+    for (size_t order = 0; order < COUNT_OF(digests); order++) {
+        table_deinit(&fx.table);
+        table_init(&fx.table);
+        for (size_t i = 0; i < COUNT; i++) {
+            const struct record_id base = {{{1, (uint8_t)(i * (1 + 40 * order) % COUNT)}}};
+            (void)support_table_take(&fx, support_edit(&fx, &fx.alice, 2, &base, 1));
+        }
+        digests[order] = table_digest(&fx.table);
+        assert_true(hash_equal(&digests[order], &digests[0]));
+        assert_int_equal(fx.table.records.count,
+                         1 + TABLE_JOB_CONFLICT_COUNT_MAX + TABLE_JOB_OLD_DEFINITION_COUNT_MAX);
+    }
+}
+
+// Returns the processor time that the pauses and resumes took.
+static clock_t pause_and_resume(int first, int count)
+{
+    const clock_t start = clock();
+    for (int i = first; i < first + count; i++) {
+        const struct support_record pause = support_pause(&fx, &fx.alice, "backup", 1, i);
+        assert_int_equal(submit(pause), 0);
+        assert_int_equal(submit(support_resume(&fx, &fx.alice, "backup", &pause.id, i)), 0);
+    }
+    return clock() - start;
+}
+
+static void earlier_pauses_do_not_slow_the_next(void **state)
+{
+    (void)state;
+    assert_int_equal(submit(support_define(&fx, &fx.alice, "backup", 1, 1)), 0);
+    const clock_t first = pause_and_resume(0, 200);
+    (void)pause_and_resume(200, 2400);
+    assert_in_range(pause_and_resume(2600, 200), 0, 4 * first);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +232,8 @@ int main(void)
         TEST(restricted_key_fills_only_its_share),
         TEST(deleting_a_job_releases_its_run_requests),
         TEST(excess_merges_alike_in_any_order),
+        TEST(conflicts_are_limited_alike_in_any_order),
+        TEST(earlier_pauses_do_not_slow_the_next),
         TEST(pauses_of_one_key_lock_no_other_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
