@@ -22,6 +22,11 @@
 
 enum {
     ANSWER_LIST_MAX = 64, // maximum conflicts or pauses listed per job
+    // The bytes of a reply that are left for those, after the definition, the streams, and 12 KiB for texts
+    // and framing
+    ANSWER_LISTS_SIZE_MAX = LIMIT_CONTROL_FRAME_SIZE_MAX - LIMIT_DEFINITION_SIZE_MAX -
+                            CONTROL_STREAM_COUNT_MAX * (NAME_SIZE + STREAM_ACTIVITY_ERROR_SIZE + 64) -
+                            12 * 1024,
 };
 
 // Finds the trigger's next due time outside any blackout. Returns false if it finds none.
@@ -73,6 +78,16 @@ struct signed_records { // a job's signed records other than its definition
     struct bytes conflicts[ANSWER_LIST_MAX], pauses[ANSWER_LIST_MAX];
 };
 
+// Appends the record to a list of the reply if it fits, and deducts its size from *free_bytes.
+static void list_record(const struct table_record *record, struct bytes *list, size_t *count,
+                        size_t *free_bytes)
+{
+    if (*count == ANSWER_LIST_MAX || record->size > *free_bytes)
+        return;
+    list[(*count)++] = table_record_bytes(record);
+    *free_bytes -= record->size;
+}
+
 // Builds a reply with the job's signed definition. If `storage` is not NULL, the reply also lists the job's
 // pauses and conflicting versions, which are kept there.
 static struct control_reply build_signed_reply(const struct job *job, struct signed_records *storage)
@@ -84,16 +99,16 @@ static struct control_reply build_signed_reply(const struct job *job, struct sig
                                 .version = job->row->active->version,
                                 .paused = job->spec.is_paused,
                                 .definition = table_record_bytes(job->row->active),
+                                .conflict_total = job->row->conflict_count,
                                 .conflicts = storage ? storage->conflicts : NULL,
                                 .pauses = storage ? storage->pauses : NULL};
+    size_t free_bytes = ANSWER_LISTS_SIZE_MAX;
     for (const struct table_record *record = NULL;
-         storage && out->pause_count < ANSWER_LIST_MAX && (record = table_job_next_pause(job->row, record));)
-        storage->pauses[out->pause_count++] = table_record_bytes(record);
-    for (const struct table_record *record = NULL; (record = table_job_next_conflict(job->row, record));) {
-        out->conflict_total++;
-        if (storage && out->conflict_count < ANSWER_LIST_MAX)
-            storage->conflicts[out->conflict_count++] = table_record_bytes(record);
-    }
+         storage && (record = table_job_next_pause(job->row, record));)
+        list_record(record, storage->pauses, &out->pause_count, &free_bytes);
+    for (const struct table_record *record = NULL;
+         storage && (record = table_job_next_conflict(job->row, record));)
+        list_record(record, storage->conflicts, &out->conflict_count, &free_bytes);
     return reply;
 }
 

@@ -130,6 +130,9 @@ static int show_conflicts(const struct display *display, json_t *list)
                    print_conflict(display, &other));
         trust_close_definition(&other);
     }
+    if (row->conflict_total > row->conflict_count)
+        print_notice("%s has %u conflicting versions, too large to show all; see `katydid history --diff`",
+                     name_short_job(display->view->job), row->conflict_total);
     return COMMAND_DONE;
 }
 

@@ -91,6 +91,21 @@ static void failing_and_conflicting_jobs_are_found(void **state)
     assert_int_equal(got->replies[0].is.job.conflict_total, 1);
 }
 
+static void large_conflicts_fit_into_the_reply(void **state)
+{
+    (void)state;
+    static char input[32000];
+    struct definition definition = support_definition("backup");
+    definition.standard_input = input;
+    for (int i = 0; i < 10; i++) {
+        memset(input, 'a' + i, sizeof input - 1);
+        (void)support_core_job(core, &definition);
+    }
+    assert_string_equal(LIST(.kind = CONTROL_JOB, .job = "main/backup"), "backup");
+    assert_int_equal(got->replies[0].is.job.conflict_count, 3);
+    assert_int_equal(got->replies[0].is.job.conflict_total, 9);
+}
+
 static void jobs_are_sorted_by_due_time_across_steps(void **state)
 {
     (void)state;
@@ -155,6 +170,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SUPPORT_CORE_TEST(page_is_returned_with_total_match_count),
         SUPPORT_CORE_TEST(failing_and_conflicting_jobs_are_found),
+        SUPPORT_CORE_TEST(large_conflicts_fit_into_the_reply),
         SUPPORT_CORE_TEST(jobs_are_sorted_by_due_time_across_steps),
         SUPPORT_CORE_TEST(jobs_of_a_node_list_their_next_owner),
         SUPPORT_CORE_TEST(job_details_include_next_times_and_zone),
