@@ -366,6 +366,7 @@ static void definition_check(struct codec *codec, void *out)
     codec_check(codec, spread_is_valid(&definition->fanout));
     codec_check(codec,
                 task_list_is_valid(&definition->batch, &definition->fanout, definition_priority(definition)));
+    codec_check(codec, !definition->batch.count || transient_is_job(definition->name));
     codec_check(codec, !definition->fanout.kind || definition->spread == DEFINITION_SPREAD_ONE);
     definition_check_environment(codec, definition);
 }
