@@ -1,14 +1,14 @@
 #include "node/runner/exec/stop_signal.h"
 
-#include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/fsuid.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
-
-#include "node/os/file.h"
 
 static const int NUMBERS[] = {
     [DEFINITION_KILL_SIGNAL_TERM] = SIGTERM,   [DEFINITION_KILL_SIGNAL_INT] = SIGINT,
@@ -17,18 +17,35 @@ static const int NUMBERS[] = {
     [DEFINITION_KILL_SIGNAL_WINCH] = SIGWINCH, [DEFINITION_KILL_SIGNAL_KILL] = SIGKILL,
 };
 
-// Decides by the executable, because a script's process is named after the script. Reading argv[0] can block,
-// so that is only for an agent without CAP_SYS_PTRACE, as in a container.
+// Reads the path of the process's executable into the zeroed `program`, if possible. Without CAP_SYS_PTRACE,
+// as in a container, that takes the ids of its user. /proc/PID/cmdline is no alternative, because a job can
+// block that read.
+static void read_program(pid_t pid, char program[PATH_MAX])
+{
+    char path[64];
+    struct stat owner;
+    snprintf(path, sizeof path, "/proc/%ld/exe", (long)pid);
+    if (readlink(path, program, PATH_MAX - 1) >= 0 || lstat(path, &owner) != 0)
+        return;
+    int death_signal = 0; // a change of ids resets this and `dumpable`
+    prctl(PR_GET_PDEATHSIG, &death_signal, 0, 0, 0);
+    const int dumpable = prctl(PR_GET_DUMPABLE, 0, 0, 0, 0);
+    setfsgid(owner.st_gid);
+    setfsuid(owner.st_uid);
+    (void)!readlink(path, program, PATH_MAX - 1);
+    setfsuid(geteuid());
+    setfsgid(getegid());
+    prctl(PR_SET_DUMPABLE, dumpable, 0, 0, 0);
+    prctl(PR_SET_PDEATHSIG, death_signal, 0, 0, 0);
+}
+
+// Decides by the executable, because a script's process is named after the script.
 static bool is_shell(pid_t pid)
 {
     static const char *const SHELLS[] = {"sh",   "ash", "bash", "busybox", "dash",
                                          "fish", "ksh", "mksh", "zsh"};
-    char path[64], program[PATH_MAX] = "";
-    snprintf(path, sizeof path, "/proc/%ld/exe", (long)pid);
-    if (readlink(path, program, sizeof program - 1) < 0) {
-        snprintf(path, sizeof path, "/proc/%ld/cmdline", (long)pid);
-        file_read_text(AT_FDCWD, path, 0, program, sizeof program);
-    }
+    char program[PATH_MAX] = "";
+    read_program(pid, program);
     char *slash = strrchr(program, '/'), *name = slash ? slash + 1 : program;
     name[strcspn(name, " -.0123456789")] = '\0'; // "ksh93", "bash (deleted)"
     for (size_t i = 0; i < COUNT_OF(SHELLS); i++)
