@@ -1,4 +1,5 @@
 // the `graph` command: draws the dependencies between jobs as an indented tree, for Graphviz, or as JSON.
+#include "crdt/avl_tree.h"
 #include "node/calendar/join_window.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/commands.h"
@@ -17,12 +18,15 @@ enum { INDENT_MAX = 20 }; // deeper levels of the tree are not indented any furt
 struct vertex { // a job, or a pattern or missing job that a trigger names
     const char *name;
     const struct graph_job *job; // NULL unless it is a job
+    size_t first_edge;           // from this vertex, or edge_count
+    size_t group;                // a connected vertex; see group_of()
     bool is_shown, is_printed, has_upstream;
     bool may_exist; // a worker does not know the jobs of other nodes
 };
 
 struct edge {
     size_t from, to; // `to` depends on `from`
+    size_t next;     // the next edge with the same `from`, or edge_count
     const struct definition_trigger *trigger;
 };
 
@@ -43,21 +47,59 @@ static void drawing_deinit(struct drawing *drawing)
 
 // ---- choosing what to draw ----
 
-static size_t find_or_add(struct drawing *drawing, const char *name)
+struct other_name {           // of a vertex that is no job
+    struct tree_node by_name; // must be the first member
+    const char *name;
+    size_t vertex;
+};
+
+static int compare_name(const struct tree_node *node, const void *key)
+{
+    return strcmp(((const struct other_name *)(const void *)node)->name, key);
+}
+
+static size_t find_or_add(struct drawing *drawing, struct tree *others, const char *name)
 {
     const struct graph_job *job = graph_find(&drawing->graph, name);
-    size_t at = job ? (size_t)(job - drawing->graph.jobs) : drawing->graph.count;
-    while (at < drawing->vertex_count && strcmp(drawing->vertices[at].name, name) != 0)
-        at++;
-    if (at == drawing->vertex_count)
-        *APPEND(drawing->vertices, drawing->vertex_count, drawing->vertex_capacity) =
-            (struct vertex){.name = name};
+    const struct other_name *known = tree_find(others, name);
+    if (job || known)
+        return job ? (size_t)(job - drawing->graph.jobs) : known->vertex;
+    const struct other_name other = {.name = name, .vertex = drawing->vertex_count};
+    tree_add(others, base_copy(&other, sizeof other), name);
+    *APPEND(drawing->vertices, drawing->vertex_count, drawing->vertex_capacity) =
+        (struct vertex){.name = name};
+    return other.vertex;
+}
+
+// Returns the vertex that stands for all that are connected to `at`: union-find with path halving.
+static size_t group_of(struct vertex *vertices, size_t at)
+{
+    for (; vertices[at].group != at; at = vertices[at].group)
+        vertices[at].group = vertices[vertices[at].group].group;
     return at;
+}
+
+static void link_edges(struct drawing *drawing)
+{
+    struct vertex *vertices = drawing->vertices;
+    for (size_t i = 0; i < drawing->vertex_count; i++) {
+        vertices[i].first_edge = drawing->edge_count;
+        vertices[i].group = i;
+    }
+    for (size_t i = drawing->edge_count; i-- > 0;) {
+        struct edge *edge = &drawing->edges[i];
+        const size_t group = group_of(vertices, edge->to);
+        vertices[group_of(vertices, edge->from)].group = group;
+        edge->next = vertices[edge->from].first_edge;
+        vertices[edge->from].first_edge = i;
+    }
 }
 
 static void build(struct drawing *drawing)
 {
     const struct graph *graph = &drawing->graph;
+    struct tree others;
+    tree_init(&others, compare_name);
     for (size_t i = 0; i < graph->count; i++)
         *APPEND(drawing->vertices, drawing->vertex_count, drawing->vertex_capacity) =
             (struct vertex){.name = graph->jobs[i].name, .job = &graph->jobs[i]};
@@ -66,26 +108,26 @@ static void build(struct drawing *drawing)
         for (size_t k = 0; definition && k < definition->trigger_count; k++) {
             const struct definition_trigger *trigger = &definition->triggers[k];
             for (size_t n = 0; trigger->kind == DEFINITION_AFTER && n < trigger->job_count; n++) {
-                const struct edge edge = {find_or_add(drawing, trigger->jobs[n]), i, trigger};
+                const struct edge edge = {find_or_add(drawing, &others, trigger->jobs[n]), i,
+                                          .trigger = trigger};
                 *APPEND(drawing->edges, drawing->edge_count, drawing->edge_capacity) = edge;
                 drawing->vertices[i].has_upstream = true;
             }
         }
     }
+    while (others.count)
+        free(tree_pop_any(&others));
+    link_edges(drawing);
 }
 
 // Shows all vertices that are connected to one that is shown.
 static void show_connected(struct drawing *drawing)
 {
-    for (bool has_grown = true; has_grown;) {
-        has_grown = false;
-        for (size_t i = 0; i < drawing->edge_count; i++) {
-            struct vertex *from = &drawing->vertices[drawing->edges[i].from];
-            struct vertex *to = &drawing->vertices[drawing->edges[i].to];
-            has_grown |= from->is_shown != to->is_shown;
-            from->is_shown = to->is_shown = from->is_shown || to->is_shown;
-        }
-    }
+    struct vertex *vertices = drawing->vertices;
+    for (size_t i = 0; i < drawing->vertex_count; i++)
+        vertices[group_of(vertices, i)].is_shown |= vertices[i].is_shown;
+    for (size_t i = 0; i < drawing->vertex_count; i++)
+        vertices[i].is_shown = vertices[group_of(vertices, i)].is_shown;
 }
 
 static void choose(struct drawing *drawing, const struct graph_job *job)
@@ -135,13 +177,6 @@ struct level { // a vertex on the path from the top of the tree
     size_t edge; // its next edge to print, or edge_count if none is left
 };
 
-static size_t next_edge(const struct drawing *drawing, size_t vertex, size_t first)
-{
-    while (first < drawing->edge_count && drawing->edges[first].from != vertex)
-        first++;
-    return first;
-}
-
 static void add_row(struct drawing *drawing, const struct level *path, size_t depth, struct grid *grid)
 {
     struct vertex *vertex = &drawing->vertices[path[depth].vertex];
@@ -164,14 +199,13 @@ static void add_tree(struct drawing *drawing, size_t top, struct level *path, st
     for (;;) {
         struct vertex *vertex = &drawing->vertices[path[depth].vertex];
         add_row(drawing, path, depth, grid);
-        path[depth].edge =
-            vertex->is_printed ? drawing->edge_count : next_edge(drawing, path[depth].vertex, 0);
+        path[depth].edge = vertex->is_printed ? drawing->edge_count : vertex->first_edge;
         vertex->is_printed = true;
         while (path[depth].edge == drawing->edge_count)
             if (depth-- == 0)
                 return;
         path[depth + 1].vertex = drawing->edges[path[depth].edge].to;
-        path[depth].edge = next_edge(drawing, path[depth].vertex, path[depth].edge + 1);
+        path[depth].edge = drawing->edges[path[depth].edge].next;
         depth++;
     }
 }
