@@ -145,13 +145,34 @@ static bool is_slow(const struct http_client *client)
            uv_now(client->tcp.loop) >= client->slow_ms && !has_unread_input(client);
 }
 
+static bool waits_for_memory(const struct http_client *client)
+{
+    return client->is_paused && client->state == HTTP_READING && client->body_usage;
+}
+
+static struct http_client *find_favoured(const struct http *http, const struct node_id *share)
+{
+    for (size_t i = 0; i < HTTP_FAVOURED_COUNT; i++)
+        if (http->favoured[i] && node_id_equal(&http->favoured[i]->share, share))
+            return http->favoured[i];
+    return NULL;
+}
+
+// An upload that waits for memory is as slow as the favoured one of its share. That one goes last, because
+// its successor would take seconds to prove slow.
 static void drop_one_slow_upload(struct http *http)
 {
-    struct http_client *largest = find_largest_share(http), *client = largest;
-    while (client && !(is_same_share(client, largest) && is_slow(client)))
-        client = client->next;
-    if (client)
-        http_drop_slow(client);
+    struct http_client *largest = find_largest_share(http);
+    struct http_client *favoured = largest && largest->has_head ? find_favoured(http, &largest->share) : NULL;
+    const bool is_stuck = favoured && is_slow(favoured);
+    for (struct http_client *client = largest; client; client = client->next)
+        if (client != favoured && is_same_share(client, largest) &&
+            (waits_for_memory(client) ? is_stuck : is_slow(client))) {
+            http_drop_slow(client);
+            return;
+        }
+    if (is_stuck)
+        http_drop_slow(favoured);
 }
 
 static void accept_if_room(struct http *http)
@@ -164,21 +185,12 @@ static void accept_if_room(struct http *http)
         uv_timer_start(&http->sweep, sweep, UNTRUSTED_IDLE_MS, SWEEP_MS);
 }
 
-static bool is_favoured(const struct http *http, const struct node_id *share)
-{
-    for (size_t i = 0; i < HTTP_FAVOURED_COUNT; i++)
-        if (http->favoured[i] && node_id_equal(&http->favoured[i]->share, share))
-            return true;
-    return false;
-}
-
 // Returns the oldest client that waits for memory while no body of its share is favoured, or NULL.
 static struct http_client *find_oldest_paused(const struct http *http)
 {
     struct http_client *oldest = NULL;
     for (struct http_client *client = http->clients; client; client = client->next)
-        if (client->is_paused && client->state == HTTP_READING && client->body_usage &&
-            !is_favoured(http, &client->share))
+        if (waits_for_memory(client) && !find_favoured(http, &client->share))
             oldest = client;
     return oldest;
 }

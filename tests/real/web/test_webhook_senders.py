@@ -223,10 +223,16 @@ class Senders(fleet_case.FleetCase):
         self.assertEqual((post(url), post(own)), ((429, "key_busy"), ACCEPTED))
 
     def test_slow_uploads_hold_up_only_their_own_job(self):
+        self.check_slow_uploads([900_000] * 12 + [0] * 258)
+
+    def test_uploads_that_wait_for_memory_give_way_too(self):
+        self.check_slow_uploads([900_000] * 12 + [70_000] * 300)
+
+    def check_slow_uploads(self, sizes):
         self.node.add("form", "--", "true")
         url, other = self.node.run("hook", "add", "form").stdout.strip(), self.hook("add")
         parts = urllib.parse.urlsplit(url)
-        for size in [900_000] * 12 + [0] * 258:  # more memory and more connections than the listener has
+        for size in sizes:  # more memory and more connections than the listener has
             link = self.enterContext(socket.create_connection((parts.hostname, parts.port)))
             link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 2 ** 20)
             link.settimeout(0.1)
