@@ -119,6 +119,8 @@ struct run_request { // kind 0x23: a request to run or cancel a job, or to emit 
     bool dismisses_drops;
 };
 
+#define RUN_REQUEST_NO_RUN ((struct run_id){{1}}) // what a request cancels that only dismisses drops
+
 #define RUN_REQUEST_FILES "KATYDID_FILE=" // context: the files of the batch whose token is the root's cause
 #define RUN_REQUEST_BOOT  "KATYDID_BOOT=" // context: the present boot
 

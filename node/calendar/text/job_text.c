@@ -127,3 +127,13 @@ struct job_text_word job_text_spread(const struct definition *definition)
         word = (struct job_text_word){"all"};
     return word;
 }
+
+void job_text_side_commands(const struct definition *definition, struct buffer *out)
+{
+    const char *condition = conditions_command(&definition->when);
+    if (condition)
+        buffer_add_format(out, " (condition: %s)", condition);
+    for (size_t i = 0; i < definition->trigger_count; i++)
+        if (definition->triggers[i].command)
+            buffer_add_format(out, " (stream: %s)", definition->triggers[i].command);
+}

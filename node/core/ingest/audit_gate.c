@@ -1,5 +1,6 @@
 #include "node/core/ingest/audit_gate.h"
 
+#include "node/calendar/text/job_text.h"
 #include "node/core/state/self.h"
 #include "node/ledger/audit_entry.h"
 
@@ -77,6 +78,7 @@ static void describe_command(const struct envelope *envelope, struct buffer *out
         buffer_add_format(out, " %s", job.shell ? job.shell : job.script);
     for (size_t i = 0; i < job.argument_count; i++)
         buffer_add_format(out, " %s", job.argv[i]);
+    job_text_side_commands(&job, out);
 }
 
 static void log_authority(struct self *self, const struct envelope *envelope, const char *id,

@@ -18,6 +18,13 @@ def changes(node, *options):
 
 
 class History(fleet_case.FleetCase):
+    def test_conditions_and_streams_are_named(self):
+        one = self.fleet.first_node()
+        one.add("feed", "--node", "one", "--stream", "sleep 999", "--when", "command=test -d /", "--", "true")
+        commands = "true (condition: test -d /) (stream: sleep 999)"
+        self.assertIn(commands, changes(one, "feed")[0]["detail"])
+        fleet.wait_until(lambda: commands in one.log_text(), 10, "they are logged")
+
     def test_every_kind_of_change_names_its_author(self):
         one = self.fleet.first_node()
         ann = ("--operator", one.operator("ann"))

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/calendar/text/job_text.h"
 #include "node/cli/client/verified_nodes.h"
 #include "node/cli/files/destination.h"
 #include "node/cli/jobfile/diff.h"
@@ -90,6 +91,7 @@ static void say_command(struct change_text *out, const struct definition *job)
         SAY(out, "to %.*s", (int)strcspn(job->standard_input, "\n"), job->standard_input);
     else if (job->standard_input || job->binary_input.size)
         SAY(out, "< (input)");
+    job_text_side_commands(job, &out->detail);
     out->action = job->is_upgrade ? "upgrade" : job->batch.count ? "submit" : is_copy ? "cp" : "exec";
 }
 
@@ -237,7 +239,7 @@ static void describe_request(struct session *session, const struct change *chang
     say_words(out, "with ", request.variables, request.variable_count);
     say_words(out, "-- ", request.arguments, request.argument_count);
     say_tasks(out, &request.tasks);
-    if (request.dismisses_drops)
+    if (request.dismisses_drops && !request.tasks.kind && run_id_equal(&request.run, &RUN_REQUEST_NO_RUN))
         SAY(out, "%s", "only the report of dropped requests");
 }
 

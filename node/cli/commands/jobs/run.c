@@ -499,7 +499,7 @@ static int cancel(struct session *session, const struct run_id *target, bool onl
     if (target)
         request.run = *target;
     if (only_dismisses)
-        request.run = (struct run_id){{1}};
+        request.run = RUN_REQUEST_NO_RUN;
     request.dismisses_drops = only_dismisses;
     // Nodes act on a cancellation at once and keep it until it expires. It must outlast every earlier event.
     request.not_after_ms = request.not_before_ms + LIMIT_EVENT_MS_MAX;
