@@ -62,14 +62,20 @@ static bool contains(const struct process_set_list *list, const struct process_s
 
 static void signal_topmost(struct stop_signal *stop, const struct process_set *set, pid_t main_pid)
 {
-    struct process_set_list all = {0}, signalled = {0}, shells = {0};
+    struct process_set_list all = {0}, signalled = {0}, shells = {0}, children = {0};
     (void)process_set_find_more(set, &all);
     for (size_t i = 0; i < all.count; i++) {
         const struct process_set_member *process = &all.items[i];
-        const bool is_topmost = main_pid ? process->pid == main_pid : process->parent == set->supervisor;
+        const bool is_orphan =
+            process->parent == set->supervisor && (!main_pid || contains(&stop->children, process));
+        const bool is_topmost = process->pid == main_pid || is_orphan;
         if (!contains(&stop->signalled, process)) {
-            if (!is_topmost && !FIND_BY(shells.items, shells.count, pid, &process->parent))
+            if (!is_topmost && !FIND_BY(shells.items, shells.count, pid, &process->parent)) {
+                if (process->parent != main_pid &&
+                    FIND_BY(signalled.items, signalled.count, pid, &process->parent))
+                    *APPEND(children.items, children.count, children.capacity) = *process;
                 continue;
+            }
             if (stop->mode == DEFINITION_KILL_MODE_AUTO && is_shell(process->pid))
                 *APPEND(shells.items, shells.count, shells.capacity) = *process;
             process_set_signal_member(process, NUMBERS[stop->signal]);
@@ -80,6 +86,8 @@ static void signal_topmost(struct stop_signal *stop, const struct process_set *s
     free(shells.items);
     free(stop->signalled.items);
     stop->signalled = signalled;
+    free(stop->children.items);
+    stop->children = children;
 }
 
 void stop_signal_send(struct stop_signal *stop, const struct process_set *set, pid_t main_pid)
@@ -96,5 +104,6 @@ void stop_signal_send(struct stop_signal *stop, const struct process_set *set, p
 void stop_signal_deinit(struct stop_signal *stop)
 {
     free(stop->signalled.items);
+    free(stop->children.items);
     *stop = (struct stop_signal){0};
 }

@@ -5,7 +5,8 @@
 // lost its parent. None gets it twice. That is the kill mode MIXED.
 //
 // A shell passes no signal on, and runs no trap until its foreground command has ended. With AUTO, the
-// children of a shell therefore get the signal together with it. With CONTROL_GROUP, all processes do.
+// children of a shell therefore get the signal together with it, and their own children once they have ended.
+// With CONTROL_GROUP, all processes do.
 #ifndef NODE_RUNNER_EXEC_STOP_SIGNAL_H
 #define NODE_RUNNER_EXEC_STOP_SIGNAL_H
 
@@ -17,10 +18,12 @@ struct stop_signal { // may be zeroed
     enum definition_kill_signal signal;
     bool has_begun;
     struct process_set_list signalled; // owned; those that were still alive at the last call
+    struct process_set_list children; // owned; those that wait for a signalled parent other than the main one
 };
 
 // Signals the processes whose turn has come. Call when the stop begins, and again whenever the set's
-// supervisor has reaped a child. `main_pid` is 0 once the main process has ended.
+// supervisor has reaped a child. No event reports a new orphan, so also call periodically while there are
+// `children`. `main_pid` is 0 once the main process has ended.
 void stop_signal_send(struct stop_signal *stop, const struct process_set *set, pid_t main_pid);
 void stop_signal_deinit(struct stop_signal *stop);
 

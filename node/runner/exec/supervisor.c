@@ -218,7 +218,9 @@ static void read_command(struct supervision *self)
 static void wait_for_event(struct supervision *self, uint64_t now_ms)
 {
     struct pollfd ready[] = {{.fd = self->socket, .events = POLLIN}, {.fd = self->signals, .events = POLLIN}};
-    const uint64_t wake_ms = MIN_OF(self->report_at_ms, self->tick_at_ms);
+    uint64_t wake_ms = MIN_OF(self->report_at_ms, self->tick_at_ms);
+    if (self->fate == SET_STOPPING && self->stop.children.count)
+        wake_ms = MIN_OF(wake_ms, now_ms + TICK_MS);
     (void)poll(ready, COUNT_OF(ready), wake_ms == UINT64_MAX ? -1 : (int)(MAX_OF(wake_ms, now_ms) - now_ms));
     if (ready[0].revents)
         read_command(self);

@@ -44,6 +44,7 @@ class StopSignal(fleet_case.FleetCase):
                 "script": (["--script", trap, "--", "LOG"], "SIGTERM finished trap"),
                 "nested": (["--shell", f"{trap} LOG; true"], "SIGTERM finished trap"),
                 "orphan": (["--", "flock", worker, "flock", trap, trap, "LOG"], "SIGTERM finished trap"),
+                "early-orphan": (["--shell", f"trap : TERM; flock LOG {worker} LOG; flock LOG true"], "SIGTERM finished"),
                 "mixed": (["--kill-mode", "mixed", "--", relay, "LOG"], "SIGINT finished"),
                 "all": (["--kill-mode", "control-group", "--", worker, "LOG"], "SIGTERM interrupted"),
                 "signal": (["--kill-signal", "INT", "--shell", f"{worker} LOG; true"], "SIGINT finished")}
