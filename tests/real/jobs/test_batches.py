@@ -111,6 +111,7 @@ class Batches(fleet_case.FleetCase):
         self.submit("x", 7 * [{}], f"echo $KATYDID_TASK >> {self.witness}; {self.hold}")
         self.await_seen(1)
         self.assertRegex(node.run("queue").stdout, r"x:1 +running.*\n +x:2 +waiting.* x \(50\)")
+        self.assertEqual(node.run("resume", "x").stdout, "resumed x\n")
         node.run("pause", "x", *night)
         node.run("set", "x:6", "--priority", "90", *night, status=fleet.FAILED)
         node.run("set", "x:6", "--priority", "90")

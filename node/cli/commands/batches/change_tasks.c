@@ -99,6 +99,8 @@ static void print_result(const struct change *change, const struct batch_ref *re
         is_cancel && !count
             ? print_line("%s has ended%s", name.text,
                          ref->submission || ref->last ? "" : "; `katydid status` no longer lists it")
+        : change->kind == TASK_CHANGE_RESUME && !count // it may have lifted the poison-job guard
+            ? print_line("resumed %s", name.text)
             : print_line("%s %s of %s", KINDS[change->kind].done, print_count(count, "task").text,
                          name.text));
     if (change->kind == TASK_CHANGE_PAUSE && batch->running_count)
