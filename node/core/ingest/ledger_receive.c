@@ -22,6 +22,7 @@
 #include "node/core/state/self.h"
 #include "node/core/triggers/sources/completion_delivery.h"
 #include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/trigger_sources.h"
 #include "node/ledger/row_accessors.h"
 #include "proto/base/arena.h"
 #include "proto/base/ids.h"
@@ -137,10 +138,15 @@ static void apply_item(void *context, const struct event_row *row)
         batch->window_index = row->is.segment.stream_end ? row->is.segment.index : 0;
         return;
     }
+    struct trigger_sources *sources = batch->ingest->sources;
+    const uint64_t serial = sources->completions.serial;
+    const bool is_first_upload = completions_is_first_upload(sources, row, batch->from);
     if (batch->is_catch_up)
         ledger_apply_late(batch->ingest, row, LATE_CLAIMS_CATCH_UP);
     else
         ledger_apply_row(batch->ingest, row);
+    if (is_first_upload)
+        completions_mark_first_upload(sources, serial);
     replicate_for_clone(batch, row);
     if (node_id_equal(batch->from, &row->signer))
         anti_entropy_received(batch->ingest->ledger, row_job(row), &row->signer,

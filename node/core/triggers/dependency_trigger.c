@@ -144,6 +144,41 @@ static bool lacks_outcome(const struct schedule *schedule, const struct job *job
            is_known_since(schedule, job, ended_ms);
 }
 
+static struct reason explain_late_arrival(const struct completions_item *item)
+{
+    return reason_make(REASON_UPSTREAM_ARRIVED_LATE, item->result.job,
+                       (uint64_t)(item->arrived_ms - item->result.ended_ms) / 1000 * 1000);
+}
+
+// Records the run for a result below the low-water mark as missed, if no node can have started it.
+static void miss_below_mark(struct schedule *schedule, struct job *job, const struct attempts_key *key,
+                            const struct completions_item *item)
+{
+    const int64_t ended_ms = item->result.ended_ms;
+    if (item->is_first_upload && backlog_is_responsible(job) && ended_ms > stamp_wall_ms(job->spec.since) &&
+        !low_water_covers(schedule->jobs, job, item->arrived_ms) &&
+        is_known_since(schedule, job, item->arrived_ms))
+        schedule_close(schedule, job, key, LEDGER_MISSED, explain_late_arrival(item).packed);
+}
+
+// Returns true if the job's records went with a peer that was removed long after `ended_ms`, as in a restore
+// from a backup. Workers then upload their whole history again, which that peer has presumably handled.
+static bool was_left_to_removed_peer(const struct schedule *schedule, const struct job *job, int64_t ended_ms)
+{
+    const struct self *self = schedule->self;
+    const int64_t handled_ms =
+        ended_ms + MAX_OF(definition_catch_up_ms(jobs_definition(schedule->jobs, job), INT64_MAX),
+                          (int64_t)COMPLETIONS_WINDOW_MS);
+    if (handled_ms > self->wall_ms)
+        return false;
+    for (const struct directory_node *peer = NULL; (peer = directory_next_peer(&self->directory, peer));)
+        if (peer->is_revoked &&
+            (int64_t)self->now_ms - contact_history_get(schedule->fleet, &peer->id).until_ms <
+                self->wall_ms - handled_ms)
+            return evidence_at(schedule->jobs, job, ended_ms) == EVIDENCE_ABANDONED;
+    return false;
+}
+
 // Lists the run for `row`, which has its key, origin and proof. `last` is the result that made it due.
 // Returns false if it is too late for that.
 static bool list_run(struct schedule *schedule, struct job *job, struct backlog_row row,
@@ -153,16 +188,17 @@ static bool list_run(struct schedule *schedule, struct job *job, struct backlog_
     row.expires_ms = ended_ms + completions_window_ms(schedule->jobs, job);
     const bool has_arrived_late = last->arrived_ms >= row.expires_ms,
                is_late = ended_ms <= window_start_ms(schedule, job);
-    if (low_water_covers(schedule->jobs, job,
-                         ended_ms)) // its run may have been pruned, and must not be repeated
+    if (was_left_to_removed_peer(schedule, job, ended_ms))
         return false;
+    if (low_water_covers(schedule->jobs, job, ended_ms)) { // a pruned run must not be repeated
+        miss_below_mark(schedule, job, &row.key, last);
+        return false;
+    }
     if (is_late && !(backlog_is_responsible(job) &&
                      lacks_outcome(schedule, job, row.key.trigger, ended_ms, has_arrived_late)))
         return false;
-    const struct reason expired = has_arrived_late
-                                      ? reason_make(REASON_UPSTREAM_ARRIVED_LATE, last->result.job,
-                                                    (uint64_t)(last->arrived_ms - ended_ms) / 1000 * 1000)
-                                      : reason_make(REASON_UPSTREAM_EXPIRED, last->result.job);
+    const struct reason expired = has_arrived_late ? explain_late_arrival(last)
+                                                   : reason_make(REASON_UPSTREAM_EXPIRED, last->result.job);
     row.kind = BACKLOG_UPSTREAM;
     row.stamp = stamp_of_wall_ms(ended_ms);
     row.last_ms = has_arrived_late ? 0 : ended_ms + DEFINITION_WAIT_LIMIT_MS_MAX;

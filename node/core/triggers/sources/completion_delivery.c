@@ -7,6 +7,7 @@
 #include "gossip/members.h"
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/low_water_mark.h"
 #include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/replication/replication.h"
@@ -199,4 +200,39 @@ void completions_resend(struct trigger_sources *sources, const struct event_row 
             holders[holder_count++] = nodes[i];
     }
     replication_record_at(sources->ledger, &row->record, row->envelope, holders, holder_count);
+}
+
+// Returns true if the online peers have had time to send this node their records of the job.
+static bool is_in_sync(const struct trigger_sources *sources, const struct job *job)
+{
+    const struct self *self = sources->self;
+    for (const struct directory_node *peer = NULL; (peer = directory_next_peer(&self->directory, peer));)
+        if (!node_id_equal(&peer->id, &self->id) && fleet_is_counted(sources->fleet, &peer->id) &&
+            evidence_receiving_since_ms(sources->jobs, job, &peer->id) > self->wall_ms - EVIDENCE_SYNC_MS)
+            return false;
+    return true;
+}
+
+// A worker sends only what is unacknowledged, or missing from this disk. Another peer may pass it on first.
+bool completions_is_first_upload(const struct trigger_sources *sources, const struct event_row *row,
+                                 const struct node_id *from)
+{
+    if (row_status(row) == LEDGER_OPEN || !fleet_is_worker(sources->fleet, &row->signer))
+        return false;
+    const struct job *job = jobs_find(sources->jobs, row_job(row));
+    if (!job || !job->row || low_water_covers(sources->jobs, job, row_written_ms(row)))
+        return false;
+    const struct attempts_key key = attempts_key_of(row_occurrence(row), row_occurrence(row)->due_ms);
+    const struct attempts_row *run = attempts_find(&job->attempts, &key);
+    if (run ? run->settled_ms != 0 : attempts_is_known(&job->attempts, &key))
+        return false; // only the acknowledgement was lost
+    return (node_id_equal(from, &row->signer) || evidence_has_returned(sources->jobs, job, &row->signer)) &&
+           is_in_sync(sources, job);
+}
+
+void completions_mark_first_upload(struct trigger_sources *sources, uint64_t serial)
+{
+    const struct completions *store = &sources->completions;
+    for (size_t i = store->count; i-- > 0 && store->items[i]->serial > serial;)
+        store->items[i]->is_first_upload = true;
 }

@@ -29,4 +29,11 @@ void completions_resend(struct trigger_sources *sources, const struct event_row 
 // fingerprint of those nodes.
 uint64_t completions_hand_over(struct trigger_sources *sources, const struct job *job, struct bytes proof);
 
+// Returns true if the row, which has come from the node `from`, is an outcome that a worker brings to the
+// peers for the first time, and false if in doubt. Call before the row is applied.
+bool completions_is_first_upload(const struct trigger_sources *sources, const struct event_row *row,
+                                 const struct node_id *from);
+// Marks the items that were stored after the one numbered `serial` as such uploads.
+void completions_mark_first_upload(struct trigger_sources *sources, uint64_t serial);
+
 #endif

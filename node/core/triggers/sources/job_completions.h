@@ -57,6 +57,7 @@ struct completions_item {
     uint64_t serial;        // sequence number in order of arrival
     uint64_t offered;       // fingerprint of the processes that this node last offered the record to
     bool is_summary;        // the result of a whole run of a per-node job
+    bool is_first_upload;   // see completions_is_first_upload()
     bool is_recalled; // an old result that was read for a join; it can complete a key, but triggers nothing
 };
 
