@@ -161,24 +161,6 @@ static void miss_below_mark(struct schedule *schedule, struct job *job, const st
         schedule_close(schedule, job, key, LEDGER_MISSED, explain_late_arrival(item).packed);
 }
 
-// Returns true if the job's records went with a peer that was removed long after `ended_ms`, as in a restore
-// from a backup. Workers then upload their whole history again, which that peer has presumably handled.
-static bool was_left_to_removed_peer(const struct schedule *schedule, const struct job *job, int64_t ended_ms)
-{
-    const struct self *self = schedule->self;
-    const int64_t handled_ms =
-        ended_ms + MAX_OF(definition_catch_up_ms(jobs_definition(schedule->jobs, job), INT64_MAX),
-                          (int64_t)COMPLETIONS_WINDOW_MS);
-    if (handled_ms > self->wall_ms)
-        return false;
-    for (const struct directory_node *peer = NULL; (peer = directory_next_peer(&self->directory, peer));)
-        if (peer->is_revoked &&
-            (int64_t)self->now_ms - contact_history_get(schedule->fleet, &peer->id).until_ms <
-                self->wall_ms - handled_ms)
-            return evidence_at(schedule->jobs, job, ended_ms) == EVIDENCE_ABANDONED;
-    return false;
-}
-
 // Lists the run for `row`, which has its key, origin and proof. `last` is the result that made it due.
 // Returns false if it is too late for that.
 static bool list_run(struct schedule *schedule, struct job *job, struct backlog_row row,
@@ -188,8 +170,6 @@ static bool list_run(struct schedule *schedule, struct job *job, struct backlog_
     row.expires_ms = ended_ms + completions_window_ms(schedule->jobs, job);
     const bool has_arrived_late = last->arrived_ms >= row.expires_ms,
                is_late = ended_ms <= window_start_ms(schedule, job);
-    if (was_left_to_removed_peer(schedule, job, ended_ms))
-        return false;
     if (low_water_covers(schedule->jobs, job, ended_ms)) { // a pruned run must not be repeated
         miss_below_mark(schedule, job, &row.key, last);
         return false;

@@ -85,7 +85,7 @@ static void returning_peer_does_not_report_what_others_ran(void **state)
     }
 }
 
-static void restored_hub_does_not_report_old_results(void **state)
+static void restored_hub_reports_old_results_and_repeats_none(void **state)
 {
     (void)state;
     enum { OLD, DEVICE, NEW, NODE_COUNT };
@@ -106,7 +106,7 @@ static void restored_hub_does_not_report_old_results(void **state)
     sim_net_heal_all(sim);
     sim_run(sim, MINUTES(3));
     reboot(sim, NEW, 1);
-    assert_int_equal(count_problems(sim->nodes[NEW]), 6); // those of the last hour may not have run
+    assert_int_equal(count_problems(sim->nodes[NEW]), 9); // it cannot know that they ran
     assert_int_equal(scenario_starts(sim, "store"), 9);
     scenario_end(sim);
 }
@@ -116,7 +116,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(results_below_the_low_water_mark_are_recorded),
         cmocka_unit_test(returning_peer_does_not_report_what_others_ran),
-        cmocka_unit_test(restored_hub_does_not_report_old_results),
+        cmocka_unit_test(restored_hub_reports_old_results_and_repeats_none),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
