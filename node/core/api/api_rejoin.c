@@ -6,6 +6,7 @@
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"
+#include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
 
 enum {
@@ -80,7 +81,9 @@ void api_rejoin_more(struct api *api, struct answer *answer)
         reply_outcome(api, answer, reached);
         return;
     }
-    for (size_t i = 0; i < api->net->discovery.wanted_count; i++)
+    for (size_t i = 0; i < api->net->discovery.wanted_count; i++) {
         discovery_try(api->net, &api->net->discovery.wanted[i]);
+        links_identify(api->net, &api->net->discovery.wanted[i]);
+    }
     answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_REJOIN_POLL_MS);
 }

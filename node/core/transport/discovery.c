@@ -255,5 +255,4 @@ void discovery_try(struct net *net, const struct address *address)
 {
     net->discovery.ask_ms = net->paths.identify_ms = 0;
     discovery_beacon(net, address);
-    links_identify(net, address);
 }

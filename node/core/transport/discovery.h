@@ -76,7 +76,7 @@ void discovery_beacon(struct net *net, const struct address *address);
 bool discovery_on_key(struct net *net, const struct address *address, const struct public_key *key);
 // Reports that the connection on which that listener was asked has closed, with or without an answer.
 void discovery_on_proof_end(struct net *net, const struct address *address, const struct public_key *key);
-// Looks for a node at `address` by beacon and by stream, whatever has failed before.
+// Sends a beacon to `address`, and lets links_identify() dial at once, whatever has failed before.
 void discovery_try(struct net *net, const struct address *address);
 void discovery_broadcast(struct net *net); // broadcasts a beacon on the local networks
 void discovery_reset(struct net *net);     // resets the beacon backoff after an address change
