@@ -8,7 +8,8 @@ import tree
 STRING = r'"(?:[^"\\]|\\.)*"'
 CODE = r"\bREASON_(\w+)"
 # Only in the records of earlier versions
-RETIRED = {"FANOUT_TOO_MANY_NODES", "JOURNAL_FULL", "LOG_UPSTREAM_RANGE_TOO_LONG", "STREAM_RATE", "SUMMARY_DROPPED"}
+RETIRED = {"FANOUT_TOO_MANY_NODES", "JOURNAL_FULL", "LOG_UPSTREAM_RANGE_TOO_LONG", "RETRY_QUARANTINED",
+           "RETRY_QUARANTINED_ON_NODE", "STREAM_RATE", "SUMMARY_DROPPED"}
 
 
 def read(pattern):

@@ -286,14 +286,14 @@ static size_t count_on(const struct sim *sim)
 }
 
 // A job that crashes its machine is tried on a second one, because the first crash may have been a
-// coincidence.
-static void poison_job_crashes_only_two_machines(void **state)
+// coincidence, and on a third only if those have come back.
+static void poison_job_leaves_at_most_two_machines_down(void **state)
 {
     (void)state;
     for (uint64_t seed = 31; seed < 35; seed++) {
         struct sim *sim = scenario_begin(seed, 5, "2026-09-22 10:00:20");
         bool comes_back = seed % 2; // the node then reports the lost run itself
-        const struct sim_job job = {
+        struct sim_job job = {
             .name = "hungry", .at_ms = scenario_time("2026-09-22 10:01:00"), .work = {"for=3000", "deadly"}};
         scenario_define(sim->nodes[0], &job);
         for (int i = 0; i < 20; i++) {
@@ -302,11 +302,17 @@ static void poison_job_crashes_only_two_machines(void **state)
                 if (!sim->nodes[k]->is_on)
                     sim_node_switch_on(sim->nodes[k]);
         }
-        assert_int_equal(scenario_starts(sim, "hungry"), 2);
+        assert_int_equal(scenario_starts(sim, "hungry"), comes_back ? 3 : 2);
         assert_int_equal(count_on(sim), comes_back ? 5 : 3);
+        if (!comes_back) { // the guard holds the last attempt, which an edit releases
+            job.work[1] = NULL;
+            scenario_define(scenario_other(sim, NULL), &job);
+            sim_run(sim, MINUTES(1));
+        }
+        const enum ledger_status outcome = comes_back ? LEDGER_LOST : LEDGER_OK;
         size_t reported = 0;
         for (size_t i = 0; i < sim->node_count; i++)
-            reported += sim->nodes[i]->is_on && scenario_count(sim->nodes[i], "hungry", LEDGER_LOST) == 1;
+            reported += sim->nodes[i]->is_on && scenario_count(sim->nodes[i], "hungry", outcome) == 1;
         assert_int_equal(reported, count_on(sim));
         scenario_end(sim);
     }
@@ -323,10 +329,10 @@ static void recurring_poison_job_is_skipped_for_an_hour(void **state)
     assert_int_equal(count_on(sim), 3);
     struct sim_node *node = scenario_owner(sim, "hungry");
     assert_non_null(node);
-    assert_in_range(scenario_count(node, "hungry", LEDGER_SKIPPED), 35, 40);
     job.work[1] = NULL; // the job is fixed
     scenario_define(node, &job);
     sim_run(sim, MINUTES(5));
+    assert_in_range(scenario_count(node, "hungry", LEDGER_SKIPPED), 35, 40);
     assert_in_range(scenario_count(node, "hungry", LEDGER_OK), 4, 6);
     scenario_end(sim);
 }
@@ -344,7 +350,7 @@ int main(void)
         cmocka_unit_test(run_with_unstored_result_is_not_repeated),
         cmocka_unit_test(run_with_unstored_definition_continues),
         cmocka_unit_test(node_with_broken_runner_gives_up_its_jobs),
-        cmocka_unit_test(poison_job_crashes_only_two_machines),
+        cmocka_unit_test(poison_job_leaves_at_most_two_machines_down),
         cmocka_unit_test(recurring_poison_job_is_skipped_for_an_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -99,7 +99,7 @@ static void traffic_does_not_grow_with_the_fleet(void **state)
     struct sim *sim = begin(1, letters);
     sim_node_power_cut(sim->nodes[7]);
     sim_run(sim, MINUTES(3));
-    assert_in_range(bytes_per_day(last_node(sim), 6, "one of 50"), 1, BUDGET_BYTES_PER_DAY);
+    assert_in_range(bytes_per_day(last_node(sim), 20, "one of 50"), 1, BUDGET_BYTES_PER_DAY);
     scenario_end(sim);
 }
 

@@ -149,6 +149,7 @@ static void write_until_full(void)
 {
     struct event event;
     for (uint32_t index = 0; fixture.storage == EVENT_STORAGE_OK && index < 1000; index++) {
+        fill_disk(); // each time, because the store may give pages back
         put_output(index, EFFECT_WRITE_MAY);
         while (fixture.settled + fixture.refused < fixture.ticket)
             support_store_wait(&fixture, &event);
@@ -160,7 +161,6 @@ static void fill_store(void)
 {
     open_store();
     assert_true(has_ballast());
-    fill_disk();
     write_until_full();
 }
 
@@ -307,7 +307,6 @@ static void pruning_works_on_a_full_disk(void **state)
         support_store_result(&fixture, &result);
     }
     support_store_settle(&fixture);
-    fill_disk();
     write_until_full();
     struct effect_write retain = {
         .kind = EFFECT_WRITE_RETAIN,
@@ -386,7 +385,6 @@ static void logged_writes_survive_a_failed_commit_and_a_restart(void **state)
         put_run(number, 1);
     snprintf(path, sizeof path, "%s/ballast", fixture.directory);
     unlink(path);
-    fill_disk();
     write_until_full();
     assert_int_equal(count_items(), 80);
     fill_disk();
@@ -422,7 +420,6 @@ static void store_never_fills_a_disk_of_one_megabyte(void **state)
     assert_int_equal(mount(NULL, fixture.directory, NULL, MS_REMOUNT, "size=1m"), 0);
     fill_disk_except(800 * 1024); // the rest is for the runner
     run_for_long();
-    fill_disk();
     write_until_full();
     assert_int_equal(truncate(filler, 224 * 1024), 0);
     wait_for(EVENT_STORAGE_OK);
