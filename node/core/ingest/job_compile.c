@@ -464,11 +464,9 @@ static void apply_deletion(struct ingest *ingest, struct job *job)
     schedule_abandon(ingest->schedule, job, REASON_CONST(JOB_DELETED));
     owner_state_end(job);
     schedule_job(ingest->schedule, job);
-    jobs_free_if_deleted(ingest->jobs, job);
 }
 
-// Returns when the job's current schedule ended according to `row`: INT64_MAX if it continues, INT64_MIN if
-// the time is unknown.
+// Returns when the job's schedule ended according to `row`: INT64_MAX if it continues, INT64_MIN if unknown.
 static int64_t schedule_end_ms(const struct ingest *ingest, const struct job *job, struct table_job *row)
 {
     if (row->active && row->incarnation == job->incarnation) {
@@ -511,8 +509,13 @@ void jobs_update(struct ingest *ingest, struct table_job *row)
         backlog_end_schedule(ingest->schedule, job, is_deleted, keeps_owner);
         suspension_end(ingest->schedule, job, end_ms);
     }
-    if (!row->active) {
+    const bool is_void = job->row && row->incarnation < job->incarnation;
+    if (!row->active || is_void)
         apply_deletion(ingest, job);
+    if (is_void)
+        schedule_cancel_claims(ingest->schedule, job);
+    if (!row->active) {
+        jobs_free_if_deleted(ingest->jobs, job);
         return;
     }
     OWN(job, spec).is_quarantined =

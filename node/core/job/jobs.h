@@ -263,8 +263,8 @@ struct job {
     // Owned; why a due run has no majority (scheduler/vote_wait.h), or NULL
     WRITTEN_BY(vote_wait, char *, vote_problem);
     WRITTEN_BY(obstacle_wait, struct job_obstacle *, obstacle); // owned; the latest one, or NULL
-    WRITTEN_BY(obstacle_wait, struct hash *,
-               obstructed_version);    // owned; a replaced one that met an obstacle
+    WRITTEN_BY(run_version, struct hash *,
+               obstructed_version);    // owned; see run_version_blame()
     WRITTEN_BY(jobs, char *, problem); // owned; why the job cannot be scheduled on this node, or NULL
 
     // Owned; suspension state, or NULL if the job is not suspended

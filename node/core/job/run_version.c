@@ -15,6 +15,8 @@
 
 #include <string.h>
 
+#define MODULE run_version
+
 struct subject { // the attempt for which a version is wanted
     const struct jobs *jobs;
     const struct job *job;
@@ -213,6 +215,11 @@ static bool allows_attempt(const struct subject *of, const struct definition *re
         attempts_find_latest(attempts_find(&of->job->attempts, of->key), of->attempt);
     return retry_counted(of->attempt, last ? last->waived_count : 0) <=
            (is_added ? 1 + replaced->retry_times : retry_attempts_max(replaced));
+}
+
+void run_version_blame(struct job *job, const struct hash *id)
+{
+    *ON_DEMAND(OWN(job, obstructed_version)) = *id;
 }
 
 // Returns true if the edit may end the run's wait, and the run can follow. An operator who drops a

@@ -40,6 +40,8 @@ void run_version_deinit(struct run_version *version); // safe on a zeroed struct
 // Like run_version_init(), but gives only the id. `ret_id` may be NULL, and is always written otherwise.
 bool run_version_find(const struct jobs *jobs, const struct job *job, const struct attempts_key *key,
                       uint32_t attempt, struct hash *ret_id);
+// Makes the runs of definition `id` follow an edit, instead of finishing under that version.
+void run_version_blame(struct job *job, const struct hash *id);
 // Returns the version to name in a claim. For a run's first claim, `triggered_ms` is the wall time at which
 // the run became due. It is 0 for later claims, or if that time is unknown.
 struct hash run_version_to_claim(const struct jobs *jobs, const struct job *job,

@@ -3,6 +3,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/job/event_log.h"
 #include "node/core/job/jobs.h"
+#include "node/core/job/run_version.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/run/local_runs.h"
 #include "node/core/scheduler/misfire_catch_up.h"
@@ -120,7 +121,7 @@ bool obstacle_hold(struct schedule *schedule, struct job *job, struct run *run, 
     }
     note(schedule, job, run, cause);
     if (!hash_equal(&run->start.definition, &job->spec.definition_id)) // the edit may be the repair
-        *ON_DEMAND(OWN(job, obstructed_version)) = run->start.definition;
+        run_version_blame(job, &run->start.definition);
     pending.start_ms = MIN_OF(next_try_ms(job->obstacle, schedule->self->wall_ms), last_ms);
     jobs_add_pending(job, &pending);
     return true;

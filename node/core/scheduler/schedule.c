@@ -181,6 +181,18 @@ void schedule_abandon(struct schedule *schedule, struct job *job, const char *re
     coalesce_write_job(schedule->runs, job->name);
 }
 
+void schedule_cancel_claims(struct schedule *schedule, struct job *job)
+{
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct attempts_row *due = &job->attempts.items[i];
+        const struct attempts_key key = due->key;
+        const struct attempt *open = due->skip ? NULL : attempts_open_attempt(due);
+        if (open && key.due_ms > schedule->self->wall_ms &&
+            node_id_equal(&open->executor, &schedule->self->id))
+            schedule_close(schedule, job, &key, LEDGER_CANCELLED, REASON_CONST(JOB_DELETED));
+    }
+}
+
 static bool is_too_late(const struct schedule *schedule, const struct job *job,
                         const struct jobs_pending *pending)
 {
@@ -345,6 +357,10 @@ static bool hold_back(struct schedule *schedule, struct job *job, struct jobs_pe
                       const char *why)
 {
     const struct attempts_key *key = &pending->key;
+    struct hash version;
+    // The edit that lifts the guard must not release the command that it replaces.
+    if (run_version_find(schedule->jobs, job, key, pending->attempt, &version))
+        run_version_blame(job, &version);
     park(schedule, job, pending, REASON_WAITS_FOR_GUARD);
     if (run_kind_of_key(key) != RUN_CALENDAR || jobs_is_task(job, &key->target) ||
         !(recovery_is_superseded(schedule, job, key) ||

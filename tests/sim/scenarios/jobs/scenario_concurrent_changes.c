@@ -37,6 +37,7 @@ static const struct {
     size_t number;
     const char *edits[4]; // ends with NULL
 } ONCE_FAILED[] = {
+    {2, {"daily: '10:02'", "directory: /tmp"}},
     {448, {"rolling: {max_failures: 50%}", "alert: {on: nodes}"}},
     {599, {"guarantee: at-most-once"}},
     {674, {"node: 2"}},
@@ -343,14 +344,15 @@ static void check_row(const struct control_reply *reply, void *context)
         trial->open_ms = run->due_ms;
 }
 
-// Returns true if the winning settings select no node or need voters. Claimed runs then wait, as after any
-// edit.
+// Returns true if the winning settings select no node, or need voters or a secret. Claimed runs then wait, as
+// after any edit.
 static bool is_blocked(const struct sim *sim)
 {
     const struct sim_node *node = sim->nodes[0];
     const char *job = "main/reference";
     return sim_inspect_has_job(node, job) &&
-           (sim_inspect_job(node, job).is_at_most_once || !sim_inspect_selects_a_node(node, job));
+           (sim_inspect_job(node, job).is_at_most_once || sim->jobs->lacks_secret ||
+            !sim_inspect_selects_a_node(node, job));
 }
 
 // Checks the history. A claim of a deleted job counts as abandoned only after three minutes.
