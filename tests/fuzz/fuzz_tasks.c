@@ -10,6 +10,7 @@ static void check_task(const struct input_task *task, size_t count)
     CLEANUP(arena_deinit) struct arena arena = {0};
     CLEANUP(buffer_deinit) struct buffer body = {0};
     struct definition chunk = support_definition("b.01234567.tmp500000"), decoded;
+    chunk.trigger_count = 0;
     chunk.priority = task->item.priority + 1;
     chunk.demand = task->demand;
     chunk.fanout = (struct spread){.kind = SPREAD_TASKS, .count = 1};
