@@ -187,6 +187,7 @@ static int entry_read(const struct authority_log *log, struct authority_log_entr
     if (authority_entry_decode(body, &entry->arena, &entry->entry) != 0)
         return AUTHORITY_LOG_MALFORMED;
     entry->number = entry->entry.number;
+    authority_log_sort_kept(entry);
     // Between unranked keys the first revocation stands, whatever parent the revoked key names afterwards.
     const struct node_id signer = node_id_of(&entry->signer);
     if (!root_keys_in_force(log) && authority_log_find_revocation(log, &signer))

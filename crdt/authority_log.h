@@ -35,10 +35,10 @@ struct authority_log_entry {
     bool is_surplus; // about to be freed
 };
 
-// The records that stay valid although their key was revoked or narrowed.
+// The records that stay valid although their key was revoked or narrowed: those that every list names.
 struct authority_log_kept {
-    struct record_prefix *items; // owned; sorted id prefixes
-    size_t count;
+    const struct authority_log_entry **items; // owned array; the last part of each list
+    size_t count, capacity;
 };
 
 // The permissions that one log entry grants to an operator.
@@ -165,6 +165,7 @@ const char *authority_log_outcome_text(int outcome);
 // Shared only by authority_log.c, key_revocation.c and root_keys.c.
 void authority_log_entry_free(struct authority_log_entry *entry);
 bool authority_log_entry_revokes(const struct authority_log_entry *entry);
+void authority_log_sort_kept(struct authority_log_entry *entry); // once, after decoding
 void authority_log_collect_kept(const struct authority_log_entry *entry, struct authority_log_grant *grant);
 void authority_log_apply_revocation(struct authority_log *log, const struct authority_log_entry *entry);
 bool authority_log_revocation_index(const struct authority_log *log, const struct node_id *id,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/hash_index.h"
 #include "proto/base/sorted_array.h"
 
 bool authority_log_entry_revokes(const struct authority_log_entry *entry)
@@ -26,47 +27,51 @@ static int compare_prefixes(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct record_prefix));
 }
 
-static bool has_prefix(const struct authority_log_kept *kept, const void *prefix)
+void authority_log_sort_kept(struct authority_log_entry *entry)
 {
-    return kept->count && bsearch(prefix, kept->items, kept->count, sizeof *kept->items, compare_prefixes);
+    if (entry->entry.change == AUTHORITY_REVOKE && entry->entry.revoke.keep_count)
+        qsort((void *)(uintptr_t)entry->entry.revoke.keep, entry->entry.revoke.keep_count,
+              sizeof(struct record_prefix), compare_prefixes);
+}
+
+// Searches the list that ends at `part`. `passed` holds the parts through which earlier searches have found
+// the record, so that lists which fork from one another cost no more than their entries. It may be NULL.
+static bool is_listed(const struct authority_log_entry *part, const struct hash *record,
+                      struct hash_index *passed)
+{
+    for (; part; part = part_before(part, &part->entry.revoke.key)) {
+        const uint64_t key = bytes_load(part->id.hash.b, sizeof key);
+        const size_t count = part->entry.revoke.keep_count;
+        if ((passed && hash_index_get(passed, key)) ||
+            (count && bsearch(record->b, part->entry.revoke.keep, count, sizeof(struct record_prefix),
+                              compare_prefixes)))
+            return true;
+        if (passed)
+            hash_index_put(passed, key, 1);
+    }
+    return false;
 }
 
 bool authority_log_keeps(const struct authority_log_kept *kept, const struct hash *record)
 {
-    return has_prefix(kept, record->b);
-}
-
-// Collects and sorts the records named by all parts of the list that ends at `last`, which may be NULL.
-static struct authority_log_kept kept_collect(const struct authority_log_entry *last)
-{
-    struct authority_log_kept kept = {0};
-    size_t count = 0, capacity = 0;
-    for (const struct authority_log_entry *part = last; part;
-         part = part_before(part, &part->entry.revoke.key))
-        for (size_t i = 0; i < part->entry.revoke.keep_count; i++)
-            *APPEND(kept.items, count, capacity) = part->entry.revoke.keep[i];
-    if (count)
-        qsort(kept.items, count, sizeof *kept.items, compare_prefixes);
-    for (size_t i = 0; i < count; i++)
-        if (!kept.count || compare_prefixes(&kept.items[kept.count - 1], &kept.items[i]) != 0)
-            kept.items[kept.count++] = kept.items[i];
-    return kept;
-}
-
-static void kept_intersect(struct authority_log_kept *kept, const struct authority_log_kept *other)
-{
-    size_t count = 0;
+    CLEANUP(hash_index_deinit) struct hash_index passed = {0};
     for (size_t i = 0; i < kept->count; i++)
-        if (has_prefix(other, &kept->items[i]))
-            kept->items[count++] = kept->items[i];
-    kept->count = count;
+        if (!is_listed(kept->items[i], record, kept->count > 1 ? &passed : NULL))
+            return false;
+    return kept->count > 0;
+}
+
+static void add_list(struct authority_log_kept *kept, const struct authority_log_entry *last)
+{
+    *APPEND(kept->items, kept->count, kept->capacity) = last;
 }
 
 void authority_log_collect_kept(const struct authority_log_entry *entry, struct authority_log_grant *grant)
 {
     const struct authority_log_entry *last = part_before(entry, &entry->entry.operator_.key);
     grant->has_kept = last != NULL;
-    grant->kept = kept_collect(last);
+    if (last)
+        add_list(&grant->kept, last);
 }
 
 void authority_log_apply_revocation(struct authority_log *log, const struct authority_log_entry *entry)
@@ -75,16 +80,12 @@ void authority_log_apply_revocation(struct authority_log *log, const struct auth
     struct authority_log_revocation added = {.id = id,
                                              .key = entry->entry.revoke.key,
                                              .stamp = entry->entry.revoke.stamp,
-                                             .number = entry->number,
-                                             .kept = kept_collect(entry)};
+                                             .number = entry->number};
     size_t index;
-    if (!authority_log_revocation_index(log, &id, &index)) {
+    if (!authority_log_revocation_index(log, &id, &index))
         *SORTED_INSERT(log->revocations, log->revocation_count, log->revocation_capacity, index) = added;
-        return;
-    }
     struct authority_log_revocation *revocation = &log->revocations[index];
-    kept_intersect(&revocation->kept, &added.kept);
-    free(added.kept.items);
+    add_list(&revocation->kept, entry);
     revocation->stamp = MIN_OF(revocation->stamp, added.stamp);
     revocation->number = MIN_OF(revocation->number, added.number);
 }

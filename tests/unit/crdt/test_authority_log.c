@@ -236,6 +236,25 @@ static void multipart_revocation_applies_after_its_last_part(void **state)
     support_trust_deinit(&trust);
 }
 
+static void forked_lists_share_their_first_part(void **state)
+{
+    (void)state;
+    struct support_trust trust;
+    support_trust_init(&trust);
+    support_trust_operators(&trust, 1);
+    const struct hash records[] = {{{1}}, {{2}}};
+    const struct record_prefix keep[] = {support_prefix(&records[0]), support_prefix(&records[1])};
+    revoke_keeping(&trust, SUPPORT_ALICE, &keep[0], 1, true);
+    const struct authority_log_head head = authority_log_get_head(&trust.log);
+    revoke_keeping(&trust, SUPPORT_ALICE, &keep[1], 1, false);
+    CLEANUP(buffer_deinit) struct buffer fork = {0};
+    support_sign_entry(&trust.root, head.number + 1, &head.id.hash, support_revoke(SUPPORT_ALICE, 50), &fork);
+    assert_int_equal(authority_log_replay(&trust.log, buffer_view(&fork)), 0);
+    assert_true(authority_log_keeps(&revocation_of(&trust.log, SUPPORT_ALICE)->kept, &records[0]));
+    assert_false(authority_log_keeps(&revocation_of(&trust.log, SUPPORT_ALICE)->kept, &records[1]));
+    support_trust_deinit(&trust);
+}
+
 static void repeated_revocations_intersect_kept_records(void **state)
 {
     (void)state;
@@ -456,6 +475,7 @@ int main(void)
         cmocka_unit_test(the_same_root_of_another_fleet_is_refused),
         cmocka_unit_test(every_flipped_bit_is_refused),
         cmocka_unit_test(latest_setting_and_scope_apply),
+        cmocka_unit_test(forked_lists_share_their_first_part),
         cmocka_unit_test(repeated_revocations_intersect_kept_records),
         cmocka_unit_test(multipart_revocation_applies_after_its_last_part),
         cmocka_unit_test(a_revoked_root_signs_nothing_further),
