@@ -95,7 +95,7 @@ static bool read_request(struct audit_entry *entry, struct arena *arena)
     entry->urgency = request.action == RUN_REQUEST_CANCEL ? AUDIT_STOP : AUDIT_WORK;
     if (!set_job(entry, request.namespace_name, request.name, request.stamp))
         entry->class = request.user[0] ? AUDIT_COMMANDS : AUDIT_RUNS;
-    else if (!request.user[0]) // `exec` always ends with a cancellation
+    else if (!request.user[0] && !request.context_count) // `exec` always ends with a cancellation
         entry->is_routine = request.action == RUN_REQUEST_RUN
                                 ? !transient_has_prefix(request.name, TRANSIENT_EXEC_LISTED)
                                 : strcmp(strchr(entry->subject, '/') + 1, TRANSIENT_EXEC) == 0;

@@ -24,6 +24,8 @@ class History(fleet_case.FleetCase):
         commands = "true (condition: test -d /) (stream: sleep 999)"
         self.assertIn(commands, changes(one, "feed")[0]["detail"])
         fleet.wait_until(lambda: commands in one.log_text(), 10, "they are logged")
+        one.run("run", "feed", "--data", "marker")
+        self.assertIn("6 bytes of data", changes(one, "feed")[0]["detail"])
 
     def test_every_kind_of_change_names_its_author(self):
         one = self.fleet.first_node()

@@ -238,6 +238,11 @@ static void describe_request(struct session *session, const struct change *chang
         SAY(out, "as %s", request.user);
     say_words(out, "with ", request.variables, request.variable_count);
     say_words(out, "-- ", request.arguments, request.argument_count);
+    say_words(out, "for ", request.context, request.context_count);
+    if (request.payload_bytes)
+        SAY(out, "< (%llu bytes of data)", (unsigned long long)request.payload_bytes);
+    else if (request.data.size)
+        SAY(out, "< (%zu bytes of data)", request.data.size);
     say_tasks(out, &request.tasks);
     if (request.dismisses_drops && !request.tasks.kind && run_id_equal(&request.run, &RUN_REQUEST_NO_RUN))
         SAY(out, "%s", "only the report of dropped requests");
