@@ -371,6 +371,10 @@ static void update_listeners(uv_timer_t *timer)
     for (size_t i = 0; i < all->count; i++)
         (void)ensure_listener(thread, &all->items[i], &held);
     held_ports_close(&held); // before any bind, because they could be in the way
+    // One port number cannot serve both loopback and all addresses. A restricted key must not win that race.
+    for (size_t i = 0; i < all->count; i++)
+        if (all->items[i].owner.class == SHARE_UNRESTRICTED)
+            (void)ensure_listener(thread, &all->items[i], NULL);
     for (size_t i = 0; i < all->count; i++) {
         struct webhook_report report = {.kind = WEBHOOK_LISTENER, .definition = all->items[i].definition};
         memcpy(report.job, all->items[i].job, sizeof report.job);

@@ -155,6 +155,23 @@ class LateNetwork(AddressCase):
         self.found([one, two], {"one": "192.0.2.77", "two": two.address}, 30)
 
 
+class Ports(AddressCase):
+    def test_restricted_key_cannot_take_a_webhooks_port(self):
+        one = self.machine("one")
+        one.init()
+        one.start()
+        guest = ("--operator", one.operator("guest", "--namespace", "lab", *fleet.USER))
+        one.add("own", "--", "true")
+        one.run("hook", "add", "own", "--listen", "network")
+        one.add("lab/first", *guest, "--", "true")
+        one.run("hook", "add", "lab/first", "--listen", "loopback", *guest, status=None)
+        one.stop()
+        one.start()
+        refused = fleet.wait_until(lambda: [text for text in one.status()["problems"] if "cannot listen" in text], 30,
+                                   "one of the two has no port")
+        self.assertEqual(["lab/first" in text for text in refused], [True])
+
+
 class SmallMtu(AddressCase):
     def test_fleet_works_across_an_mtu_black_hole(self):
         one = self.machine("one")
