@@ -80,6 +80,11 @@ static void print_webhook(const struct definition_webhook *webhook, struct buffe
     buffer_add_text(out, "    # webhook on ");
     yaml_writer_comment(out, webhook->gateways);
     buffer_add_format(out, ", port %u; set by `katydid hook`, not by this file\n", webhook->port);
+    if (!webhook->former_gateways)
+        return;
+    buffer_add_text(out, "    # also trusts its former gateways (name@end in Unix ms): ");
+    yaml_writer_comment(out, webhook->former_gateways);
+    buffer_add_text(out, "\n");
 }
 
 void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out)

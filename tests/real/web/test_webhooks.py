@@ -90,6 +90,7 @@ class Webhooks(fleet_case.FleetCase):
         self.node.run("pause", "deploy")
         self.assertEqual(post(url, "fail"), ACCEPTED)
         self.hook("set", "--gateway", "two")
+        self.assertRegex(self.node.run("export").stdout, "former gateways .*: one@")
         self.node.run("set", "deploy", "--shell", f"echo new >> {self.witness}; {self.shell}")
         self.hook("rotate")
         self.node.run("resume", "deploy")

@@ -209,7 +209,7 @@ static int retire_gateways(const struct definition_webhook *before, struct arena
                            struct definition_webhook *webhook)
 {
     json_auto_t *names = split_list(before->gateways, ",");
-    json_auto_t *former = split_list(before->former_gateways, ",");
+    json_auto_t *former = split_list(before->gateways ? before->former_gateways : NULL, ",");
     webhook->former_gateways = NULL;
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
