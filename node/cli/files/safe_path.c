@@ -17,6 +17,21 @@ static bool is_trusted(uid_t user)
     return user == 0 || user == geteuid();
 }
 
+// Returns true if another user can add entries to the folder. This user's own group counts as private.
+static bool is_shared(const struct stat *folder)
+{
+    return !is_trusted(folder->st_uid) || folder->st_mode & S_IWOTH ||
+           (folder->st_mode & S_IWGRP && folder->st_gid != 0 && folder->st_gid != getegid());
+}
+
+// Returns true if another user can have given `entry` its name in `folder`. The sticky bit protects a private
+// folder, because moving that from elsewhere needs the permission to write to it.
+static bool is_movable(const struct stat *folder, const struct stat *entry)
+{
+    const bool is_sticky = folder->st_mode & S_ISVTX && is_trusted(folder->st_uid);
+    return is_shared(folder) && !(is_sticky && S_ISDIR(entry->st_mode) && !is_shared(entry));
+}
+
 bool safe_path_is_planted(int folder, const struct stat *entry)
 {
     struct stat parent;
@@ -89,8 +104,7 @@ static bool follow(struct safe_path *path, int link, const struct stat *status)
         return fail(path, ELOOP);
     if (fstat(path->folder, &parent) != 0 || readlinkat(link, "", target, PATH_MAX - 1) < 0)
         return fail(path, errno);
-    if (!is_trusted(status->st_uid) || !is_trusted(parent.st_uid) ||
-        safe_path_is_planted(path->folder, status))
+    if (!is_trusted(status->st_uid) || path->is_exposed)
         return refuse(path, "another user controls this link; name its target, or act as that user");
     if (fstatfs(link, &disk) == 0 && disk.f_type == PROC_SUPER_MAGIC) // /proc/PID/root only reads "/"
         return enter(path, path->folder, path->name) || walk(path, target, true);
@@ -103,9 +117,10 @@ static bool follow(struct safe_path *path, int link, const struct stat *status)
 static bool step(struct safe_path *path, bool follows)
 {
     CLEANUP(file_close_fd) int fd = openat(path->folder, path->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    struct stat status;
-    if (fd < 0 || fstat(fd, &status) != 0)
+    struct stat status, parent;
+    if (fd < 0 || fstat(fd, &status) != 0 || fstat(path->folder, &parent) != 0)
         return errno == ENOENT || fail(path, errno);
+    path->is_exposed |= is_movable(&parent, &status);
     if (S_ISLNK(status.st_mode))
         return !follows || follow(path, fd, &status);
     if (path->use >= SAFE_PATH_WRITE && safe_path_is_planted(path->folder, &status))

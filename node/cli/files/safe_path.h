@@ -1,8 +1,9 @@
 // safe_path.h - resolves a path without trusting what others may have put on its way.
 //
 // Each component is opened by its parent's descriptor and checked afterwards, so nothing can be swapped in. A
-// link is followed only if it and its folder belong to this user or root. Sources: Chari, Halevi and Venema,
-// "Where Do You Want to Go Today?" (2010), and fs.protected_regular of Linux, which does not cover rename(2).
+// link is followed only if it belongs to this user or root, and no other user can have moved it or a folder
+// above it. Sources: Chari, Halevi and Venema, "Where Do You Want to Go Today?" (2010), and
+// fs.protected_regular of Linux, which does not cover rename(2).
 #ifndef NODE_CLI_FILES_SAFE_PATH_H
 #define NODE_CLI_FILES_SAFE_PATH_H
 
@@ -27,6 +28,7 @@ struct safe_path {
     char name[NAME_MAX + 1]; // in `folder`, where it need not exist; "." if the path is a folder
     char error[NAME_MAX + 128];
     unsigned link_count;
+    bool is_exposed; // another user may have renamed one of the components so far
 };
 
 // Returns false, and sets `error` and errno, on failure. Open `name` with O_NOFOLLOW. Always close the path.

@@ -40,8 +40,9 @@ class FileTrust(fleet_case.FleetCase):
     def test_cp_trusts_nothing_of_another_user(self):
         self.sh("mkdir -m 1777 tmp; mkdir home tmp/d; touch tmp/f home/f; ln -s ../src/d/kept tmp/link; ln -s ../src/d home/link; "
                 "chown -Rh nobody home tmp/*")
+        self.sh("mkdir home/root; ln -s $PWD/src/d home/root/link; ln -s $PWD/src/d tmp/moved")  # root's, but others can move them
         for operands in ("f a:$PWD/tmp/link", "f a:$PWD/home/link/kept", "f a:$PWD/tmp/", "f a:$PWD/tmp/d/new", "src/d a:$PWD/tmp/",
-                         "a:$PWD/tmp/link got", "a:$PWD/home/link/. got"):
+                         "a:$PWD/tmp/link got", "a:$PWD/home/link/. got", "f a:$PWD/tmp/moved/kept", "f a:$PWD/home/root/link/kept"):
             self.assertIn("another user", self.sh(f"katydid cp $U {operands}", 1))
         self.sh("grep old src/d/kept; test ! -s tmp/f -a ! -e got; rmdir tmp/d; katydid cp $U f a:$PWD/home/; katydid cp $U a:$PWD/tmp/f got")
         self.assertEqual((self.here / "home/f").owner(), "nobody")
