@@ -24,13 +24,16 @@ bool closed_port_is_telling(const struct gossip *gossip, const struct members_no
            address_is_among(address, node->addresses, node->address_count);
 }
 
+bool closed_port_has_refused(const struct members_node *node)
+{
+    return node && node->port.generation == node->generation &&
+           node->port.first_ms > MAX_OF(node->evidence_ms, node->confirmed_ms + CLOSED_PORT_NEW_MS);
+}
+
 uint32_t closed_port_reason(const struct gossip *gossip, const struct members_node *node)
 {
-    const struct closed_port *port = &node->port;
     const bool is_closed =
-        port->generation == node->generation &&
-        port->first_ms > MAX_OF(node->evidence_ms, node->confirmed_ms + CLOSED_PORT_NEW_MS) &&
-        gossip->now_ms - port->last_ms < CLOSED_PORT_FRESH_MS;
+        closed_port_has_refused(node) && gossip->now_ms - node->port.last_ms < CLOSED_PORT_FRESH_MS;
     return is_closed ? CLOSED_PORT_REASON : 0;
 }
 

@@ -51,6 +51,8 @@ bool closed_port_is_telling(const struct gossip *gossip, const struct members_no
 void closed_port_on_refused(struct gossip *gossip, const struct node_id *id, const struct address *address);
 // Reports that the member has closed a link that was in use, with a FIN.
 void closed_port_on_hang_up(struct gossip *gossip, const struct node_id *id);
+// Returns true if the member has refused a dial, and has not been heard since. `node` may be NULL.
+bool closed_port_has_refused(const struct members_node *node);
 
 // For gossip/ only.
 uint32_t closed_port_reason(const struct gossip *gossip,

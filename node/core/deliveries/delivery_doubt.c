@@ -1,6 +1,7 @@
 #include "node/core/deliveries/delivery_doubt.h"
 
 #include "crdt/directory_node.h"
+#include "gossip/gossip.h"
 #include "node/core/job/evidence.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/open_occurrences.h"
@@ -29,8 +30,10 @@ static bool is_cut_off(const struct jobs *jobs, const struct job *job, const str
         else if (jobs_may_own(jobs, job, &node->id))
             lost_ms = MAX_OF(lost_ms, contact_history_get(jobs->fleet, &node->id).until_ms);
     }
-    const int64_t wait_ms =
-        has_gateway || reached_count == missing_count ? EVIDENCE_HOLD_MS : EVIDENCE_WAIT_MS;
+    const bool is_closed = closed_port_has_refused(gossip_find(jobs->fleet->gossip, gateway));
+    const int64_t wait_ms = is_closed || has_gateway || reached_count == missing_count
+                                ? EVIDENCE_HOLD_MS
+                                : DELIVERY_DOUBT_MINORITY_MS;
     return reached_count <= missing_count && lost_ms > (int64_t)jobs->self->now_ms - wait_ms;
 }
 

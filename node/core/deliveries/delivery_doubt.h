@@ -2,15 +2,19 @@
 // be running it.
 //
 //   it is from before the horizon (job/evidence.h)     waits for EVIDENCE_HOLD_MS
-//   this node reaches neither its gateway nor a        waits for EVIDENCE_WAIT_MS; only for EVIDENCE_HOLD_MS
-//     majority, and misses a peer that may own the job   with half of the peers or another gateway
+//   this node reaches neither its gateway nor a        waits for DELIVERY_DOUBT_MINORITY_MS; only for
+//     majority, and misses a peer that may own the job   EVIDENCE_HOLD_MS with half of the peers or another
+//                                                        gateway, or if the gateway's port is closed
 //
-// Later requests wait behind it. When the time is up, a second run is better than none.
+// Later requests wait behind it. A power cut looks like a partition, so when the time is up, a second run is
+// better than none.
 #ifndef NODE_CORE_DELIVERIES_DELIVERY_DOUBT_H
 #define NODE_CORE_DELIVERIES_DELIVERY_DOUBT_H
 
 #include "node/core/deliveries/inbox.h"
 #include "proto/reason/reason.h"
+
+enum { DELIVERY_DOUBT_MINORITY_MS = 10 * 60 * 1000 };
 
 // Returns what a request of the job's INBOX_WEBHOOK waits for, or REASON_NONE if it may be claimed.
 enum reason_code delivery_doubt_check(struct deliveries *deliveries, const struct job *job,

@@ -242,6 +242,24 @@ static void survivor_of_two_peers_takes_over_after_minutes(void **state)
     end_in_order(&trial, 0);
 }
 
+static void survive_two_of_three(void (*fault)(struct sim_node *), uint64_t within_ms)
+{
+    struct trial trial = {.job.prefer = "n2"};
+    struct sim *sim = begin(&trial, 3);
+    add_causes(&trial, 5);
+    fault(sim->nodes[0]);
+    fault(sim->nodes[1]);
+    sim_run(sim, within_ms);
+    end_in_order(&trial, 0);
+}
+
+static void survivor_of_three_peers_takes_over(void **state)
+{
+    (void)state;
+    survive_two_of_three(sim_node_kill, MINUTES(4));
+    survive_two_of_three(sim_node_power_cut, MINUTES(12));
+}
+
 static void pinned_node_carries_on_alone(void **state)
 {
     (void)state;
@@ -293,6 +311,7 @@ int main(void)
         cmocka_unit_test(queue_shows_what_waits_for_a_device_after_a_reboot),
         cmocka_unit_test(bystander_leaves_requests_alone),
         cmocka_unit_test(survivor_of_two_peers_takes_over_after_minutes),
+        cmocka_unit_test(survivor_of_three_peers_takes_over),
         cmocka_unit_test(pinned_node_carries_on_alone),
         cmocka_unit_test(run_without_votes_keeps_its_place_for_minutes),
     };
