@@ -3,7 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +13,7 @@
 
 #include "node/cli/files/archive_format.h"
 #include "node/cli/files/safe_path.h"
+#include "node/cli/output/print.h"
 #include "node/os/file.h"
 
 enum { BLOCK_SIZE = 64 * 1024 };
@@ -113,10 +114,14 @@ bool archive_names_contents(const char *path)
     return !*copy || is_dots(slash ? slash + 1 : copy);
 }
 
-static int is_glob_error(const char *path, int error)
+static bool add_contents_of(struct packer *packer, const char *text, struct items *items)
 {
-    (void)path;
-    return error != ENOENT && error != ENOTDIR;
+    if (!packer->source->is_globs)
+        return add_contents(packer, text, open(text, O_RDONLY | O_DIRECTORY | O_CLOEXEC), items);
+    CLEANUP(safe_path_close) struct safe_path path = {.use = SAFE_PATH_READ};
+    if (!safe_path_open(&path, text))
+        return refuse(packer, text, path.error);
+    return add_contents(packer, text, openat(path.folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), items);
 }
 
 // Returns the first wildcard of `pattern`, or its end. A name that exists, such as "[id].js", has none. A
@@ -131,38 +136,60 @@ static const char *find_wildcard(const char *pattern)
     return pattern + size + strcspn(pattern + size, ARCHIVE_WILDCARDS);
 }
 
-static int expand(const char *pattern, glob_t *found)
+// Adds the matches of `pattern`, which is literal up to `wildcard`. Unlike glob(3), this looks behind no link
+// that safe_path.h refuses.
+static bool expand(struct packer *packer, const char *pattern, const char *wildcard, struct items *items)
 {
-    CLEANUP(buffer_deinit) struct buffer escaped = {0};
-    for (const char *at = pattern, *wildcard = find_wildcard(pattern); *at; at++)
-        buffer_add_format(&escaped, "%s%c", at < wildcard && strchr("?[\\", *at) ? "\\" : "", *at);
-    buffer_add_u8(&escaped, 0);
-    return glob((const char *)escaped.data, GLOB_NOSORT, is_glob_error, found);
+    const char *start = wildcard, *rest = wildcard + strcspn(wildcard, "/");
+    while (*wildcard && start > pattern && start[-1] != '/')
+        start--;
+    AUTO_FREE char *literal = print_new("%.*s%s", (int)(start - pattern), pattern, *wildcard ? "." : "");
+    CLEANUP(safe_path_close) struct safe_path path = {.use = SAFE_PATH_INSPECT};
+    CLEANUP(items_deinit) struct items contents = {0};
+    struct stat status;
+    if (!safe_path_open(&path, literal))
+        return errno == EPERM
+                   ? omit(packer, pattern, path.error)
+                   : !*wildcard || errno == ENOENT || errno == ENOTDIR || refuse(packer, pattern, path.error);
+    if (!*wildcard) {
+        if (fstatat(path.folder, path.name, &status, AT_SYMLINK_NOFOLLOW) == 0)
+            add_item(items, pattern);
+        return true;
+    }
+    AUTO_FREE char *glob = print_new("%.*s", (int)(rest - start), start);
+    bool is_listed = add_contents_of(packer, literal, &contents);
+    for (size_t i = 0; is_listed && i < contents.count; i++) {
+        const struct item *item = &contents.at[i];
+        AUTO_FREE char *next = print_new("%s%s", item->path, rest);
+        if (fnmatch(glob, item->name, FNM_PERIOD) == 0)
+            is_listed =
+                expand(packer, next, next + strlen(item->path) + strcspn(rest, ARCHIVE_WILDCARDS), items);
+    }
+    return is_listed;
 }
 
 bool archive_has_match(const char *pattern)
 {
-    CLEANUP(globfree) glob_t found = {0};
-    return expand(pattern, &found) == 0;
+    CLEANUP(items_deinit) struct items found = {0};
+    struct archive_source source = {.is_globs = true, .may_omit = true};
+    return expand(&(struct packer){.source = &source}, pattern, find_wildcard(pattern), &found) &&
+           (found.count || source.omitted_count);
 }
 
 static bool add_matches(struct packer *packer, const char *pattern, struct items *items)
 {
     CLEANUP(items_deinit) struct items normal = {0};
-    CLEANUP(globfree) glob_t found = {0};
-    const int outcome = expand(pattern, &found);
-    if (outcome && outcome != GLOB_NOMATCH)
-        return refuse(packer, pattern, "a folder on this path cannot be read");
+    const size_t first = items->count;
+    if (!expand(packer, pattern, find_wildcard(pattern), items))
+        return false;
     const char *text = add_item(&normal, pattern)->path, *wildcard = text + strcspn(text, ARCHIVE_WILDCARDS);
     const bool is_named = !*find_wildcard(text);
     const char *kept = *text == '/' ? (const char *)memrchr(text, '/', (size_t)(wildcard - text)) + 1 : text;
     for (const char *mark = pattern, *end = pattern + strcspn(pattern, ARCHIVE_WILDCARDS);
          (mark = strstr(mark, "/./")) && mark < end; mark++)
         kept = text + strlen(text) - strlen(add_item(&normal, mark + 1)->path);
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        if (archive_names_contents(found.gl_pathv[i])) // ".*" matches "." and ".."
-            continue;
-        struct item *item = add_item(items, found.gl_pathv[i]);
+    for (size_t i = first; i < items->count; i++) {
+        struct item *item = &items->at[i];
         item->name = item->path + (kept - text);
         item->is_named = is_named;
         if (!stays_within(item->name, 0))
@@ -330,7 +357,7 @@ bool archive_pack(void *context, content_stream_consumer *consume, void *sink)
     for (size_t i = 0; is_listed && i < source->path_count; i++) {
         const char *path = source->paths[i];
         if (archive_names_contents(path))
-            is_listed = add_contents(&packer, path, open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), &items);
+            is_listed = add_contents_of(&packer, path, &items);
         else if (source->is_globs)
             is_listed = add_matches(&packer, path, &items);
         else

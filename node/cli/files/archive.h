@@ -41,7 +41,7 @@ struct archive_source {
 };
 
 bool archive_names_contents(const char *path); // true if only the contents of this folder are stored
-bool archive_has_match(const char *pattern);   // false also if a folder on its path cannot be read
+bool archive_has_match(const char *pattern);   // false if a folder cannot be read; true if a link is refused
 content_stream_producer archive_pack;          // the context is a struct archive_source
 
 enum archive_policy {
@@ -59,13 +59,15 @@ struct archive_target {
     int directory; // borrowed
     enum archive_policy policy;
     const char *rename; // NULL, or the name for the archive's top entry, which must be the only one
-    // NULL for all. Any other entry is an error, and a link that leads to another is left out.
+    // NULL for all. If set, the sender is not trusted: any other entry is an error, and links are made last,
+    // only if they lead to a file that this archive has delivered or to a folder that it has created.
     const struct expected_files *expected;
     bool keeps_order; // with ARCHIVE_REPLACE: a file from a later request stays (request_order.h)
     // Results
     size_t file_count, superseded_count, omitted_link_count;
-    bool has_unexpected;            // that is the error
-    char error[ARCHIVE_ERROR_SIZE]; // "PATH: cause"
+    char omitted_links[ARCHIVE_ERROR_SIZE]; // their paths, as far as they fit
+    bool has_unexpected;                    // that is the error
+    char error[ARCHIVE_ERROR_SIZE];         // "PATH: cause"
     struct archive_unpacker *unpacker;
 };
 

@@ -21,6 +21,12 @@
 static const char MALFORMED[] = "the archive is malformed",
                   DIFFERS[] = "a different file of this name exists; --force replaces it";
 
+enum { LINK_CHAIN_MAX = 8, LINK_BYTES_MAX = 64 * 1024 * 1024 };
+
+struct file_id {
+    uint64_t device, inode;
+};
+
 struct archive_unpacker {
     enum unpacker_state { AT_VERSION, AT_HEADER, AT_NAME, AT_TARGET, AT_CONTENTS, AT_END } state;
     uint64_t left_bytes; // of the state's field
@@ -32,6 +38,8 @@ struct archive_unpacker {
     bool is_comparing;
     struct file_update update; // has a path while `fd` is a temporary file
     char top[NAME_MAX + 1];    // the name of the newest top entry before `rename`
+    struct buffer delivered;   // of a download: a struct file_id for each file and each new folder
+    struct buffer links;       // of a download, yet to be made: path | NUL | target | NUL
     size_t depth;
     struct level {
         int fd;
@@ -57,13 +65,18 @@ void archive_handle_signals(void)
             signal(NUMBERS[i], SIG_IGN);
 }
 
+// Appends the path of the newest entry, and a NUL.
+static void add_path(const struct archive_unpacker *unpacker, struct buffer *out)
+{
+    for (size_t i = 0; i <= unpacker->depth && unpacker->levels[i].name[0]; i++)
+        buffer_add_format(out, "%s%s", i ? "/" : "", unpacker->levels[i].name);
+    buffer_add_u8(out, 0);
+}
+
 static bool fail(struct archive_target *target, const char *cause)
 {
-    const struct archive_unpacker *unpacker = target->unpacker;
     CLEANUP(buffer_deinit) struct buffer path = {0};
-    for (size_t i = 0; i <= unpacker->depth && unpacker->levels[i].name[0]; i++)
-        buffer_add_format(&path, "%s%s", i ? "/" : "", unpacker->levels[i].name);
-    buffer_add_u8(&path, 0);
+    add_path(target->unpacker, &path);
     snprintf(target->error, sizeof target->error, "%.400s%s%s", (const char *)path.data,
              path.size > 1 ? ": " : "", cause);
     return false;
@@ -83,10 +96,16 @@ static bool is_planted(const struct level *level, int fd)
     return fstat(fd, &status) != 0 || safe_path_is_planted(level->fd, &status);
 }
 
+static void note_delivered(struct archive_target *target, int fd)
+{
+    struct stat status;
+    if (target->expected && fstat(fd, &status) == 0)
+        buffer_add(&target->unpacker->delivered, &(struct file_id){status.st_dev, status.st_ino},
+                   sizeof(struct file_id));
+}
+
 static bool enter_folder(struct archive_target *target, struct level *level)
 {
-    if (mkdirat(level->fd, level->name, target->unpacker->mode | S_IRWXU) != 0 && errno != EEXIST)
-        return fail(target, strerror(errno));
     level[1] =
         (struct level){.fd = openat(level->fd, level->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
     if (level[1].fd < 0)
@@ -96,6 +115,18 @@ static bool enter_folder(struct archive_target *target, struct level *level)
     if (is_planted(level, level[1].fd))
         return fail(target, SAFE_PATH_PLANTED);
     return expect(target->unpacker, AT_HEADER, HEADER_SIZE);
+}
+
+static bool make_folder(struct archive_target *target, struct level *level)
+{
+    const bool is_new = mkdirat(level->fd, level->name, target->unpacker->mode | S_IRWXU) == 0;
+    if (!is_new && errno != EEXIST)
+        return fail(target, strerror(errno));
+    if (!enter_folder(target, level))
+        return false;
+    if (is_new)
+        note_delivered(target, level[1].fd);
+    return true;
 }
 
 static bool leave_folder(struct archive_target *target, struct level *level)
@@ -191,41 +222,26 @@ static bool end_file(struct archive_target *target, const struct level *level)
         close_file(unpacker, -ECANCELED);
         target->superseded_count++;
     } else {
+        note_delivered(target, unpacker->fd);
         error = close_file(unpacker, error);
         target->file_count += !error;
     }
     return error ? fail(target, strerror(-error)) : expect(unpacker, AT_HEADER, HEADER_SIZE);
 }
 
-// Matches the path of the first `depth` levels, followed by `rest`.
-static enum expected_match match(const struct archive_target *target, size_t depth, const char *rest)
+static bool has_link(const struct level *level, const char *text)
 {
-    CLEANUP(buffer_deinit) struct buffer path = {0};
-    if (!target->expected)
-        return EXPECTED_FOUND;
-    for (size_t i = 0; i < depth; i++)
-        buffer_add_format(&path, "%s/", i ? target->unpacker->levels[i].name : target->unpacker->top);
-    buffer_add(&path, rest, strlen(rest) + 1);
-    return expected_match(target->expected, (const char *)path.data);
+    char old[PATH_MAX] = "";
+    return readlinkat(level->fd, level->name, old, sizeof old - 1) > 0 && strcmp(old, text) == 0;
 }
 
 static bool make_link(struct archive_target *target, const struct level *level, const char *text)
 {
-    char old[PATH_MAX] = "", temporary[32];
-    const size_t depth = target->unpacker->depth;
-    size_t climb_count = 0;
-    while (climb_count <= depth && !stays_within(text, climb_count))
-        climb_count++;
-    if (climb_count + (target->rename != NULL) > depth) // a renamed entry is the whole destination
-        return fail(target, LINK_LEAVES);
-    if (match(target, depth - climb_count, text) < EXPECTED_NAMED) {
-        target->omitted_link_count++;
-        return true;
-    }
+    char temporary[32];
     CLEANUP(file_close_fd) int fd = openat(level->fd, level->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     if (fd >= 0 && is_planted(level, fd))
         return fail(target, SAFE_PATH_PLANTED);
-    if (fd >= 0 && readlinkat(fd, "", old, sizeof old - 1) > 0 && strcmp(old, text) == 0)
+    if (fd >= 0 && has_link(level, text))
         return true;
     if (target->policy != ARCHIVE_REPLACE)
         return symlinkat(text, level->fd, level->name) == 0 ||
@@ -239,6 +255,77 @@ static bool make_link(struct archive_target *target, const struct level *level, 
     return false;
 }
 
+static bool on_link(struct archive_target *target, const struct level *level, const char *text)
+{
+    struct archive_unpacker *unpacker = target->unpacker;
+    const size_t floor = target->rename != NULL; // a renamed entry is the whole destination
+    if (unpacker->depth < floor || !stays_within(text, unpacker->depth - floor))
+        return fail(target, LINK_LEAVES);
+    if (!target->expected || has_link(level, text))
+        return make_link(target, level, text);
+    add_path(unpacker, &unpacker->links);
+    buffer_add(&unpacker->links, text, strlen(text) + 1);
+    return unpacker->links.size <= LINK_BYTES_MAX ||
+           fail(target, "too many links; download fewer folders at once");
+}
+
+static int compare_files(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct file_id));
+}
+
+static bool is_delivered(const struct buffer *delivered, int folder, const char *path)
+{
+    struct stat status;
+    return delivered->size && fstatat(folder, path, &status, 0) == 0 &&
+           bsearch(&(struct file_id){status.st_dev, status.st_ino}, delivered->data,
+                   delivered->size / sizeof(struct file_id), sizeof(struct file_id), compare_files);
+}
+
+// Makes the link at `path` below `level` if its target was delivered, and otherwise defers it again.
+static bool try_link(struct archive_target *target, struct level *level, const char *path, const char *text)
+{
+    const size_t size = strcspn(path, "/");
+    snprintf(level->name, sizeof level->name, "%.*s", (int)size, path);
+    if (path[size])
+        return enter_folder(target, level) && try_link(target, level + 1, path + size + 1, text) &&
+               leave_folder(target, level + 1);
+    return is_delivered(&target->unpacker->delivered, level->fd, text) ? make_link(target, level, text)
+                                                                       : on_link(target, level, text);
+}
+
+static const char *next_text(struct reader *list)
+{
+    return (const char *)reader_bytes(list, strlen((const char *)list->rest.data) + 1).data;
+}
+
+// A link to anything that was here before could make a later upload send that. Each pass makes at least one
+// more link of a chain.
+static bool make_deferred_links(struct archive_target *target)
+{
+    struct archive_unpacker *unpacker = target->unpacker;
+    if (unpacker->delivered.size)
+        qsort(unpacker->delivered.data, unpacker->delivered.size / sizeof(struct file_id),
+              sizeof(struct file_id), compare_files);
+    for (size_t pass = 0, size = 0; pass < LINK_CHAIN_MAX && size != unpacker->links.size; pass++) {
+        CLEANUP(buffer_deinit) struct buffer links = unpacker->links;
+        unpacker->links = (struct buffer){0};
+        size = links.size;
+        for (struct reader list = reader_of(buffer_view(&links)); list.rest.size;) {
+            const char *path = next_text(&list);
+            if (!try_link(target, unpacker->levels, path, next_text(&list)))
+                return false;
+        }
+    }
+    for (struct reader list = reader_of(buffer_view(&unpacker->links)); list.rest.size; next_text(&list)) {
+        const size_t size = strlen(target->omitted_links);
+        snprintf(target->omitted_links + size, sizeof target->omitted_links - size, "%s%s", size ? ", " : "",
+                 next_text(&list));
+        target->omitted_link_count++;
+    }
+    return true;
+}
+
 static bool on_header(struct archive_target *target, struct level *level)
 {
     struct archive_unpacker *unpacker = target->unpacker;
@@ -248,7 +335,7 @@ static bool on_header(struct archive_target *target, struct level *level)
     const size_t name_size = reader_u8(&header);
     unpacker->size_bytes = reader_u64(&header);
     if (!(unpacker->type | unpacker->mode | name_size | unpacker->size_bytes))
-        return leave_folder(target, level);
+        return (unpacker->depth || make_deferred_links(target)) && leave_folder(target, level);
     if (unpacker->depth == ARCHIVE_DEPTH_MAX)
         return fail(target, TOO_DEEP);
     return unpacker->mode > MODE_MASK ? fail(target, MALFORMED) : expect(unpacker, AT_NAME, name_size);
@@ -266,9 +353,14 @@ bool archive_starts_with(struct bytes start, const char *name)
 static bool is_expected(const struct archive_target *target)
 {
     const uint8_t type = target->unpacker->type;
-    return match(target, target->unpacker->depth + 1, "") >= (type == TYPE_FOLDER ? EXPECTED_PARENT
-                                                              : type == TYPE_LINK ? EXPECTED_FOUND
-                                                                                  : EXPECTED_NAMED);
+    CLEANUP(buffer_deinit) struct buffer path = {0};
+    for (size_t i = 0; i <= target->unpacker->depth; i++)
+        buffer_add_format(&path, "%s/", i ? target->unpacker->levels[i].name : target->unpacker->top);
+    buffer_add_u8(&path, 0);
+    return expected_match(target->expected, (const char *)path.data) >= (type == TYPE_FOLDER ? EXPECTED_PARENT
+                                                                         : type == TYPE_LINK
+                                                                             ? EXPECTED_FOUND
+                                                                             : EXPECTED_NAMED);
 }
 
 static bool on_name(struct archive_target *target, struct level *level, const char *name)
@@ -284,7 +376,7 @@ static bool on_name(struct archive_target *target, struct level *level, const ch
         return fail(target, strerror(ENAMETOOLONG));
     if (is_dots(name) || strchr(name, '/'))
         return fail(target, PATH_LEAVES);
-    target->has_unexpected = !is_expected(target);
+    target->has_unexpected = target->expected && !is_expected(target);
     if (target->has_unexpected)
         return fail(target, unpacker->type == TYPE_LINK ? "this link was not requested"
                                                         : "this file was not requested");
@@ -292,7 +384,7 @@ static bool on_name(struct archive_target *target, struct level *level, const ch
     case TYPE_FILE:
         return open_file(target, level);
     case TYPE_FOLDER:
-        return unpacker->size_bytes ? fail(target, MALFORMED) : enter_folder(target, level);
+        return unpacker->size_bytes ? fail(target, MALFORMED) : make_folder(target, level);
     case TYPE_LINK:
         return unpacker->size_bytes >= PATH_MAX ? fail(target, MALFORMED)
                                                 : expect(unpacker, AT_TARGET, unpacker->size_bytes);
@@ -316,7 +408,7 @@ static bool on_field(struct archive_target *target)
     if (unpacker->state == AT_NAME)
         return on_name(target, level, text);
     if (unpacker->state == AT_TARGET)
-        return make_link(target, level, text) && expect(unpacker, AT_HEADER, HEADER_SIZE);
+        return on_link(target, level, text) && expect(unpacker, AT_HEADER, HEADER_SIZE);
     return *text == VERSION ? expect(unpacker, AT_HEADER, HEADER_SIZE)
                             : fail(target, "the archive has an unknown format; upgrade katydid");
 }
@@ -358,6 +450,8 @@ bool archive_finish(struct archive_target *target)
     while (unpacker->depth)
         close(unpacker->levels[unpacker->depth--].fd);
     buffer_deinit(&unpacker->field);
+    buffer_deinit(&unpacker->delivered);
+    buffer_deinit(&unpacker->links);
     free(unpacker);
     target->unpacker = NULL;
     return !target->error[0];

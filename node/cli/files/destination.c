@@ -84,8 +84,8 @@ static int place_finish(struct place *place, const char *cause)
     const bool is_whole = archive_finish(&place->target);
     progress_bar_erase();
     if (place->target.omitted_link_count)
-        print_notice("%s: left out %s to files that were not requested", place->text,
-                     print_count(place->target.omitted_link_count, "link").text);
+        print_notice("%s: left out %s whose target did not come with this download: %s", place->text,
+                     print_count(place->target.omitted_link_count, "link").text, place->target.omitted_links);
     if (*cause)
         return print_failure("%s", cause);
     return is_whole ? COMMAND_DONE

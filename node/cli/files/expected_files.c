@@ -68,8 +68,6 @@ static enum expected_match match_reading(const struct expected_reading *reading,
     const char *const *glob = reading->globs;
     char *rest = NULL;
     for (const char *name = strtok_r(copy, "/", &rest); name; name = strtok_r(NULL, "/", &rest)) {
-        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
-            continue;
         if (!*glob)
             return EXPECTED_FOUND;
         if (strcmp(*glob, name) != 0 && fnmatch(*glob, name, FNM_PERIOD) != 0)

@@ -20,7 +20,7 @@ enum expected_match { // each allows more than the one before
 
 // `arena` must have no ceiling.
 void expected_add(struct expected_files *expected, const char *pattern, struct arena *arena);
-// `path` is relative to the archive's root. Its components "." and ".." are skipped.
+// `path` is relative to the archive's root.
 enum expected_match expected_match(const struct expected_files *expected, const char *path);
 
 #endif

@@ -61,7 +61,7 @@ static bool fail(struct safe_path *path, int error)
 static bool refuse(struct safe_path *path, const char *cause)
 {
     snprintf(path->error, sizeof path->error, "`%s`: %.120s", path->name, cause);
-    errno = EACCES;
+    errno = EPERM;
     return false;
 }
 

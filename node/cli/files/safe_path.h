@@ -31,7 +31,8 @@ struct safe_path {
     bool is_exposed; // another user may have renamed one of the components so far
 };
 
-// Returns false, and sets `error` and errno, on failure. Open `name` with O_NOFOLLOW. Always close the path.
+// Returns false, and sets `error` and errno, on failure; EPERM means a refusal.
+// Open `name` with O_NOFOLLOW. Always close the path.
 bool safe_path_open(struct safe_path *path, const char *text) WARN_UNUSED;
 void safe_path_close(struct safe_path *path);
 // Returns true if `folder` is shared, like /tmp, and `entry` in it is a hard link or belongs to neither this

@@ -200,6 +200,35 @@ static void nothing_else_is_downloaded(void **state)
     LISTS("d d/e d/e/l d/f");
 }
 
+static void a_link_leads_only_to_what_came_with_it(void **state)
+{
+    (void)state;
+    SHELL("mkdir in/own out/own && : >out/own/key && ln -s own out/alias && cd in && ln -s own/key file && "
+          "ln -s own folder && ln -s alias/key via && ln -s later early && ln -s .. d/up && "
+          "ln -s b/e/l a && ln -s d b");
+    PACK(PATHS("in/."));
+    for (int i = 0; i < 2; i++) {
+        assert_string_equal(download(".", NULL), "");
+        LISTS("a alias b d d.x d/e d/e/l d/f own own/key");
+    }
+    forge('l', "b", "own"); // would redirect `a`
+    assert_string_equal(download(".", NULL), "");
+    SHELL("grep -q new out/a");
+}
+
+static void nothing_is_listed_behind_a_refused_link(void **state)
+{
+    static const char *const PATTERNS[] = {"tmp/l/.", "tmp/l/*", "tmp/*/*/*", "tmp/l/none*", "tmp/*/none"};
+    (void)state;
+    SHELL("mkdir -m 777 tmp && mkdir -p private/marker/marker && ln -s ../private tmp/l");
+    for (size_t i = 0; i < COUNT_OF(PATTERNS); i++) {
+        assert_non_null(strstr(PACK(PATHS(PATTERNS[i]), .is_globs = true), "another user"));
+        assert_null(strstr(error, "marker"));
+        assert_int_equal(packed.size, 0);
+        assert_true(archive_has_match(PATTERNS[i]));
+    }
+}
+
 static void the_paths_of_a_record_are_printed_only_with_content(void **state)
 {
     CLEANUP(buffer_deinit) struct buffer yaml = {0};
@@ -264,6 +293,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(nothing_leaves_the_folder, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_a_pattern_collects_is_expected, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nothing_else_is_downloaded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_link_leads_only_to_what_came_with_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(nothing_is_listed_behind_a_refused_link, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_paths_of_a_record_are_printed_only_with_content, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_confined_process_writes_only_in_its_folder, set_up, tear_down),
