@@ -86,6 +86,7 @@ class Gate(fleet_case.FleetCase):
         self.refused("bob planted", "set", "job", "--accept", accept[1][:8], "--", "true")
         self.refused("bob planted", "edit", "job")
         self.refused("bob planted", "apply", "-", stdin=node.run("export").stdout)
+        self.refused("bob planted", "apply", "-", stdin=node.run("export").stdout.replace("first", "edited"))
         self.refused("bob planted token marker", "key", "revoke", "bob", "--adopt")
         self.assertEqual(self.answer(b"n", "set", "job", "--note", "x"), fleet.FAILED)
         self.assertEqual(node.ask("show", "job")["definition"]["by"], "bob")
@@ -138,6 +139,17 @@ class Gate(fleet_case.FleetCase):
         self.assertIn("revocation of bob", self.node.run("key", "rotate", "root", status=fleet.FAILED).stderr)
         self.assertIn("revoked the key of bob", self.node.run("doctor", status=fleet.FAILED).stdout)
         self.refused("bob planted", "set", "job", "--note", "x")
+
+    def test_retry_remembers_a_hidden_revocation(self):
+        node, bob = self.node, ("--operator", self.node.operator("bob"))
+        node.add("manual", "--event", "other", "--", "false")
+        node.add("listener", "--event", "go", "--", "false")
+        node.run(*bob, "emit", "go", "--data", "marker")
+        node.run(*bob, "run", "manual", "--data", "marker", "--wait", status=fleet.FAILED)
+        fleet.wait_until(lambda: node.ended("listener", "failed"), 20, "the event has run")
+        self.hide("key revoke bob")
+        self.refused("bob data", "retry", "manual")
+        self.assertIn("lacks its revocation", node.run("retry", "listener", status=fleet.FAILED).stderr)
 
     def test_no_copy_goes_to_a_node_whose_change_is_hidden(self):
         self.hide("label one trusted=no")

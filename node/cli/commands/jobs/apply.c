@@ -110,16 +110,9 @@ static bool has_source(const struct definition *definition, const char *source)
                                         : definition->source == source;
 }
 
-static struct hash hash_command(const struct definition *job)
-{
-    return definition_content(&(struct definition){.argv = job->argv,
-                                                   .argument_count = job->argument_count,
-                                                   .script = job->script,
-                                                   .shell = job->shell});
-}
-
 // Returns the origin of what `wanted` takes from the job's present version. A file is the user's own, but it
-// inherits the webhook, and may be a copy: from the page, or an export of a command that had been stopped.
+// inherits the webhook, and may be a copy: from the page, or an export of a job that had been stopped.
+// Any one of its keys can be harmful, so no amount of editing shows that it is not.
 static struct gate_origin find_inherited(const struct plan *plan, const struct job_schema_job *job,
                                          const struct job_view *view)
 {
@@ -129,9 +122,7 @@ static struct gate_origin find_inherited(const struct plan *plan, const struct j
     struct gate_origin origin = gate_origin_of_job(&plan->session.trust, &view->signed_);
     if (job->attach_prefix)
         origin.attached = (struct content_ref){0};
-    const struct hash command = hash_command(wanted), before = hash_command(&view->signed_.definition);
-    const bool is_copy =
-        (origin.is_outdated && plan->replaces) || (origin.is_denied && hash_equal(&command, &before));
+    const bool is_copy = origin.is_denied || (origin.is_outdated && plan->replaces);
     if (wanted->webhook.gateways || (is_copy && !plan->revert))
         return origin;
     gate_warn(&origin);

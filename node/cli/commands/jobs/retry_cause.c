@@ -94,6 +94,12 @@ static int copy_event(struct repeat *repeat, struct bytes record)
         return print_failure("%s does not accept the event %s from %s, so that run cannot be repeated; use "
                              "`katydid run %s --data`",
                              repeat->job, name_short_job(name), by ? by->name : node->name, repeat->job);
+    if (by ? gate_origin_of(&session->trust, &by->id, &id, PERMISSION_GRANTED).is_denied
+           : nodes_is_outdated(session, node))
+        return print_failure(
+            "the event of that run is from %s, and the agent lacks its revocation or another change "
+            "that you have seen; use another peer",
+            by ? by->name : node->name);
     add_due(repeat, stamp_wall_ms(event.stamp));
     add_context(repeat, "KATYDID_EVENT", name);
     add_context(repeat, "KATYDID_EVENT_FROM", by ? by->name : node->name);
@@ -148,11 +154,14 @@ static int pass_overrides(const struct repeat *repeat, const struct trust_reques
     struct gate_origin origin = gate_origin_of(trust, &signed_->signer_id, &signed_->id, PERMISSION_GRANTED);
     snprintf(origin.subject, sizeof origin.subject, "a manual run of %s", repeat->job);
     origin.is_outdated =
+        (old->has_arguments || old->variable_count) &&
         old->stamp < seen_get(trust->seen, seen_key(SEEN_MANUAL_RUN, old->namespace_name, old->name));
     for (size_t i = 0; i < old->argument_count; i++)
         buffer_add_format(&text, "  argument  %s\n", old->arguments[i]);
     for (size_t i = 0; i < old->variable_count; i++)
         buffer_add_format(&text, "  variable  %s\n", old->variables[i]);
+    if (old->data.size)
+        buffer_add_text(&text, "  data      see `katydid why --data`\n");
     return gate_pass(repeat->session.signer.line, &origin, buffer_view(&text));
 }
 
@@ -180,8 +189,7 @@ static int copy_request(struct repeat *repeat, struct bytes record)
         return print_failure("that run of %s got its arguments, variables or data from a key that is limited "
                              "to some nodes, and a retry would lift that limit; use `katydid run %s`",
                              repeat->job, repeat->job);
-    if (old.has_arguments || old.variable_count)
-        RETURN_IF_ERROR(pass_overrides(repeat, &signed_));
+    RETURN_IF_ERROR(pass_overrides(repeat, &signed_));
     repeat->old = old;
     request->has_arguments = old.has_arguments;
     request->arguments = old.arguments;
