@@ -172,13 +172,31 @@ static int resume_job(struct change *change)
     return COMMAND_DONE;
 }
 
+// Fails if a job still has a pause, as when the agent's reply had no space for all of them.
+static int check_resumed(struct change *change)
+{
+    struct session *session = &change->session;
+    int status = COMMAND_DONE;
+    session->client.wants_health = false;
+    for (size_t i = 0; !session->is_printing && i < change->names.count; i++) {
+        job_view_close(&session->view);
+        RETURN_IF_ERROR(
+            job_view_open(&session->client, &session->trust, change->names.list[i], &session->view));
+        if (session->view.row->pause_count)
+            status = print_failure("%s has further pauses; repeat `katydid resume`",
+                                   name_short_job(session->view.job));
+    }
+    return status;
+}
+
 int commands_resume(const struct command_line *line)
 {
     CLEANUP(change_deinit) struct change change = {.line = line, .done = "resumed", .wants_health = true};
     if (batch_ref_is_meant(line))
         return batches_change(line, TASK_CHANGE_RESUME, 0);
     RETURN_IF_ERROR(sign_selected(&change, SCOPE_PAUSE, resume_job));
-    return put_and_print(&change);
+    RETURN_IF_ERROR(put_and_print(&change));
+    return check_resumed(&change);
 }
 
 // Names the jobs that refer to the removed job by name.
