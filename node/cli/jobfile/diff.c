@@ -5,16 +5,18 @@
 #include "node/cli/output/arena_text.h"
 #include "node/cli/output/terminal_escaping.h"
 
+enum { COMPARISON_COUNT_MAX = 2 * 1000 * 1000 }; // for one diff
+
 struct lines {
     struct bytes items[DIFF_LINE_COUNT_MAX];
     size_t count;
 };
 
-// Splits up to DIFF_LINE_COUNT_MAX lines off `text`. Returns the remaining text.
-static struct bytes split(struct bytes text, struct lines *ret)
+// Splits up to `count` lines off `text`. Returns the remaining text.
+static struct bytes split(struct bytes text, size_t count, struct lines *ret)
 {
     ret->count = 0;
-    while (text.size && ret->count < DIFF_LINE_COUNT_MAX) {
+    while (text.size && ret->count < count) {
         struct bytes line = arena_text_next_raw_line(&text);
         ret->items[ret->count++] = bytes_of(line.data, line.size - (line.data[line.size - 1] == '\n'));
     }
@@ -70,9 +72,13 @@ static void print_line_diff(const struct lines *old, const struct lines *new, FI
 void diff_print(struct bytes before, struct bytes after, FILE *out)
 {
     struct lines *old = base_alloc(1, sizeof *old), *new = base_alloc(1, sizeof *new);
+    size_t line_count = 1;
+    for (struct bytes rest = before; rest.size; line_count++)
+        (void)arena_text_next_raw_line(&rest);
+    const size_t count = MIN_OF(COMPARISON_COUNT_MAX / line_count + 1, (size_t)DIFF_LINE_COUNT_MAX);
     while (before.size || after.size) {
-        before = split(before, old);
-        after = split(after, new);
+        before = split(before, count, old);
+        after = split(after, count, new);
         print_line_diff(old, new, out);
     }
     free(old);

@@ -1,8 +1,8 @@
 // diff.h - a line-based diff of two texts.
 //
 // Computes the longest common subsequence by dynamic programming (Wagner & Fischer 1974). The cost is
-// quadratic, so long texts are compared DIFF_LINE_COUNT_MAX lines at a time. This may show unchanged lines as
-// changed, but never hides a change.
+// quadratic, so long texts are compared DIFF_LINE_COUNT_MAX lines at a time, and very long ones fewer. This
+// may show unchanged lines as changed, but never hides a change.
 #ifndef NODE_CLI_JOBFILE_DIFF_H
 #define NODE_CLI_JOBFILE_DIFF_H
 
