@@ -46,6 +46,7 @@ static bool set_job(struct audit_entry *entry, const char *namespace_name, const
     transient_strip(job, entry->subject);
     if (transient_has_prefix(job, TRANSIENT_EXEC_LISTED))
         name_join_job(namespace_name, TRANSIENT_EXEC, entry->subject);
+    snprintf(entry->name, sizeof entry->name, "%s", name);
     entry->stamp = stamp;
     entry->class = transient_is_job(job) ? AUDIT_COMMANDS : AUDIT_CHANGES;
     return transient_is_job(job);
@@ -95,10 +96,8 @@ static bool read_request(struct audit_entry *entry, struct arena *arena)
     entry->urgency = request.action == RUN_REQUEST_CANCEL ? AUDIT_STOP : AUDIT_WORK;
     if (!set_job(entry, request.namespace_name, request.name, request.stamp))
         entry->class = request.user[0] ? AUDIT_COMMANDS : AUDIT_RUNS;
-    else if (!request.user[0] && !request.context_count) // `exec` always ends with a cancellation
-        entry->is_routine = request.action == RUN_REQUEST_RUN
-                                ? !transient_has_prefix(request.name, TRANSIENT_EXEC_LISTED)
-                                : strcmp(strchr(entry->subject, '/') + 1, TRANSIENT_EXEC) == 0;
+    else if (request.action == RUN_REQUEST_CANCEL && !request.tasks.kind)
+        entry->is_routine = strcmp(strchr(entry->subject, '/') + 1, TRANSIENT_EXEC) == 0;
     return true;
 }
 

@@ -47,7 +47,8 @@ struct audit_entry {
     enum audit_class class;
     enum audit_role role;
     enum audit_urgency urgency;
-    bool is_routine; // the start or end of one-off work, which its definition implies unless it is repeated
+    char name[NAME_SIZE]; // of the job, with its transient suffix and without its namespace
+    bool is_routine; // the cancellation with which each `exec` ends; logged only if it is not the author's
     struct hash private_hash;  // from the trailer, or zero
     struct audit_key bare_key; // without the trailer, as 1.1.0 knows the entry; only if it is redacted
 };

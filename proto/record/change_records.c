@@ -7,12 +7,24 @@
 #include "proto/record/change_records.pb-c.h"
 #include "proto/record/incarnation.h"
 #include "proto/record/node_filter.h"
+#include "proto/record/transient_job.h"
 
 _Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
+// Clears a task change that cannot take effect, so that no reader sees one that the scheduler ignores.
+// `is_carried` says that the record has the form in which this kind of change travels.
+static void read_tasks(struct task_change *tasks, const char *job, bool is_carried)
+{
+    if (!is_carried || !transient_is_job(job) || !tasks->first || tasks->first > tasks->last)
+        *tasks = (struct task_change){0};
+}
+
 static void pause_check(struct codec *codec, void *out)
 {
-    const struct pause *pause = out;
+    struct pause *pause = out;
+    const uint32_t kind = pause->tasks.kind;
+    read_tasks(&pause->tasks, pause->name,
+               pause->lift_count == 1 && (kind == TASK_CHANGE_PAUSE || kind == TASK_CHANGE_RESUME));
     codec_check(codec, incarnation_exists(pause->incarnation));
 }
 
@@ -172,6 +184,10 @@ static void request_check(struct codec *codec, void *out)
     codec_check(codec, !request->user[0] || name_is_user(bytes_of_text(request->user)));
     read_overrides(codec, request);
     check_retry(codec, request);
+    const uint32_t kind = request->tasks.kind;
+    read_tasks(&request->tasks, request->name,
+               run_id_equal(&request->run, &RUN_REQUEST_NO_RUN) &&
+                   (kind == TASK_CHANGE_CANCEL || kind == TASK_CHANGE_PRIORITY));
     bool is_range =
         request->from_ms > 0 && request->until_ms >= request->from_ms && request->action == RUN_REQUEST_RUN;
     // A request to emit names an event, and events have no incarnation.

@@ -30,20 +30,15 @@ bool audit_gate_refuses(const struct self *self, struct bytes record)
            !directory_find_record(&self->directory, &id);
 }
 
-// Returns true if the routine request is not the only one of its kind, or is not by the author of the work.
-static bool is_repetition(const struct table *table, const struct node_id *signer, const struct record_id *id)
+// Returns true if the request is for a job that another key has defined.
+static bool is_foreign(const struct table *table, const struct node_id *signer, const struct record_id *id)
 {
     const struct table_run_request *request = table_find_run_request(table, id);
-    char name[NAME_JOB_SIZE];
     if (!request)
         return false;
     const struct table_job *job = table_find_job(table, request->body.namespace_name, request->body.name);
     const struct node_id author = job && job->active ? table_record_signer(job->active) : *signer;
-    name_join_job(request->body.namespace_name, request->body.name, name);
-    return !node_id_equal(&author, signer) ||
-           (request->body.action == RUN_REQUEST_RUN &&
-            (table_next_request_of(table, name, RUN_REQUEST_RUN, NULL) != request ||
-             table_next_request_of(table, name, RUN_REQUEST_RUN, request)));
+    return !node_id_equal(&author, signer);
 }
 
 static const char *action_of(const struct audit_entry *entry)
@@ -128,7 +123,7 @@ void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, 
     if (signer && envelope->kind == ENVELOPE_EVENT)
         log_event(self, envelope, hash, signer->name, key);
     if (!signer || !audit_entry_read(envelope->raw, &scratch, &entry) ||
-        (entry.is_routine && !is_repetition(&self->table, &signer->id, id)))
+        (entry.is_routine && !is_foreign(&self->table, &signer->id, id)))
         return;
     if (entry.is_routine)
         outbox_write(&self->outbox, &(struct effect_write){.kind = EFFECT_WRITE_AUDIT,

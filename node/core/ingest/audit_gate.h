@@ -13,8 +13,8 @@ struct self;
 // of the authority log, an expulsion or the revocation of an invite.
 bool audit_gate_refuses(const struct self *self, struct bytes record);
 // Writes a line about a new, verified record to the agent's log, if `history` lists it or it is an operator's
-// event. Also adds a repetition of one-off work to the audit log, which the store cannot tell from its first
-// start.
+// event. Also adds the cancellation of another key's `exec` to the audit log, because the store knows no
+// authors.
 void audit_gate_on_accepted(struct self *self, const struct envelope *envelope, const struct record_id *id);
 
 #endif

@@ -12,6 +12,7 @@ struct change {
     struct record_id id; // zero if the entry is redacted
     int64_t arrived_ms;  // Unix time; 0 unless the list is by arrival
     bool is_verified;
+    const struct change *start; // of one-off work: the run request that shares its row, or NULL
 };
 
 struct change_list { // set the first four members, and zero the rest

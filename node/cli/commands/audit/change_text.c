@@ -68,8 +68,12 @@ static void say_nodes(struct change_text *out, struct session *session, const st
 
 static void say_command(struct change_text *out, const struct definition *job)
 {
-    const bool is_copy = job->argument_count > 3 && strcmp(job->argv[0], SPAWN_OWN_PROGRAM) == 0 &&
+    const bool is_copy = !job->shell && !job->script && job->argument_count > 3 &&
+                         strcmp(job->argv[0], SPAWN_OWN_PROGRAM) == 0 &&
                          strcmp(job->argv[1], DESTINATION_ARGUMENT) == 0;
+    const bool is_download = is_copy && strcmp(job->argv[2], "put") != 0;
+    if (job->not_before_ms)
+        SAY(out, "not before %s", time_of(job->not_before_ms).text);
     if (job->batch.count)
         SAY(out, "%s", print_count(job->batch.total_count, "task").text);
     if (job->node[0])
@@ -78,13 +82,14 @@ static void say_command(struct change_text *out, const struct definition *job)
     say_words(out, "on ", job->selectors, job->selector_count);
     say_words(out, "not on ", job->not_nodes, job->not_node_count);
     say_words(out, "sending ", job->files.sources, job->files.source_count);
-    say_words(out, "collecting ", job->files.collect, is_copy ? 0 : job->files.collect_count);
+    say_words(out, "collecting ", job->files.collect, is_download ? 0 : job->files.collect_count);
     SAY(out, "as %s:", job->user);
     if (job->shell || job->script)
         SAY(out, "%s", job->shell ? job->shell : "(a script)");
-    if (is_copy)
-        say_words(out, strcmp(job->argv[2], "put") == 0 ? "to " : "from ", job->argv + 3,
-                  job->argument_count - 3);
+    if (is_download) // its arguments do not decide what is sent
+        say_words(out, "from ", job->files.collect, job->files.collect_count);
+    else if (is_copy)
+        say_words(out, "to ", job->argv + 3, job->argument_count - 3);
     else
         say_words(out, "", job->argv, job->argument_count);
     if (channel_is(job))
@@ -99,38 +104,48 @@ static void say_command(struct change_text *out, const struct definition *job)
 // entry, and a row may show the whole job.
 enum { SEARCHED_BYTES_MAX = 4 * 1024 * 1024 };
 
-// Record ids are hashes and form no cycle, so each chain of bases ends at a row that shows the whole job.
-static bool is_base(const struct change *older, const struct change *change, const struct definition *job)
+static bool has_id(const struct change *older, const struct change *change, const struct hash *id)
 {
-    return older->is_verified && older->entry.role == AUDIT_VERSION &&
-           hash_equal(&older->id.hash, &job->edited_from) &&
+    return older->is_verified && hash_equal(&older->id.hash, id) &&
            strcmp(older->entry.subject, change->entry.subject) == 0;
 }
 
-// Finds the version that `job` was edited from, and prints it to `out`. Leaves that empty if it is gone.
-static int print_base(struct change_list *list, const struct change *change, const struct definition *job,
-                      struct buffer *out)
+// Sets `*ret_found` to the older record `id` of the same subject, or to NULL. It may belong to `own`, a
+// zeroed list that the caller releases.
+static int find_older(struct change_list *list, const struct change *change, const struct hash *id,
+                      struct change_list *own, const struct change **ret_found)
 {
-    CLEANUP(change_list_deinit)
-    struct change_list own = {list->session, .subject = change->entry.subject, .is_search = true,
-                              .cursor = change->entry.key};
-    const struct change *base = NULL;
+    *own = (struct change_list){list->session, .subject = change->entry.subject, .is_search = true,
+                                .cursor = change->entry.key};
+    *ret_found = NULL;
     for (size_t i = list->count; i-- > 0 && list->items[i] != change;) // the rest of the page
-        if (is_base(list->items[i], change, job))
-            base = list->items[i];
-    for (size_t i = 0; !base; i++) {
+        if (has_id(list->items[i], change, id))
+            *ret_found = list->items[i];
+    for (size_t i = 0; !*ret_found; i++) {
         const struct change *older;
-        RETURN_IF_ERROR(change_list_get(&own, i, &older));
-        if (older && is_base(older, change, job))
-            base = older;
+        RETURN_IF_ERROR(change_list_get(own, i, &older));
+        if (older && has_id(older, change, id))
+            *ret_found = older;
         else if (older && list->searched_bytes < SEARCHED_BYTES_MAX)
             list->searched_bytes += older->entry.envelope.raw.size;
         else
-            return COMMAND_DONE;
+            break;
     }
-    if (base->entry.envelope.kind == ENVELOPE_DEFINITION) {
+    return COMMAND_DONE;
+}
+
+// Prints the version that `job` was edited from to `out`. Leaves that empty if it is gone, or is not the
+// preceding version: a diff against an earlier one would hide what the edit undoes.
+static int print_base(struct change_list *list, const struct change *change, const struct definition *job,
+                      struct buffer *out)
+{
+    CLEANUP(change_list_deinit) struct change_list own = {0};
+    const struct change *base;
+    RETURN_IF_ERROR(find_older(list, change, &job->edited_from, &own, &base));
+    if (base && base->entry.role == AUDIT_VERSION && base->entry.envelope.kind == ENVELOPE_DEFINITION) {
         DECODE(definition, base, before);
-        job_yaml_print_brief(&before, name_short_job(change->entry.subject), out);
+        if (before.incarnation == job->incarnation && before.version + 1 == job->version)
+            job_yaml_print_brief(&before, name_short_job(change->entry.subject), out);
     }
     return COMMAND_DONE;
 }
@@ -192,11 +207,19 @@ static int describe_definition(struct change_list *list, const struct change *ch
         abort();
     diff_print(buffer_view(&before), buffer_view(&after), file);
     fclose(file);
+    if (change->start) {
+        DECODE(run_request, change->start, request);
+        say_nodes(out, list->session, request.targets, request.target_count);
+    }
     if (before.size)
         say_diff(out);
     else
         say_command(out, &job);
-    out->submission = out->lists_tasks ? 0 : job.batch.submission + job.batch.round;
+    if (job.batch.count && !out->lists_tasks) {
+        out->submission = job.batch.submission + job.batch.round;
+        out->task_count = job.batch.count;
+        out->task_total = job.batch.total_count;
+    }
     if (is_version) {
         out->action = job.version > 1 ? "edit" : "add";
         out->version = job.version;
@@ -207,21 +230,36 @@ static int describe_definition(struct change_list *list, const struct change *ch
 static void say_tasks(struct change_text *out, const struct task_change *tasks)
 {
     static const char *const ACTIONS[] = {NULL, "pause", "resume", "cancel", "priority"};
-    if (!tasks->kind || tasks->kind >= COUNT_OF(ACTIONS))
+    if (!tasks->kind) // the decoder has cleared any change that has no effect
         return;
     out->action = ACTIONS[tasks->kind];
     SAY(out, "%s", print_count(tasks->last - tasks->first + 1, "task").text);
 }
 
-static void describe_pause(const struct change *change, struct change_text *out)
+static int describe_pause(struct change_list *list, const struct change *change, struct change_text *out)
 {
+    CLEANUP(change_list_deinit) struct change_list own = {0};
+    const struct change *lifted = NULL;
     DECODE(pause, change, pause);
+    if (pause.tasks.kind) // it should name its chunk, but would also end a real pause
+        RETURN_IF_ERROR(find_older(list, change, pause.lifts, &own, &lifted));
     out->action = pause.lift_count ? "resume" : "pause";
-    if (pause.until_ms)
+    if (pause.until_ms && (!pause.lift_count || pause.tasks.kind == TASK_CHANGE_PAUSE))
         SAY(out, "until %s", time_of(pause.until_ms).text);
+    say_tasks(out, &pause.tasks);
+    if (pause.tasks.kind && !(lifted && lifted->entry.envelope.kind == ENVELOPE_DEFINITION))
+        SAY(out, "(%s a pause of the whole job)", lifted ? "and ends" : "may also end");
     if (pause.note)
         SAY(out, "%s", pause.note);
-    say_tasks(out, &pause.tasks);
+    return COMMAND_DONE;
+}
+
+// Returns the Unix time of a start that the request puts off by more than clocks may differ, or 0.
+static int64_t postponed_ms(const struct change *change, const struct run_request *request)
+{
+    const int64_t due_ms = MAX_OF(stamp_wall_ms(request->stamp), request->not_before_ms);
+    return request->action == RUN_REQUEST_RUN && due_ms - LIMIT_STAMP_AHEAD_MS > change->arrived_ms ? due_ms
+                                                                                                    : 0;
 }
 
 static void describe_request(struct session *session, const struct change *change, struct change_text *out)
@@ -231,33 +269,35 @@ static void describe_request(struct session *session, const struct change *chang
                   : request.action == RUN_REQUEST_EMIT ? "emit"
                   : !run_request_is_retry(&request)    ? "run"
                                                        : "retry";
+    if (postponed_ms(change, &request))
+        SAY(out, "not before %s", time_of(postponed_ms(change, &request)).text);
     if (request.until_ms)
         SAY(out, "from %s until %s", time_of(request.from_ms).text, time_of(request.until_ms).text);
-    say_nodes(out, session, request.targets, request.target_count);
+    if (!request.tasks.kind) // a task change applies on every node
+        say_nodes(out, session, request.targets, request.target_count);
     if (request.user[0])
         SAY(out, "as %s", request.user);
     say_words(out, "with ", request.variables, request.variable_count);
     say_words(out, "-- ", request.arguments, request.argument_count);
+    if (request.has_arguments && !request.argument_count)
+        SAY(out, "%s", "without arguments");
     say_words(out, "for ", request.context, request.context_count);
     if (request.payload_bytes)
         SAY(out, "< (%llu bytes of data)", (unsigned long long)request.payload_bytes);
     else if (request.data.size)
         SAY(out, "< (%zu bytes of data)", request.data.size);
     say_tasks(out, &request.tasks);
-    if (request.dismisses_drops && !request.tasks.kind && run_id_equal(&request.run, &RUN_REQUEST_NO_RUN))
-        SAY(out, "%s", "only the report of dropped requests");
+    if (request.dismisses_drops && run_id_equal(&request.run, &RUN_REQUEST_NO_RUN))
+        SAY(out, "%s the report of dropped requests", request.tasks.kind ? "and" : "only");
 }
 
-bool change_text_continues(const struct change *change, const struct change *older)
+bool change_text_is_plain_start(const struct change *change)
 {
-    const struct envelope *first = &older->entry.envelope, *second = &change->entry.envelope;
-    if (first->kind != ENVELOPE_DEFINITION || second->kind != ENVELOPE_RUN_REQUEST ||
-        !node_id_equal(&first->signer, &second->signer) ||
-        strcmp(change->entry.subject, older->entry.subject) != 0)
+    if (change->entry.envelope.kind != ENVELOPE_RUN_REQUEST || !transient_is_job(change->entry.name))
         return false;
     DECODE(run_request, change, request);
-    DECODE(definition, older, job);
-    return transient_has_prefix(job.name, TRANSIENT_EXEC_LISTED) && strcmp(job.name, request.name) == 0;
+    return request.action == RUN_REQUEST_RUN && !run_request_changes_command(&request) &&
+           !run_request_is_retry(&request) && !request.until_ms && !postponed_ms(change, &request);
 }
 
 static void set_subject(struct change_text *out, const char *namespace_name, const char *name)
@@ -295,20 +335,27 @@ static void describe_node(const struct change *change, struct change_text *out)
     const uint64_t request = node.serial >> NODE_RECORD_DRAIN_SHIFT;
     if (!node.is_expelled && node.serial == request << NODE_RECORD_DRAIN_SHIFT)
         out->action = request % 2 ? "drain" : "drain undo";
-    SAY(out, "%s", node.is_worker ? "worker" : "peer");
+    const struct node_id id = node_id_of(&node.node_key); // the key selects the node, whatever the name says
+    SAY(out, "%s %s", node.is_worker ? "worker" : "peer", print_hex(&id, 4).text);
     say_labels(out, "with ", &node.labels);
+    if (node.is_purged || request % 2)
+        SAY(out, "(%s)", node.is_purged ? "purged" : "drained");
 }
 
 static void describe_invite(const struct change *change, struct change_text *out)
 {
     DECODE(invite, change, invite);
-    out->submission = (uint64_t)invite.made_ms; // a command signs one record for each token and peer
+    // A token has one record for each peer, and one command can revoke many tokens.
+    const struct node_id token = node_id_of(&invite.token_key);
+    out->submission = invite.uses ? bytes_load(token.b, sizeof(uint64_t)) : (uint64_t)invite.made_ms;
     out->action = invite.uses ? "invite" : "invite revoke";
     snprintf(out->subject, sizeof out->subject, "%s", invite.name_pattern);
     if (invite.uses)
         SAY(out, "%s until %s", print_count(invite.uses, invite.is_worker ? "worker" : "peer").text,
             time_of(invite.expires_ms).text);
     say_labels(out, "with ", &invite.labels);
+    if (invite.expels.size)
+        SAY(out, "%s", "(its use expels a node)");
 }
 
 int change_text_of(struct change_list *list, const struct change *change, struct change_text *out)
@@ -318,8 +365,7 @@ int change_text_of(struct change_list *list, const struct change *change, struct
     case ENVELOPE_DEFINITION:
         return describe_definition(list, change, out);
     case ENVELOPE_PAUSE:
-        describe_pause(change, out);
-        break;
+        return describe_pause(list, change, out);
     case ENVELOPE_RUN_REQUEST:
         describe_request(list->session, change, out);
         break;

@@ -8,10 +8,11 @@ struct change_text {    // starts zeroed, except for the first member
     bool lists_tasks;   // a batch gets a diff, with the arguments of each task
     const char *action; // a stable word, as listed in docs/guides/history.md
     char subject[NAME_JOB_SIZE];
-    uint64_t version;     // of a job or secret, or 0
-    uint64_t submission;  // equal for the records of one `submit`, `invite` or `secret`, otherwise 0
-    struct buffer detail; // one line for people
-    char *diff;           // owned; lines that start with - or +, or NULL
+    uint64_t version;    // of a job or secret, or 0
+    uint64_t submission; // equal for the records of one `submit`, `invite` or `secret`, otherwise 0
+    uint64_t task_count, task_total; // of a chunk: its own tasks, and those that `detail` counts
+    struct buffer detail;            // one line for people
+    char *diff;                      // owned; lines that start with - or +, or NULL
     size_t diff_size;
 };
 
@@ -19,9 +20,8 @@ void change_text_deinit(struct change_text *text);
 // May ask the agent for the previous version. Returns a command_status.
 int change_text_of(struct change_list *list, const struct change *change,
                    struct change_text *out) WARN_UNUSED;
-// Returns true if `change` only names the nodes for the command that `older` defines. Both then go into one
-// text.
-bool change_text_continues(const struct change *change, const struct change *older);
+// Returns true if `change` is a request to run one-off work at once, just as it is defined.
+bool change_text_is_plain_start(const struct change *change);
 void change_text_of_authority(struct session *session, const struct authority_entry *entry,
                               struct change_text *out);
 

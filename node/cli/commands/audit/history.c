@@ -12,6 +12,7 @@
 #include "node/os/clock.h"
 
 enum { LIMIT_DEFAULT = 50, ROW_SPAN_MS = 60 * 1000 };
+enum { START_SPAN_MS = 2000, START_DISTANCE_MAX = 2000 }; // between a definition and the request in its row
 
 struct root_change {    // an entry of the authority log
     size_t index;       // in that log
@@ -27,6 +28,7 @@ struct listing {
     size_t authority_count;        // of those, the ones that are yet to be listed
     struct hash row;               // hash_row() of the last row
     int64_t row_ms;                // and its time
+    uint64_t row_task_count;       // in the chunks that it stands for
     bool has_more;
     size_t count; // of the rows
     json_t *rows;
@@ -183,9 +185,33 @@ static struct hash hash_row(const struct change *change, const struct change_tex
     hasher_start(&hasher, "katydid-history-row-1");
     hasher_add(&hasher, &change->entry.envelope.signer, NODE_ID_SIZE);
     hasher_add_u64(&hasher, text->submission);
+    hasher_add_u64(&hasher, text->version);
+    hasher_add_u64(&hasher, change->is_verified);
+    hasher_add_text(&hasher, text->action);
     hasher_add_text(&hasher, text->subject);
     hasher_add(&hasher, text->detail.data, text->detail.size);
     return hasher_finish(&hasher);
+}
+
+// Sets `*ret_definition` if the change at `index` only starts what its signer has just defined.
+static int find_started(struct listing *listing, size_t index, struct change **ret_definition)
+{
+    const struct change *start = listing->list.items[index], *older;
+    if (!change_text_is_plain_start(start))
+        return COMMAND_DONE;
+    for (size_t i = index + 1; i <= index + START_DISTANCE_MAX; i++) {
+        RETURN_IF_ERROR(change_list_get(&listing->list, i, &older));
+        if (!older || older->arrived_ms < MAX_OF(start->arrived_ms - START_SPAN_MS, listing->since_ms))
+            break;
+        if (strcmp(older->entry.name, start->entry.name) != 0 ||
+            strcmp(older->entry.subject, start->entry.subject) != 0)
+            continue;
+        if (older->entry.envelope.kind == ENVELOPE_DEFINITION &&
+            node_id_equal(&older->entry.envelope.signer, &start->entry.envelope.signer))
+            *ret_definition = listing->list.items[i];
+        break;
+    }
+    return COMMAND_DONE;
 }
 
 static int list_changes(struct listing *listing)
@@ -199,20 +225,21 @@ static int list_changes(struct listing *listing)
             break;
         if (!is_wanted(listing, &change->entry.envelope.signer))
             continue;
-        RETURN_IF_ERROR(change_text_of(&listing->list, change, &text));
-        const struct change *next;
-        RETURN_IF_ERROR(change_list_get(&listing->list, i + 1, &next));
-        if (next && change_text_continues(change, next)) {
-            change = next;
-            i++;
-            RETURN_IF_ERROR(change_text_of(&listing->list, change, &text));
+        struct change *definition = NULL;
+        RETURN_IF_ERROR(find_started(listing, i, &definition));
+        if (definition) {
+            definition->start = change;
+            continue;
         }
+        RETURN_IF_ERROR(change_text_of(&listing->list, change, &text));
+        listing->row_task_count += text.task_count;
         // The records of one command share a row, unless they differ.
         const struct hash row = hash_row(change, &text);
         if (!text.submission || !hash_equal(&row, &listing->row) ||
-            listing->row_ms - change->arrived_ms > ROW_SPAN_MS) {
+            listing->row_task_count > text.task_total || listing->row_ms - change->arrived_ms > ROW_SPAN_MS) {
             add_row(listing, change, &text);
             listing->row = row;
+            listing->row_task_count = text.task_count;
             listing->row_ms = change->arrived_ms;
         }
     }

@@ -1,0 +1,105 @@
+# test_history_forgery.py - `history` says what a record does, even one that no command would sign.
+import contextlib
+import hashlib
+import os
+import pathlib
+import time
+
+import control
+import fleet
+import fleet_case
+import needs
+import store_files
+
+DEFINITION, PAUSE, REQUEST = 0x20, 0x21, 0x23  # the field numbers below are those of proto/record/*.proto
+PUT_RECORDS, RECORDS_FIELD = 4, 4
+
+
+def tasks(kind):
+    return {626: kind, 627: 1, 628: 1}
+
+
+def encode(fields):
+    return b"".join(control.field(*item) for item in sorted(fields.items()))
+
+
+def one_off(prefix="exec"):
+    return f"{prefix}.{os.urandom(4).hex()}.tmp{int(time.time()) // 3600 + 26}".encode()
+
+
+class Forgery(fleet_case.FleetCase):
+    def setUp(self):
+        needs.module("nacl").check()
+        self.node = self.fleet.first_node()
+        self.key_file, self.stamp = f"{self.fleet.keys}/operator.key", 0
+
+    def put(self, kind, fields, *stamp_fields):
+        """Signs and submits a record, and returns its id."""
+        import nacl.signing
+        self.stamp = max(self.stamp + 1, int(time.time() * 1000) << 16)
+        key = dict(line.split() for line in pathlib.Path(self.key_file).read_text().splitlines())
+        public, seed, fleet_id = (bytes.fromhex(key[name]) for name in ("public", "seed", "fleet"))
+        head, body = bytes([kind, 1]), encode(fields | dict.fromkeys(stamp_fields, self.stamp))
+        signed = b"katydid-signed-1\0" + head + fleet_id + public + body
+        record = (head + hashlib.blake2b(b"katydid-key-1\0" + public, digest_size=32).digest()[:16] +
+                  nacl.signing.SigningKey(seed).sign(signed).signature + len(body).to_bytes(4, "little") + body)
+        with contextlib.closing(control.Client(self.node)) as client:
+            self.assertEqual(client.ask(encode({1: PUT_RECORDS, RECORDS_FIELD: record})), (0, ""))
+        return hashlib.blake2b(signed, digest_size=32).digest()
+
+    def define(self, name, fields):
+        return self.put(DEFINITION, {1: b"main", 2: name, 3: 1, 4: 1, 7: 1, 9: 1, 21: b"UTC", 31: b"true",
+                                     32: fleet.LOGIN.encode()} | fields, 5, 8)
+
+    def pause(self, name, fields):
+        return self.put(PAUSE, {1: b"main", 2: name, 3: 1, 7: 1} | fields, 4)
+
+    def request(self, name, fields, delay_s=0):
+        at = int((time.time() + delay_s) * 1000)
+        self.put(REQUEST, {1: os.urandom(16), 2: 1, 3: b"main", 4: name, 7: at, 8: at + 60000, 10: 1, 11: 1} | fields, 9)
+
+    def rows(self, job, key="action"):
+        return [row[key] for row in reversed(self.node.ask("history", job)["changes"])]
+
+    def test_fields_without_effect_change_no_row(self):
+        name = one_off("exec-on")
+        self.define(one_off(), {621: 1})
+        self.define(name, {621: 1})
+        self.request(name, {2: 2} | tasks(4))  # the author's cancellation of everything
+        self.request(name, {})
+        self.request(name, tasks(3))
+        pause = self.pause(name, tasks(2))
+        self.assertEqual(self.rows("exec"), ["exec", "exec", "run", "pause"])
+        self.pause(name, {6: pause} | tasks(1))
+        self.assertIn("ends a pause", self.rows("exec", "detail")[-1])
+
+    def test_an_edit_shows_what_it_undoes(self):
+        first = self.define(b"job", {31: b"echo marker"})
+        self.define(b"job", {4: 2, 6: first})
+        self.define(b"job", {4: 3, 6: first, 31: b"echo marker"})
+        self.assertIn("marker", self.rows("job", "detail")[-1])
+
+    def test_a_late_or_postponed_start_has_its_own_row(self):
+        late, postponed = one_off(), one_off()
+        self.define(late, {})
+        self.node.stop()
+        store_files.execute(self.node, "UPDATE audit SET arrived = arrived - 5000")
+        self.node.start()
+        self.request(late, {})
+        self.define(postponed, {})
+        self.request(postponed, {}, 3600)
+        self.assertEqual(self.rows("exec"), ["exec", "run"] * 2)
+        self.assertIn("not before", self.rows("exec", "detail")[-1])
+
+    def test_resume_reports_the_pauses_that_it_has_left(self):
+        self.define(b"job", {})
+        for number in range(32):  # more bytes than a reply lists; beyond 16 pauses, each key may add one
+            if number >= 16:
+                self.key_file = self.node.operator(f"key{number}")
+            self.pause(b"job", {7: max(number - 13, 1), 899: bytes(4000)})
+        self.assertIn("further pauses", self.node.run("resume", "job", status=fleet.FAILED).stderr)
+        self.node.run("resume", "job")
+
+
+if __name__ == "__main__":
+    fleet_case.main()
