@@ -130,6 +130,16 @@ static bool was_missing(const struct fleet *fleet, const struct contact_peer *pe
     return peer->since_ms || (node && up_ms > FIRST_CONTACT_MS && node->admitted_ms < self->wall_ms - up_ms);
 }
 
+// Returns true if this node lacked a majority of the peers until `peer` returned, and so has probably missed
+// records. Gossip already counts the peer as alive.
+static bool returns_to_minority(const struct fleet *fleet, const struct contact_peer *peer)
+{
+    const size_t *in_state = gossip_members(fleet->gossip)->in_state;
+    const size_t missing_before = in_state[MEMBERS_DEAD] + in_state[MEMBERS_SUSPECT] + 1;
+    const bool had_majority = in_state[MEMBERS_ALIVE] > missing_before + 1; // + 1 for the peer itself
+    return !had_majority && was_missing(fleet, peer) && !fleet_is_worker(fleet, &peer->id);
+}
+
 void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
 {
     const int64_t now_ms = (int64_t)fleet->self->now_ms;
@@ -139,9 +149,7 @@ void contact_history_on_change(struct fleet *fleet, const struct node_id *id)
     struct contact_peer *peer = get_peer(&fleet->contacts, id);
     if (peer->is_alive && !is_alive)
         note_loss(fleet, peer, gossip_find(fleet->gossip, id));
-    const size_t *in_state = gossip_members(fleet->gossip)->in_state;
-    if (!peer->is_alive && is_alive && was_missing(fleet, peer) && !fleet_is_worker(fleet, id) &&
-        in_state[MEMBERS_DEAD] + in_state[MEMBERS_SUSPECT] + 2 >= in_state[MEMBERS_ALIVE])
+    if (!peer->is_alive && is_alive && returns_to_minority(fleet, peer))
         fleet->contacts.rejoined_ms = fleet->self->now_ms;
     if (!peer->is_alive && is_alive && (!peer->since_ms || now_ms - peer->lost_ms > CONTACT_BRIEF_MS))
         note_return(fleet, peer);
