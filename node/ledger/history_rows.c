@@ -94,6 +94,7 @@ static void apply_claim(struct history_run *run, const struct event_row *row, ui
     if (row->is.claim.at_ms < run->claimed_ms)
         return;
     run->owner = row->signer;
+    run->waived_before = row->is.claim.waived_count;
     run->executor = row->is.claim.executor;
     run->claimed_ms = row->is.claim.at_ms;
 }
@@ -462,6 +463,14 @@ bool history_may_have_executed(const struct history_item *due, const struct hist
     return is_run_again;
 }
 
+bool history_is_execution(const struct history_item *due, const struct history_run *run)
+{
+    bool is_waived = false;
+    for (const struct history_run *next = run; next < due->runs + due->run_count; next++)
+        is_waived |= next->attempt == run->attempt + 1 && next->waived_before > run->waived_before;
+    return run->is_cut_off && is_waived ? run->is_live : history_may_have_executed(due, run);
+}
+
 // Returns true if the execution `run` is a retry: the execution before it had failed, and its owner knew
 // that.
 static bool is_retry(const struct history_item *due, const struct history_run *run)
@@ -469,7 +478,7 @@ static bool is_retry(const struct history_item *due, const struct history_run *r
     uint32_t previous = 0;
     bool has_failed = false;
     for (const struct history_run *other = due->runs; other->attempt < run->attempt; other++) {
-        if (!history_may_have_executed(due, other))
+        if (!history_is_execution(due, other))
             continue;
         has_failed &= other->attempt == previous;
         has_failed |= other->status > LEDGER_LOST && other->status < LEDGER_OK;
@@ -486,7 +495,7 @@ size_t history_duplicate_count(const struct history_item *due)
         return 0;
     uint32_t retried = 0; // of several executions of one attempt, only one is the retry
     for (const struct history_run *run = due->runs; run < due->runs + due->run_count; run++) {
-        if (!history_may_have_executed(due, run))
+        if (!history_is_execution(due, run))
             continue;
         if (run->attempt > retried && is_retry(due, run))
             retried = run->attempt;

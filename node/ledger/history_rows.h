@@ -21,8 +21,9 @@ struct event_row;
 struct history_run {
     struct run_id run;
     uint32_t attempt;
-    uint32_t waived_count; // as in its result
-    struct node_id owner;  // the job's owner that scheduled the run, or zero if unknown
+    uint32_t waived_count;  // as in its result
+    uint32_t waived_before; // the `waived_count` of its latest claim
+    struct node_id owner;   // the job's owner that scheduled the run, or zero if unknown
     struct node_id executor;
     int64_t claimed_ms, started_ms, ended_ms;
     // When the run was first scheduled; before claimed_ms if a new owner scheduled it again
@@ -143,6 +144,8 @@ enum ledger_status history_status(const struct history_item *due);
 // Returns true if the run's command was executed, whatever came of it. A run whose node was cut off and that
 // was therefore run again counts too, until that node returns and its own records say what happened.
 bool history_may_have_executed(const struct history_item *due, const struct history_run *run);
+// The same, but false for a mere claim: one that was waived because its executor had confirmed no start.
+bool history_is_execution(const struct history_item *due, const struct history_run *run);
 // Returns the number of duplicates: executions beyond the first, other than retries of a known failure.
 size_t history_duplicate_count(const struct history_item *due);
 // Returns a bit mask over history.sources of the nodes that store the record that determines the row's

@@ -449,7 +449,7 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
     assert(due->runs || !due->run_count);
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
-        if (!history_may_have_executed(due, run))
+        if (!history_is_execution(due, run))
             continue;
         struct history_item single = *due;
         single.runs = &due->runs[i];

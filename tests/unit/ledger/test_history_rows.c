@@ -371,6 +371,7 @@ static void duplicate_run_within_a_range_is_detected(void **state)
 struct execution {
     uint32_t attempt;
     enum ledger_status status; // LEDGER_OPEN: the node was cut off
+    uint32_t waived_count;
     bool is_rerun, never_started;
     bool is_prompt; // claimed so soon after the due time that the previous node was silent by then
 };
@@ -385,6 +386,7 @@ static size_t count_duplicates(const struct execution *runs)
                                              .executor = row.signer,
                                              .attempt = runs[i].attempt,
                                              .is_rerun = runs[i].is_rerun,
+                                             .waived_count = runs[i].waived_count,
                                              .count = 1,
                                              .at_ms = 1000 + i * (runs[i].is_prompt ? 500 : 5000)};
         history_row(&gather, &row, &anna);
@@ -429,6 +431,9 @@ static void every_repeat_but_a_retry_is_a_duplicate(void **state)
     assert_int_equal(count_duplicates((struct execution[]){cut_off, prompt, {0}}), 0);
     assert_int_equal(count_duplicates((struct execution[]){lost, prompt, {0}}), 1);
     assert_int_equal(count_duplicates((struct execution[]){cut_off, failed, retry, {0}}), 0);
+    const struct execution waiver = {.attempt = 2, .status = LEDGER_OK, .is_rerun = true, .waived_count = 1};
+    assert_int_equal(count_duplicates((struct execution[]){cut_off, waiver, {0}}), 0);
+    assert_int_equal(count_duplicates((struct execution[]){lost, waiver, {0}}), 1);
 }
 
 static void copies_count_nodes_with_the_deciding_record(void **state)
