@@ -226,14 +226,16 @@ static void emit_held(const struct schedule *schedule, const struct queue_view *
                                                           : (struct reason){0};
     if (pending->progress.hold == ATTEMPT_HOLD_OBSTACLE)
         (void)obstacle_find(schedule, job, &reason);
+    const bool is_blocked = job->suspension && job->suspension->status == LEDGER_BLOCKED;
+    if (jobs_is_held(job, pending))
+        reason = reason_make(is_blocked ? REASON_WAITS_FOR_NODE : REASON_WAITS_FOR_RESUME);
     struct control_reply reply = {
         .kind = CONTROL_REPLY_QUEUE_ENTRY,
         .is.queue_entry = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
                            .job = job->name,
                            .priority = definition_priority(jobs_definition(schedule->jobs, job)),
                            .length_from = CONTROL_LENGTH_UNKNOWN,
-                           .waits_for =
-                               jobs_is_held(job, pending) ? REASON_CONST(WAITS_FOR_RESUME) : reason.packed,
+                           .waits_for = reason.packed,
                            .behind = ""}};
     fill_pending(schedule, job, pending, &reply.is.queue_entry);
     show_vote_wait(schedule,
@@ -243,6 +245,20 @@ static void emit_held(const struct schedule *schedule, const struct queue_view *
                    &reply.is.queue_entry);
     reply.is.queue_entry.awaits_votes = !wait;
     view->emit(view->context, &reply);
+}
+
+// Returns an owned array of the indexes into job->pending, by turn instead of by the time of the next try.
+static size_t *sort_by_turn(const struct job *job)
+{
+    const struct jobs_pending *items = job->pending.items;
+    size_t *order = base_alloc(job->pending.count + 1, sizeof *order);
+    for (size_t i = 0; i < job->pending.count; i++) {
+        size_t at = i;
+        for (; at > 0 && schedule_is_before(job, &items[i], &items[order[at - 1]]); at--)
+            order[at] = order[at - 1];
+        order[at] = i;
+    }
+    return order;
 }
 
 // Lists up to `limit` runs of the job that are held back, and then the head of its backlog. Returns their
@@ -257,8 +273,9 @@ static uint32_t emit_outside_queue(const struct schedule *schedule, const struct
             .key = claim->key, .attempt = claim->attempt, .progress.caused_ms = claim->caused_ms};
         emit_held(schedule, view, job, &run, claim->wait);
     }
+    AUTO_FREE size_t *order = sort_by_turn(job);
     for (size_t i = 0; job->row && count < limit && i < job->pending.count; i++) {
-        const struct jobs_pending *pending = &job->pending.items[i];
+        const struct jobs_pending *pending = &job->pending.items[order[i]];
         if (!is_held_back(job, pending))
             continue;
         emit_held(schedule, view, job, pending,

@@ -32,11 +32,19 @@ class HeldRequests(fleet_case.FleetCase):
         self.add("job", "--secret", "WORD", "--env-file", f"{path}-typo")
         self.node.run("resume", "job")
         self.await_named("katydid secret set WORD")
+        fleet.wait_until(lambda: "a repair" in self.node.run("queue").stdout.splitlines()[2], 30, "the oldest request is listed first")
         self.node.run("secret", "set", "WORD", stdin="some value")
         self.await_named("a repair on one: env file")
         path.write_text("A=b\n")
         self.node.run("set", "job", "--env-file", str(path))
         self.expect_runs()
+
+    def test_requests_without_a_node_do_not_blame_a_pause(self):
+        self.add("job", "--secret", "WORD")
+        self.node.run("resume", "job")
+        self.await_named("katydid secret set WORD")
+        self.node.run("set", "job", "--where", "no=node")
+        fleet.wait_until(lambda: self.node.run("queue").stdout.count("a node that can run") == 4, 30, "all wait for a node")
 
     def test_requests_of_a_replaced_gateway_run_until_it_is_expelled(self):
         two = self.fleet.join("two", self.node)
