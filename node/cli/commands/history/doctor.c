@@ -4,6 +4,7 @@
 
 #include "node/cli/client/directory_location.h"
 #include "node/cli/client/job_view.h"
+#include "node/cli/client/one_off_work.h"
 #include "node/cli/commands.h"
 #include "node/cli/doctor/host_check.h"
 #include "node/cli/doctor/job_check.h"
@@ -92,7 +93,8 @@ static void report_problem(struct doctor_context *doctor, const struct control_p
         host_check_advise_zones(doctor);
 }
 
-// Reports what a job's health does not show: dropped requests, and a secret that no run has needed yet.
+// Reports what a job's health does not show: dropped requests, blocked one-off work, and a secret that no run
+// has needed yet.
 static void report_job_problem(struct doctor_context *doctor, const struct control_problem *problem)
 {
     const char *text = problem->text;
@@ -102,6 +104,11 @@ static void report_job_problem(struct doctor_context *doctor, const struct contr
         report_add(&doctor->report, &(struct report_finding){.kind = "dropped", .needs_action = true}, "%s",
                    doctor_text(doctor, text).text);
         report_command(&doctor->report, "katydid runs %s --failed", name_short_job(problem->subject));
+    }
+    if (reason_code(text) == REASON_FINDING_WORK_BLOCKED) {
+        report_add(&doctor->report, &(struct report_finding){.kind = "one_off", .needs_action = true}, "%s",
+                   doctor_text(doctor, text).text);
+        report_command(&doctor->report, "katydid queue");
     }
     if (reason_code(text) != REASON_FINDING_JOB_PROBLEM ||
         !(reason_find(text, REASON_SECRET_UNKNOWN) || reason_find(text, REASON_SECRET_NOT_SEALED) ||
@@ -150,6 +157,24 @@ static bool fetch_status(struct doctor_context *doctor)
 
 // ---- running the checks ----
 
+// Reports the batches, commands and upgrades that have failed or stopped.
+static void check_one_off_work(struct doctor_context *doctor)
+{
+    CLEANUP(one_off_deinit) struct one_off_work work = {0};
+    one_off_fetch(&doctor->client, &work);
+    for (size_t i = 0; i < work.count; i++) {
+        const struct one_off_item *item = &work.items[i];
+        if (!item->finding)
+            continue;
+        report_add(&doctor->report, &(struct report_finding){.kind = "one_off", .needs_action = true}, "%s",
+                   doctor_text(doctor, reason_make(item->finding, item->name).packed).text);
+        report_command(&doctor->report, "katydid %s %s%s", item->is_batch ? "batches" : "runs",
+                       name_short_job(item->name), item->is_batch ? " --failed" : "");
+    }
+    if (work.unchecked_count || !work.is_listed)
+        report_skipped(&doctor->report, "some batches and commands (no answer in time)");
+}
+
 // Runs the checks that need the agent. Nodes are checked first, because node problems often cause job
 // problems.
 static int check_fleet(struct doctor_context *doctor, const struct command_line *line)
@@ -159,6 +184,8 @@ static int check_fleet(struct doctor_context *doctor, const struct command_line 
     doctor_fetch_members(doctor);
     member_check_all(doctor);
     int status = job_check_all(doctor, line);
+    if (!doctor->job && !doctor->timed_out)
+        check_one_off_work(doctor);
     doctor_add_unreachable(doctor);
     if (!doctor->timed_out)
         return status;
