@@ -26,6 +26,7 @@
 
 enum {
     SHOWN_TEXT_SIZE = 200,
+    START_DELAY_MS = 1000,   // a claimed task that has not started after this long waits for something
     RESULT_DELAY_MS = 60000, // how long after the end of its chunk the result of a task is still expected
 };
 
@@ -329,8 +330,9 @@ static void count_history(struct api *api, struct answer *answer, struct job *jo
 static int64_t predict_end_ms(const struct progress *progress, int64_t wall_ms)
 {
     const uint32_t running_count = progress->row.running_count;
+    const bool is_held = progress->unstated_held_ms > (int64_t)progress->claimed_count * START_DELAY_MS;
     if (!progress->claimed_count || (progress->unstated_count && !progress->timed_count) ||
-        ((progress->stated_ms || progress->row.paused_count) && !running_count))
+        ((progress->stated_ms || progress->row.paused_count || is_held) && !running_count))
         return 0;
     const double mean_ms = (double)progress->held_ms / MAX_OF(progress->timed_count, 1U);
     const double unstated_ms =
