@@ -493,24 +493,33 @@ static void assign(struct schedule *schedule, const struct candidate *candidate,
     schedule_job(schedule, job);
 }
 
+// A claimed task holds up its lane, but only its own submission while it waits for a repair.
+static bool holds_up(const struct candidate *claimed, const struct task_backlog_chunk *chunk)
+{
+    const bool awaits_repair =
+        !claimed->pending->entry && claimed->pending->progress.hold == ATTEMPT_HOLD_OBSTACLE;
+    return hash_equal(&claimed->chunk->lane, &chunk->lane) &&
+           (!awaits_repair || claimed->chunk->submission == chunk->submission);
+}
+
 // Returns the first unclaimed task that no task of its lane is ahead of in the run queue, or NULL.
 static const struct candidate *find_for_queue(const struct choice *choice)
 {
     const struct queue *queue = &choice->schedule->jobs->queue;
-    const struct hash *lanes[QUEUE_PASS_COUNT_MAX];
+    const struct candidate *ahead[QUEUE_PASS_COUNT_MAX];
     size_t count = 0;
     // Round robin starts every queued task, so this node would claim them all and leave the others idle.
     if (queue->choice.discipline->rotates && (int64_t)queue->frozen_count >= queue->capacity.of[QUEUE_SLOTS])
         return NULL;
-    for (size_t i = 0; i < choice->task_count && count < COUNT_OF(lanes); i++) {
+    for (size_t i = 0; i < choice->task_count && count < COUNT_OF(ahead); i++) {
         const struct candidate *candidate = &choice->tasks[i];
         bool is_first = candidate->chunk->runs_here;
         for (size_t k = 0; is_first && k < count; k++)
-            is_first = !hash_equal(lanes[k], &candidate->chunk->lane);
+            is_first = !holds_up(ahead[k], candidate->chunk);
         if (is_first && !candidate->pending)
             return candidate;
         if (is_first)
-            lanes[count++] = &candidate->chunk->lane;
+            ahead[count++] = candidate;
     }
     return NULL;
 }

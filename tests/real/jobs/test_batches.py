@@ -53,6 +53,7 @@ class Batches(fleet_case.FleetCase):
         node.await_one_off({"sim": {"ok": 3, "failed": 2}})
         fleet.wait_until(lambda: "katydid batches sim --failed" in node.run("status", status=None).stdout, 60, "status names the command")
         self.assertEqual(node.job_findings(), ["finding_batch_failed"])
+        self.assertIn("katydid batches sim --failed", node.run("doctor", status=fleet.FAILED).stdout)
         os.mkdir(self.gate)
         node.run("retry", "sim", "--failed", "--wait")
         node.await_one_off({})
@@ -82,6 +83,19 @@ class Batches(fleet_case.FleetCase):
             self.assertCountEqual([task[key] for task in tasks], range(1, 17))
         self.node.run("cancel", "x", "--batch")
         self.node.await_one_off({})
+
+    def test_a_batch_that_waits_for_a_repair_holds_up_no_other(self):
+        node = self.node
+        node.start()
+        self.submit("held", [{}], "true", "--wait")
+        self.submit("held", [{}] * 20, "true", "--env-file", self.gate)
+        fleet.wait_until(lambda: "finding_work_blocked" in node.job_findings(), 30, "the batch is held")
+        with self.subTest("doctor"):
+            self.assertIn("one_off", [finding["kind"] for finding in node.ask("doctor", status=None)["findings"]])
+        with self.subTest("prediction"):
+            fleet.wait_until(lambda: not node.ask("batches", "held")["predicted_end"], 30, "no end is predicted")
+        self.submit("other", [{}] * 20, f"echo ran >> {self.witness}")
+        self.await_seen(20)
 
     def await_seen(self, count):
         fleet.wait_until(lambda: len(self.seen()) == count, 60, f"{count} tasks have started")
