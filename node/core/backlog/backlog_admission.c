@@ -314,8 +314,9 @@ static struct decision decide(struct pass *pass, struct backlog_item *item, enum
         return close_row(pass, row, LEDGER_SKIPPED,
                          reason_make(REASON_HISTORY_NOT_COPIED, job->name, job->low_water_ms).packed);
     if (source->is_paced && !source->is_durable) {
-        const struct reason paused =
-            suspension_explain_ended_pause(schedule, job, at_ms, MAX_OF(at_ms, row->not_before_ms));
+        // An upstream result is due at once, even if it waits for older ones
+        const int64_t due_ms = row->kind == BACKLOG_UPSTREAM ? at_ms : MAX_OF(at_ms, row->not_before_ms);
+        const struct reason paused = suspension_explain_ended_pause(schedule, job, at_ms, due_ms);
         if (paused.packed[0])
             return close_row(pass, row, LEDGER_SKIPPED, paused.packed);
     }

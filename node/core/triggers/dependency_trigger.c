@@ -5,6 +5,7 @@
 #include "node/calendar/due_times.h"
 #include "node/core/backlog/backlog_admission.h"
 #include "node/core/job/blackout_state.h"
+#include "node/core/job/evidence.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/low_water_mark.h"
 #include "node/core/membership/fleet_membership.h"
@@ -30,6 +31,7 @@
 // Unlike CAUSE_HOUR_MS, exactly an hour, or a rate that equals the upstream schedule would fall behind
 enum { RATE_PERIOD_MS = 3600 * 1000 };
 enum { REORDER_MS = 30 * 1000 }; // longer than the peers wait before they read their disks
+enum { UPLOAD_MS = 15 * 1000 };  // time for a returning node to send the results of its absence
 
 static int64_t window_start_ms(const struct schedule *schedule, const struct job *job)
 {
@@ -161,6 +163,23 @@ static void miss_below_mark(struct schedule *schedule, struct job *job, const st
         schedule_close(schedule, job, key, LEDGER_MISSED, explain_late_arrival(item).packed);
 }
 
+// A pinned job goes on while its node is cut off, and the node then sends those results in any order. Returns
+// the Unix time until which a serial job waits for older results than `item`, or 0.
+static int64_t upload_end_ms(const struct schedule *schedule, const struct job *job,
+                             const struct completions_item *item)
+{
+    const struct contact_span span = contact_history_get(schedule->fleet, &item->signer);
+    const struct job *upstream = jobs_find(schedule->jobs, item->result.job);
+    if (span.is_assumed || !upstream || !upstream->row ||
+        !jobs_definition(schedule->jobs, upstream)->node[0] ||
+        definition_parallel_count(jobs_definition(schedule->jobs, job)) > 1)
+        return 0;
+    if (evidence_has_returned(schedule->jobs, job, &item->signer))
+        return schedule->self->wall_ms - (span.until_ms - span.since_ms) + UPLOAD_MS;
+    // A result can arrive before its sender counts as back
+    return fleet_is_offline(schedule->fleet, &item->signer) ? item->arrived_ms + UPLOAD_MS : 0;
+}
+
 // Lists the run for `row`, which has its key, origin and proof. `last` is the result that made it due.
 // Returns false if it is too late for that.
 static bool list_run(struct schedule *schedule, struct job *job, struct backlog_row row,
@@ -183,6 +202,7 @@ static bool list_run(struct schedule *schedule, struct job *job, struct backlog_
     row.stamp = stamp_of_wall_ms(ended_ms);
     row.last_ms = has_arrived_late ? 0 : ended_ms + DEFINITION_WAIT_LIMIT_MS_MAX;
     row.expired = expired.packed;
+    row.not_before_ms = MIN_OF(upload_end_ms(schedule, job, last), row.expires_ms - UPLOAD_MS);
     if (job->spec.is_per_node && row.expires_ms > ended_ms + COMPLETIONS_WINDOW_MS &&
         last->arrived_ms > ended_ms + CONTACT_BRIEF_MS &&
         contact_history_has_returned_since(schedule->fleet, ended_ms))

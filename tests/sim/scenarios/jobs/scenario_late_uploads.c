@@ -1,4 +1,5 @@
-// scenario_late_uploads.c - a worker uploads results from a time of which the downstream job has no history.
+// scenario_late_uploads.c - a worker uploads results out of order, or older than the downstream job's
+// history.
 #include "tests/sim/world/scenario.h"
 
 static const char *const UPSTREAM[] = {"main/measure", "main/local"};
@@ -111,12 +112,52 @@ static void restored_hub_reports_old_results_and_repeats_none(void **state)
     scenario_end(sim);
 }
 
+// Asserts that the nth run of "store" was caused by the nth run of "measure".
+static void assert_stored_in_order(const struct sim *sim)
+{
+    const struct sim_start *starts = sim->check->starts, *measure = starts;
+    for (size_t i = 0; i < sim->check->start_count; i++) {
+        if (strcmp(starts[i].job, "main/store") != 0)
+            continue;
+        while (strcmp(measure->job, "main/measure") != 0)
+            measure++;
+        assert_true(hash_equal(&starts[i].cause, &measure->occurrence));
+        measure++;
+    }
+}
+
+static void serial_job_takes_the_results_of_an_outage_in_order(void **state)
+{
+    (void)state;
+    for (size_t variant = 0; variant < 4; variant++) {
+        const size_t peer_count = variant % 2 ? 3 : 1;
+        struct sim *sim = scenario_begin_with_workers(1, peer_count, 1, "2026-09-22 10:05:00");
+        scenario_define(sim->nodes[0],
+                        &(struct sim_job){.name = "store", .waits = &AFTER, .work = {"for=100"}});
+        scenario_define(sim->nodes[0], &(struct sim_job){.name = "measure",
+                                                         .every_ms = SECONDS(2),
+                                                         .not_after_ms = sim_wall_ms(sim) + 130000,
+                                                         .node = peer_count == 1 ? "n2" : "n4",
+                                                         .workers = DEFINITION_WORKERS_YES,
+                                                         .work = {"for=100"}});
+        sim_run(sim, SECONDS(21));
+        sim_net_isolate(sim, peer_count);
+        sim_run(sim, SECONDS(variant < 2 ? 40 : 80));
+        sim_net_heal_all(sim);
+        sim_run(sim, SECONDS(90));
+        assert_int_equal(scenario_starts(sim, "store"), scenario_starts(sim, "measure"));
+        assert_stored_in_order(sim);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(results_below_the_low_water_mark_are_recorded),
         cmocka_unit_test(returning_peer_does_not_report_what_others_ran),
         cmocka_unit_test(restored_hub_reports_old_results_and_repeats_none),
+        cmocka_unit_test(serial_job_takes_the_results_of_an_outage_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
