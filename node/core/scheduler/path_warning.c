@@ -68,7 +68,7 @@ static bool find_blocked_result(struct schedule *schedule, const struct job *job
         return false;
     const struct completions *store = &schedule->sources->completions;
     completions_refresh(schedule->sources);
-    for (size_t i = 0; i < store->downstream_count; i++) {
+    NAME_INDEX_FOR_EACH (i, &store->index, job->name) {
         const struct job *downstream = store->downstreams[i].job;
         struct owner_rank rank;
         if (!completions_awaits(&store->downstreams[i], job))

@@ -341,10 +341,14 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
 
 void dependency_trigger_tick(struct schedule *schedule)
 {
-    if (!completions_has_pending(schedule->sources))
-        return;
-    schedule->sources->completions.processed = schedule->sources->completions.serial;
-    completions_refresh(schedule->sources);
-    for (size_t i = 0; i < schedule->sources->completions.downstream_count; i++)
-        dependency_trigger_scan(schedule, schedule->sources->completions.downstreams[i].job);
+    struct completions *store = &schedule->sources->completions;
+    AUTO_FREE char(*woken)[NAME_JOB_SIZE] = store->woken; // a scan may wake further jobs
+    const size_t count = store->woken_count;
+    store->woken = NULL;
+    store->woken_count = store->woken_capacity = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct job *job = jobs_find(schedule->jobs, woken[i]);
+        if (job)
+            dependency_trigger_scan(schedule, job);
+    }
 }

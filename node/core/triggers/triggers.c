@@ -37,7 +37,7 @@ void triggers_init(struct schedule *schedule)
         [BACKLOG_FILE] = &LOCAL,
         [BACKLOG_DELIVERY] = &DELIVERY_RUNS_SOURCE,
     };
-    schedule->sources->completions.before_eviction = joins_update_all;
+    schedule->sources->completions.before_eviction = joins_update_after;
     backlog_admission_init(schedule, SOURCES);
     inbox_upkeep_init(schedule);
 }

@@ -56,8 +56,10 @@ static struct holders find_holders(struct trigger_sources *sources, const struct
     AUTO_FREE bool *is_added = base_alloc(store->downstream_count + 1, sizeof *is_added);
     for (size_t k = 0; k < store->count; k++) {
         const struct completions_item *item = store->items[k];
-        for (size_t i = 0; i < store->downstream_count && hash_equal(&item->record, record); i++) {
-            is_final |= completions_is_final(sources, item);
+        if (!hash_equal(&item->record, record))
+            continue;
+        is_final |= completions_is_final(sources, item);
+        NAME_INDEX_FOR_EACH (i, &store->index, item->occurrence.job) {
             if (is_added[i] || run_target_of(&item->occurrence.target) != RUN_ANY_NODE ||
                 !completions_is_wanted(sources, &store->downstreams[i], item))
                 continue;
@@ -142,7 +144,7 @@ int64_t completions_resend_window_ms(struct trigger_sources *sources, const char
     const struct completions *store = &sources->completions;
     int64_t window_ms = 0;
     completions_refresh(sources);
-    for (size_t i = 0; i < store->downstream_count; i++) {
+    NAME_INDEX_FOR_EACH (i, &store->index, upstream) {
         const struct completions_downstream *downstream = &store->downstreams[i];
         const struct job *job = downstream->job;
         if (!job->spec.is_per_node ||
@@ -176,7 +178,7 @@ static bool bears_on_task(const struct trigger_sources *sources, const struct co
     if (ended_ms < directory_node_joined_ms(node) ||
         (node->is_attached && !completions_is_final(sources, item)))
         return false;
-    for (size_t i = 0; i < store->downstream_count; i++) {
+    NAME_INDEX_FOR_EACH (i, &store->index, item->occurrence.job) {
         const struct job *job = store->downstreams[i].job;
         if (job->spec.is_per_node && completions_is_wanted(sources, &store->downstreams[i], item) &&
             ended_ms > stamp_wall_ms(job->spec.since) && jobs_runs_on(sources->jobs, job, &node->id) &&

@@ -37,6 +37,8 @@ static void clear_downstreams(struct completions *store)
         buffer_deinit(&store->downstreams[i].patterns);
     for (size_t i = 0; i < store->replaced_count; i++)
         buffer_deinit(&store->replaced[i].patterns);
+    name_index_deinit(&store->index);
+    name_index_deinit(&store->replaced_index);
     store->downstream_count = store->replaced_count = 0;
     store->rate_max = DEFINITION_RATE_DEFAULT;
 }
@@ -49,6 +51,7 @@ void completions_deinit(struct completions *store)
     free(store->items);
     free(store->downstreams);
     free(store->replaced);
+    free(store->woken);
     *store = (struct completions){0};
 }
 
@@ -84,6 +87,24 @@ static void add_replaced(struct trigger_sources *sources, struct job *job)
     }
 }
 
+static void build_index(const struct completions_downstream *list, size_t count, struct name_index *index)
+{
+    for (size_t i = 0; i < count; i++) {
+        const char *patterns = (const char *)list[i].patterns.data;
+        for (size_t at = 0; at < list[i].patterns.size; at += strlen(patterns + at) + 1)
+            name_index_add(index, patterns + at, i);
+    }
+    name_index_sort(index);
+}
+
+void completions_wake(struct trigger_sources *sources, const char *job)
+{
+    struct completions *store = &sources->completions;
+    size_t at;
+    if (!sorted_find(SORTED(store->woken, store->woken_count, sorted_by_text), job, &at))
+        memcpy(SORTED_INSERT(store->woken, store->woken_count, store->woken_capacity, at), job, strlen(job));
+}
+
 void completions_refresh(struct trigger_sources *sources)
 {
     struct completions *store = &sources->completions;
@@ -104,6 +125,8 @@ void completions_refresh(struct trigger_sources *sources)
         if (job->spec.had_dependencies)
             add_replaced(sources, job);
     }
+    build_index(store->downstreams, store->downstream_count, &store->index);
+    build_index(store->replaced, store->replaced_count, &store->replaced_index);
 }
 
 static bool is_wanted(const struct completions_downstream *downstream, const char *job, bool is_of_hook,
@@ -130,7 +153,7 @@ bool completions_is_awaited(struct trigger_sources *sources, const char *job, en
 {
     const struct completions *store = &sources->completions;
     completions_refresh(sources);
-    for (size_t i = 0; i < store->downstream_count; i++)
+    NAME_INDEX_FOR_EACH (i, &store->index, job)
         if (is_wanted(&store->downstreams[i], job, completions_is_hook(sources, job), status))
             return true;
     return false;
@@ -141,7 +164,7 @@ bool completions_is_upstream(struct trigger_sources *sources, const char *job, b
     const struct completions *store = &sources->completions;
     completions_refresh(sources);
     sources->self->effort.scores += store->downstream_count / PATTERNS_PER_SCORE;
-    for (size_t i = 0; i < store->downstream_count; i++)
+    NAME_INDEX_FOR_EACH (i, &store->index, job)
         if (completions_follows(&store->downstreams[i], job, is_by_name))
             return true;
     return false;
@@ -151,7 +174,7 @@ bool completions_may_reach_worker(struct trigger_sources *sources, const char *j
 {
     const struct completions *store = &sources->completions;
     completions_refresh(sources);
-    for (size_t i = 0; i < store->downstream_count; i++) {
+    NAME_INDEX_FOR_EACH (i, &store->index, job) {
         const struct completions_downstream *downstream = &store->downstreams[i];
         if (!downstream->job->spec.runs_anywhere && completions_follows(downstream, job, false) &&
             definition_allows_workers(jobs_definition(sources->jobs, downstream->job)))
@@ -174,7 +197,7 @@ bool completions_is_wanted(const struct trigger_sources *sources,
 static bool was_awaited(const struct trigger_sources *sources, const char *job, enum ledger_status status)
 {
     const struct completions *store = &sources->completions;
-    for (size_t i = 0; i < store->replaced_count; i++)
+    NAME_INDEX_FOR_EACH (i, &store->replaced_index, job)
         if (is_wanted(&store->replaced[i], job, completions_is_hook(sources, job), status))
             return true;
     return false;
@@ -219,18 +242,23 @@ bool completions_is_needed_by(const struct trigger_sources *sources, const struc
     return row && run_task_of_attempts(jobs_definition(sources->jobs, job), row).status == LEDGER_OPEN;
 }
 
+static bool needs_item(const struct trigger_sources *sources, const struct completions_downstream *downstream,
+                       const struct completions_item *item)
+{
+    const struct attempts_key key = key_after(sources, downstream, item);
+    return completions_is_needed_by(sources, downstream->job, &key);
+}
+
 // Returns true if a run that the item has triggered is claimed and may still need it for a start.
 static bool has_open_run(const struct trigger_sources *sources, const struct completions_item *item)
 {
     const struct completions *store = &sources->completions;
-    for (size_t i = 0; i < store->downstream_count + store->replaced_count; i++) {
-        const struct completions_downstream *downstream = i < store->downstream_count
-                                                              ? &store->downstreams[i]
-                                                              : &store->replaced[i - store->downstream_count];
-        const struct attempts_key key = key_after(sources, downstream, item);
-        if (completions_is_needed_by(sources, downstream->job, &key))
+    NAME_INDEX_FOR_EACH (i, &store->index, item->occurrence.job)
+        if (needs_item(sources, &store->downstreams[i], item))
             return true;
-    }
+    NAME_INDEX_FOR_EACH (i, &store->replaced_index, item->occurrence.job)
+        if (needs_item(sources, &store->replaced[i], item))
+            return true;
     return false;
 }
 
@@ -249,7 +277,7 @@ static bool is_consumed(const struct trigger_sources *sources, const struct comp
 {
     const struct completions *store = &sources->completions;
     bool has_run = false;
-    for (size_t i = 0; i < store->downstream_count; i++) {
+    NAME_INDEX_FOR_EACH (i, &store->index, item->occurrence.job) {
         const struct completions_downstream *downstream = &store->downstreams[i];
         if (!completions_is_wanted(sources, downstream, item))
             continue;
@@ -270,7 +298,7 @@ static bool is_consumed(const struct trigger_sources *sources, const struct comp
 static void remove_item(struct trigger_sources *sources, size_t at)
 {
     struct completions *store = &sources->completions;
-    store->before_eviction(sources);
+    store->before_eviction(sources, store->items[at]->occurrence.job);
     store->size -= store->items[at]->envelope.size;
     item_free(store->items[at]);
     SORTED_REMOVE(store->items, store->count, at);
@@ -338,6 +366,8 @@ static void add_item(struct trigger_sources *sources, const struct event_row *ro
     item->result.root = row_root(row);
     *APPEND(store->items, store->count, store->capacity) = item;
     store->size += item->envelope.size;
+    NAME_INDEX_FOR_EACH (i, &store->index, item->occurrence.job)
+        completions_wake(sources, store->downstreams[i].job->name);
     inquiries_note_cause(sources->self, item->result.ended_ms);
 }
 
@@ -350,7 +380,9 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
     bool should_log = sources->self->is_ready &&
                       fields->result.ended_ms > sources->self->wall_ms - RECENT_MS &&
                       fields->result.status != LEDGER_OK && completions_is_final(sources, fields);
-    for (size_t i = 0; should_log && i < sources->completions.downstream_count; i++) {
+    if (!should_log)
+        return;
+    NAME_INDEX_FOR_EACH (i, &sources->completions.index, upstream) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         const char *pattern = (const char *)downstream->patterns.data;
         const char *end = pattern + downstream->patterns.size;
@@ -368,7 +400,7 @@ static void log_not_triggered(struct trigger_sources *sources, const struct comp
 // Returns true if some job depends on `job`, with any outcome, and already did at wall time `at_ms`.
 static bool has_downstream(const struct trigger_sources *sources, const struct job *job, int64_t at_ms)
 {
-    for (size_t i = 0; i < sources->completions.downstream_count; i++) {
+    NAME_INDEX_FOR_EACH (i, &sources->completions.index, job->name) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         if (at_ms > stamp_wall_ms(downstream->job->spec.since) &&
             completions_follows(downstream, job->name, job->spec.is_hook))
@@ -412,7 +444,7 @@ static bool may_leave_task_open(struct trigger_sources *sources, const struct ev
         if (is_suspended && !may_lag(sources, row_occurrence(row)))
             return false;
     }
-    for (size_t i = 0; i < sources->completions.downstream_count; i++)
+    NAME_INDEX_FOR_EACH (i, &sources->completions.index, job)
         if (follows_tasks(sources, &sources->completions.downstreams[i], job))
             return true;
     return false;
@@ -525,7 +557,7 @@ void completions_add(struct trigger_sources *sources, const struct event_row *ro
 
 bool completions_has_pending(const struct trigger_sources *sources)
 {
-    return sources->completions.processed != sources->completions.serial;
+    return sources->completions.woken_count > 0;
 }
 
 // --- proofs in the backlog ---
@@ -595,7 +627,7 @@ bool completions_is_in_cycle(struct trigger_sources *sources, const struct job *
     own->cycle = CYCLE_NO;
     for (size_t next = 0, count = 1; next < count; next++) {
         const struct job *from = reached[next];
-        for (size_t i = 0; i < store->downstream_count; i++) {
+        NAME_INDEX_FOR_EACH (i, &store->index, from->name) {
             const struct completions_downstream *to = &store->downstreams[i];
             if (is_followed[i] || !completions_follows(to, from->name, from->spec.is_hook))
                 continue;

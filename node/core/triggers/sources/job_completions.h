@@ -25,6 +25,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
 #include "proto/base/limits.h"
+#include "proto/base/name_index.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
 
@@ -81,12 +82,14 @@ struct completions {
     // need the upstream results as proof (job/run_version.h).
     struct completions_downstream *replaced;
     size_t replaced_count, replaced_capacity;
-    void (*before_eviction)(struct trigger_sources *sources); // lets the joins copy what they need
-    uint32_t rate_max;                                        // the highest rate of the downstream jobs
-    bool is_stale; // the job table changed, so the downstream list must be rebuilt
-    // `serial` is the sequence number of the newest item. All downstream jobs have seen the items up to
-    // `processed`; any other value than `serial` has them look again.
-    uint64_t serial, processed;
+    struct name_index index, replaced_index; // positions in those two lists, by upstream job
+    // Lets the joins copy what they need of an upstream job's items
+    void (*before_eviction)(struct trigger_sources *sources, const char *upstream);
+    uint32_t rate_max;            // the highest rate of the downstream jobs
+    bool is_stale;                // the job table changed, so the downstream list must be rebuilt
+    char (*woken)[NAME_JOB_SIZE]; // owned, sorted; see completions_wake()
+    size_t woken_count, woken_capacity;
+    uint64_t serial;              // sequence number of the newest item
     uint64_t recalled;            // retried_task_recall() has seen the items up to this one
     struct ledger_root recalling; // the root whose records it is reading, or zero
 };
@@ -132,7 +135,9 @@ bool completions_is_wanted(const struct trigger_sources *sources,
                            const struct completions_item *item);
 // Returns true if the trigger waits for results like the last one of `job`.
 bool completions_awaits(const struct completions_downstream *downstream, const struct job *job);
-// Returns true if some upstream results have not been checked against the downstream jobs yet.
+// Has the downstream job of this name scanned by the next dependency_trigger_tick().
+void completions_wake(struct trigger_sources *sources, const char *job);
+// Returns true if some downstream job awaits that scan.
 bool completions_has_pending(const struct trigger_sources *sources);
 void completions_refresh(struct trigger_sources *sources); // rebuilds the downstream list if it is stale
 

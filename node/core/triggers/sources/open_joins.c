@@ -127,6 +127,7 @@ struct join *joins_update(struct trigger_sources *sources, const struct job *job
     uint64_t *id = &job->triggers[trigger].join->id;
     *id = *id ? *id : joins_id(sources, job, trigger);
     struct join *join = stored_joins_get(sources, *id);
+    memcpy(join->job, job->name, strlen(job->name) + 1);
     // A key that has run stays complete after an edit, whereas one that was skipped may still run
     for (size_t i = 0; join->schedule_version != job->spec.schedule_version && i < join->count; i++)
         join->keys[i].state = join->keys[i].state == JOIN_WAITING ? JOIN_WAITING : JOIN_UNCHECKED;
@@ -145,9 +146,9 @@ struct join *joins_update(struct trigger_sources *sources, const struct job *job
     return join;
 }
 
-void joins_update_all(struct trigger_sources *sources)
+void joins_update_after(struct trigger_sources *sources, const char *upstream)
 {
-    for (size_t i = 0; i < sources->completions.downstream_count; i++) {
+    NAME_INDEX_FOR_EACH (i, &sources->completions.index, upstream) {
         const struct completions_downstream *downstream = &sources->completions.downstreams[i];
         if (downstream->job->triggers[downstream->trigger].join)
             joins_update(sources, downstream->job, downstream->trigger);
@@ -560,6 +561,8 @@ void joins_rows_done(struct trigger_sources *sources, uint64_t query, bool faile
     for (struct join *join = sources->joins; join; join = join->next) {
         struct join_key *key = find_reader(join, query);
         join->is_recalled |= query == join->recall_query;
+        if (key || query == join->recall_query)
+            completions_wake(sources, join->job);
         if (!key)
             continue;
         join->query_count--;
@@ -574,5 +577,4 @@ void joins_rows_done(struct trigger_sources *sources, uint64_t query, bool faile
         }
         join->has_work |= !failed;
     }
-    sources->completions.processed = UINT64_MAX;
 }

@@ -55,7 +55,8 @@ bool joins_is_open(const struct join_key *key, const struct definition_trigger *
 uint64_t joins_id(const struct trigger_sources *sources, const struct job *job, uint16_t trigger);
 // Returns the trigger's join, after adding the completions that it has not seen.
 struct join *joins_update(struct trigger_sources *sources, const struct job *job, uint16_t trigger);
-void joins_update_all(struct trigger_sources *sources);
+// Does that for every join that waits for the job `upstream`.
+void joins_update_after(struct trigger_sources *sources, const char *upstream);
 
 // Lists the run for a complete key, whose proofs are in memory. `last` is the index of the part that
 // completed it. Returns the key's next state.

@@ -58,6 +58,7 @@ struct join {
     struct timeout expiry; // ends a join that no job has any more
     bool is_used;          // since `expiry` was started
     // The rest belongs to open_joins.c
+    char job[NAME_JOB_SIZE];
     uint64_t schedule_version;
     int64_t newest_ms;     // wall time of the newest key that is known to have been complete, or 0
     uint64_t serial;       // of the last completion that has been noted
