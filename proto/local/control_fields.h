@@ -62,10 +62,11 @@
     FIELD(14, TEXTS, names, NULL, name_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX) \
     FIELD(16, U64, from_number, NULL) \
     FIELD(117, BOOL, arrivals, NULL) /* CONTROL_AUDIT */ \
-    /* CONTROL_JOBS. The three texts may be NULL. */ \
+    /* CONTROL_JOBS. The four texts may be NULL. */ \
     FIELD(40, SHORT_TEXT, search, NULL, NAME_JOB_SIZE - 1) /* a part of the name, in any case */ \
     FIELD(42, TEXT, node, NULL) /* only jobs owned by this node */ \
     FIELD(43, JOB, after, NULL) /* only names that sort after this one */ \
+    FIELD(1120, JOB, event, NULL) /* only the definitions of its listeners; 1.1.0 lists all jobs */ \
     FIELD(41, BOOL, conflicts, NULL) /* only jobs with conflicting edits */ \
     FIELD(59, BOOL, paused, NULL) \
     FIELD(700, BOOL, graph, NULL) /* only jobs that have an upstream or a downstream job */ \
@@ -74,7 +75,7 @@
     FIELD(732, BOOL, overview, NULL) \
     FIELD(290, BOOL, folds_last, NULL) /* CONTROL_JOB(S): look up each per-node job's last run as a whole */ \
     FIELD(280, BOOL, owner_only, NULL) /* CONTROL_JOB: ask no other node; the health may then be too good */ \
-    FIELD(60, BOOL, without_jobs, NULL) /* CONTROL_METRICS */ \
+    FIELD(60, BOOL, without_jobs, NULL) /* CONTROL_METRICS; CONTROL_STATUS: no job counts or problems */ \
     FIELD(465, BOOL, with_spent, NULL) /* CONTROL_INVITES: all without a final revocation, even used ones */ \
     FIELD(800, RANGE, action, NULL, enum control_content_action, 0, CONTROL_CONTENT_READ) \
     FIELD(801, CONTENT, content, NULL, 802) \

@@ -11,6 +11,7 @@
 #include "node/cli/output/task_rows.h"
 #include "node/io/json/reply_json.h"
 #include "node/os/clock.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
 enum {
@@ -54,6 +55,16 @@ static int add_listener(void *context, const struct job_view *view)
         memcpy(listener->job, view->job, sizeof listener->job);
         break;
     }
+    return COMMAND_DONE;
+}
+
+static int find_listeners(struct session *session, struct waiting *waiting)
+{
+    char name[NAME_JOB_SIZE];
+    name_join_job(waiting->event->namespace_name, waiting->event->name, name);
+    RETURN_IF_ERROR(job_view_each_listener(&session->client, &session->trust, name, add_listener, waiting));
+    if (waiting->count)
+        qsort(waiting->listeners, waiting->count, sizeof *waiting->listeners, sorted_by_text);
     return COMMAND_DONE;
 }
 
@@ -149,8 +160,7 @@ static int wait_for_job(const struct waiting *waiting, const struct listener *li
 void event_runs_notice_unheard(struct session *session, const struct event_record *event)
 {
     CLEANUP(waiting_deinit) struct waiting waiting = {.event = event};
-    if (job_view_each(&session->client, &session->trust, add_listener, &waiting) == COMMAND_DONE &&
-        !waiting.count && !session->client.is_own_only)
+    if (find_listeners(session, &waiting) == COMMAND_DONE && !waiting.count && !session->client.is_own_only)
         print_notice("no job listens for the event %s; `katydid jobs` shows the triggers", event->name);
 }
 
@@ -160,7 +170,7 @@ int event_runs_wait(struct session *session, const struct event_record *event, c
     CLEANUP(waiting_deinit)
     struct waiting waiting = {.client = &session->client, .event = event, .id = id->hash, .items = items};
     int status = COMMAND_DONE;
-    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, add_listener, &waiting));
+    RETURN_IF_ERROR(find_listeners(session, &waiting));
     if (!waiting.count && session->client.is_own_only)
         return print_failure("the event %s was emitted, but this worker has no job to wait for", event->name);
     if (!waiting.count)

@@ -118,6 +118,7 @@ struct walk { // state of an iteration over a batch of names, or over all jobs
     const struct job_view_names *names; // requested names, or NULL for all jobs
     size_t next, end;
     bool is_local;
+    const char *event; // or NULL
     job_view_visit *visit;
     void *context;
 };
@@ -166,8 +167,11 @@ static int visit_reply(struct client *client, struct walk *walk, const struct co
 static int fetch_batch(struct client *client, struct walk *walk)
 {
     const char *names[CONTROL_NAME_COUNT_MAX];
-    struct control_request request = {
-        .kind = CONTROL_JOBS, .owner_only = walk->is_local, .names = names, .folds_last = client->folds_last};
+    struct control_request request = {.kind = CONTROL_JOBS,
+                                      .owner_only = walk->is_local,
+                                      .event = walk->event,
+                                      .names = names,
+                                      .folds_last = client->folds_last};
     struct control_reply reply;
     int status = COMMAND_DONE;
     for (size_t i = walk->next; i < walk->end; i++)
@@ -192,6 +196,13 @@ int job_view_each_local(struct client *client, const struct trust *trust, job_vi
 {
     return fetch_batch(client,
                        &(struct walk){.trust = trust, .is_local = true, .visit = visit, .context = context});
+}
+
+int job_view_each_listener(struct client *client, const struct trust *trust, const char *event,
+                           job_view_visit *visit, void *context)
+{
+    return fetch_batch(client,
+                       &(struct walk){.trust = trust, .event = event, .visit = visit, .context = context});
 }
 
 int job_view_each_of(struct client *client, const struct trust *trust, const struct job_view_names *names,

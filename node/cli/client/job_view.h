@@ -45,6 +45,9 @@ int job_view_each(struct client *client, const struct trust *trust, job_view_vis
 // Like job_view_each(), but the agent waits for no other node, so a job's health may be too good.
 int job_view_each_local(struct client *client, const struct trust *trust, job_view_visit *visit,
                         void *context);
+// Like job_view_each(), for at least the jobs that listen for `event` ("namespace/name"), in any order.
+int job_view_each_listener(struct client *client, const struct trust *trust, const char *event,
+                           job_view_visit *visit, void *context) WARN_UNUSED;
 
 // Prints that the job is left out of a listing, after the cause has been printed, and counts it.
 void job_view_skip(struct client *client, const char *job);

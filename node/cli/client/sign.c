@@ -78,7 +78,8 @@ static int sync_clock(struct client *client, struct signer *signer)
 {
     struct control_reply reply;
     int64_t own_ms = clock_wall_ms();
-    RETURN_IF_ERROR(client_query_self(client, &reply));
+    const struct control_request request = {.kind = CONTROL_STATUS, .local = true, .without_jobs = true};
+    RETURN_IF_ERROR(client_query(client, &request, CONTROL_REPLY_STATUS, &reply));
     int64_t ahead_ms = reply.is.status.wall_ms - own_ms;
     if (llabs(ahead_ms) > LIMIT_STAMP_AHEAD_MS)
         return print_failure(

@@ -13,7 +13,9 @@
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/query/pending_answer.h"
 #include "node/core/state/self.h"
+#include "node/core/triggers/event_trigger.h"
 #include "node/core/triggers/interval_fill_in.h"
+#include "proto/base/name_index.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
@@ -263,10 +265,26 @@ static void reply_named(struct api *api, uint64_t client, const struct control_r
     answer_last(api->answers, client, 0, "%s", "");
 }
 
+static void reply_listeners(struct api *api, uint64_t client, const struct control_request *request)
+{
+    struct answer *answer = answer_new(api->answers, client, request);
+    answer->is_own_only = fleet_is_worker(api->fleet, &api->self->id);
+    NAME_INDEX_FOR_EACH (i, event_trigger_listeners(api->ingest->schedule), request->event) {
+        const struct job *job = api->jobs->by_index[i];
+        if (!job || !job->row)
+            continue;
+        struct control_reply reply = build_signed_reply(job, NULL);
+        answer_reply(api->answers, client, &reply);
+    }
+    answer_finish_anyway(api->answers, answer);
+}
+
 void api_jobs(struct api *api, uint64_t client, const struct control_request *request)
 {
     if (request->name_count)
         reply_named(api, client, request);
+    else if (request->event && request->event[0])
+        reply_listeners(api, client, request);
     else
         api_list_jobs(api, client, request);
 }

@@ -46,6 +46,7 @@ void api_status(struct api *api, uint64_t client, const struct control_request *
     struct answer *answer = answer_new(api->answers, client, request);
     answer->failed = true;
     answer->is_overview = request->overview;
+    answer->without_jobs = request->without_jobs;
     answer->deadline_ms = api->self->now_ms + QUERY_TIMEOUT_MS;
     api_status_ask(api, answer);
 }
@@ -108,7 +109,7 @@ static size_t list_drained(const struct api *api, const char *names[CONTROL_NAME
 
 void api_status_done(struct api *api, struct answer *answer)
 {
-    struct problems problems;
+    struct problems problems = {0};
     struct voter_view view;
     char listen_text[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_SIZE];
     const char *listen[LIMIT_ADDRESS_COUNT_MAX], *drained[CONTROL_NAME_COUNT_MAX];
@@ -117,7 +118,8 @@ void api_status_done(struct api *api, struct answer *answer)
         listen[i] = listen_text[i];
     }
     mark_silent(api, answer, answer->asked_ms);
-    problems_find(api, answer->asked_ms, answer->health_query, &problems);
+    if (!answer->without_jobs)
+        problems_find(api, answer->asked_ms, answer->health_query, &problems);
     voter_view_get(api->fleet, &view);
     struct authority_log_head head = authority_log_get_head(&api->self->authority);
     struct control_reply reply = {.kind = CONTROL_REPLY_STATUS};
@@ -171,7 +173,8 @@ void api_status_done(struct api *api, struct answer *answer)
     if (!answer->local && !answer->is_overview)
         reply.is.status.table_digest = table_digest(&api->self->table);
     fleet_count_members(api->fleet, &reply.is.status);
-    count_jobs(api, &reply.is.status);
+    if (!answer->without_jobs)
+        count_jobs(api, &reply.is.status);
     answer_reply(api->answers, answer->client, &reply);
     answer_finish(api->answers, answer, problems.count ? 1 : 0);
 }

@@ -18,14 +18,10 @@
 #include "node/ledger/attempt_table.h"
 #include "proto/base/ids.h"
 #include "proto/base/name_validation.h"
-#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 #include "proto/record/authority_records.h"
 #include "proto/record/definition.h"
 #include "proto/record/ledger_records.h"
-
-#include <stdlib.h>
-#include <string.h>
 
 // --- matching events to a trigger ---
 
@@ -133,39 +129,23 @@ void event_trigger_list(struct schedule *schedule, struct job *job)
 
 // --- the index of listeners ---
 
-static bool is_pattern(const char *name)
+const struct name_index *event_trigger_listeners(struct schedule *schedule)
 {
-    return strpbrk(name, "*?[") != NULL;
-}
-
-static int compare_listeners(const void *left, const void *right)
-{
-    const struct custom_events_listener *a = left, *b = right;
-    const int order = is_pattern(a->name) != is_pattern(b->name) ? is_pattern(b->name) - is_pattern(a->name)
-                                                                 : strcmp(a->name, b->name);
-    return order ? order : ORDER_OF(a->job, b->job);
-}
-
-static void add_listener(struct custom_events *events, const struct job *job, const char *name)
-{
-    *APPEND(events->index, events->index_count, events->index_capacity) =
-        (struct custom_events_listener){base_copy_text(name), job->index};
-    events->pattern_count += is_pattern(name);
-}
-
-static void build_index(struct custom_events *events, const struct jobs *jobs)
-{
-    custom_events_clear_index(events);
+    struct custom_events *events = &schedule->sources->custom_events;
+    const struct jobs *jobs = schedule->jobs;
+    if (!events->is_index_stale)
+        return &events->index;
+    name_index_deinit(&events->index);
     JOBS_FOR_EACH (i, jobs) {
         const struct job *job = jobs->items[i];
         const struct definition *definition = job->spec.has_event_trigger ? jobs_definition(jobs, job) : NULL;
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].kind == DEFINITION_EVENT)
-                add_listener(events, job, definition->triggers[k].name);
+                name_index_add(&events->index, definition->triggers[k].name, job->index);
     }
-    if (events->index_count)
-        qsort(events->index, events->index_count, sizeof *events->index, compare_listeners);
+    name_index_sort(&events->index);
     events->is_index_stale = false;
+    return &events->index;
 }
 
 static void notify(struct schedule *schedule, struct job *job, const struct event_set_item *event)
@@ -173,24 +153,6 @@ static void notify(struct schedule *schedule, struct job *job, const struct even
     JOBS_WORK_ON(schedule->jobs, job);
     if (job && backlog_is_responsible(job))
         list_event(schedule, job, event);
-}
-
-static void notify_listeners(struct schedule *schedule, const struct event_set_item *event)
-{
-    struct custom_events *events = &schedule->sources->custom_events;
-    struct job *const *jobs = schedule->jobs->by_index;
-    char name[NAME_JOB_SIZE];
-    size_t at;
-    if (events->is_index_stale)
-        build_index(events, schedule->jobs);
-    for (size_t i = 0; i < events->pattern_count; i++)
-        if (name_glob(events->index[i].name, event->name))
-            notify(schedule, jobs[events->index[i].job], event);
-    snprintf(name, sizeof name, "%s", event->name);
-    (void)sorted_find(SORTED(events->index, events->index_count, compare_listeners),
-                      &(struct custom_events_listener){name, 0}, &at);
-    for (; at < events->index_count && strcmp(events->index[at].name, name) == 0; at++)
-        notify(schedule, jobs[events->index[at].job], event);
 }
 
 void event_trigger_list_arrived(struct schedule *schedule)
@@ -201,7 +163,8 @@ void event_trigger_list_arrived(struct schedule *schedule)
         if (event && event->is_webhook) // it bears the name of its job
             notify(schedule, jobs_find(schedule->jobs, event->name), event);
         else if (event)
-            notify_listeners(schedule, event);
+            NAME_INDEX_FOR_EACH (k, event_trigger_listeners(schedule), event->name)
+                notify(schedule, schedule->jobs->by_index[k], event);
     }
     events->arrived_count = 0;
 }

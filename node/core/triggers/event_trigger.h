@@ -12,6 +12,7 @@ struct definition_trigger;
 struct event_set_item;
 struct job;
 struct jobs;
+struct name_index;
 struct schedule;
 struct self;
 
@@ -25,6 +26,9 @@ bool event_trigger_is_debounced(const struct jobs *jobs, const struct job *job, 
 // Returns the throttle of the run's trigger, or 0 if it has none or its version is unknown.
 int64_t event_trigger_throttle_ms(const struct jobs *jobs, const struct job *job,
                                   const struct attempts_key *key);
+// Returns the positions in jobs.by_index of the jobs with an event trigger, by event name. Some of the jobs
+// may have been deleted since.
+const struct name_index *event_trigger_listeners(struct schedule *schedule);
 // Lists all unexpired events for one job.
 void event_trigger_list(struct schedule *schedule, struct job *job);
 // Lists the events that have arrived since the last call, for the jobs that wait for them.

@@ -126,7 +126,8 @@ int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definit
                      print_count(worker_count, "worker").text);
     sort_nodes(nodes);
     if (is_unsure) { // an agent that has just started answers this once it has heard from its peers
-        client_execute(nodes->client, &(struct control_request){.kind = CONTROL_STATUS});
+        client_execute(nodes->client,
+                       &(struct control_request){.kind = CONTROL_STATUS, .without_jobs = true});
         read_members(nodes);
     }
     return COMMAND_DONE;

@@ -193,16 +193,8 @@ struct reason custom_events_explain(const struct trigger_sources *sources, const
                        operator_ ? operator_->name : fleet_node_name(sources->fleet, &item->signer));
 }
 
-void custom_events_clear_index(struct custom_events *events)
-{
-    while (events->index_count)
-        free(events->index[--events->index_count].name);
-    events->pattern_count = 0;
-}
-
 void custom_events_deinit(struct custom_events *events)
 {
-    custom_events_clear_index(events);
-    free(events->index);
+    name_index_deinit(&events->index);
     free(events->arrived);
 }

@@ -13,6 +13,7 @@
 #include "node/core/state/timer_queue.h"
 #include "node/core/triggers/sources/run_cause.h"
 #include "proto/base/bytes.h"
+#include "proto/base/name_index.h"
 #include "proto/reason/reason.h"
 
 struct trigger_sources;
@@ -21,17 +22,10 @@ enum {
     CUSTOM_EVENTS_REPORT_MS = 60000, // minimum interval between "too many events" warnings
 };
 
-struct custom_events_listener {
-    char *name;   // owned; the name or pattern that the job waits for
-    uint32_t job; // index of the job
-};
-
 struct custom_events {
     struct hash *arrived; // owned; ids of the events that the triggers have not seen yet
     size_t arrived_count, arrived_capacity;
-    // Owned. The first `pattern_count` have wildcards, and the others are sorted by name.
-    struct custom_events_listener *index;
-    size_t index_count, index_capacity, pattern_count;
+    struct name_index index; // see event_trigger_listeners()
     bool is_index_stale;
     struct timeout timer; // drops expired events
     uint64_t warned_ms;   // monotonic time of the last "too many events" warning, or 0 if none
@@ -49,6 +43,5 @@ void custom_events_start_pruning(struct trigger_sources *sources);
 struct reason custom_events_explain(const struct trigger_sources *sources, const struct hash *cause);
 
 void custom_events_deinit(struct custom_events *events);
-void custom_events_clear_index(struct custom_events *events);
 
 #endif
