@@ -6,41 +6,66 @@
 #include "node/cli/output/print.h"
 #include "node/ledger/run_outcome.h"
 #include "node/os/clock.h"
+#include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
+
+enum { FEW_JOB_COUNT = 4 }; // so many searches cost less than one in the history of all jobs
+
+static void add_row(struct active_runs *runs, const struct control_run *row)
+{
+    bool is_open = row->has_run && row->status == LEDGER_OPEN;
+    bool is_latest = !row->is_task && row->due_ms > runs->due_ms;
+    bool is_idle_rollout = is_latest && (reason_find(row->reason, REASON_ROLLOUT_STOPPED) ||
+                                         reason_find(row->reason, REASON_ROLLOUT_AWAITS_NODES));
+    runs->due_ms = MAX_OF(runs->due_ms, row->due_ms);
+    runs->open_count +=
+        (!row->is_task && (row->has_run || row->task_count) && run_status_of_reply(row) == LEDGER_OPEN) ||
+        is_idle_rollout;
+    runs->may_be_starting |=
+        is_open && !row->task_count && row->due_ms <= clock_wall_ms() &&
+        (reason_code(row->reason) == REASON_CLAIMED || reason_code(row->reason) == REASON_CLAIMED_ON_WORKER);
+    if (run_reply_is_retrying(row)) {
+        runs->retry_count++;
+        snprintf(runs->retry_node, sizeof runs->retry_node, "%s", row->node);
+    }
+    if (is_open && row->started_ms && !row->task_count) {
+        runs->running_count++;
+        snprintf(runs->node, sizeof runs->node, "%s", row->node);
+    }
+}
+
+static void ask(struct client *client, const char *job)
+{
+    client_send(client, &(struct control_request){
+                            .kind = CONTROL_RUNS, .job = job, .limit = UINT32_MAX, .unfinished = true});
+}
 
 struct active_runs active_runs_fetch(const struct client *origin, const char *job)
 {
     struct active_runs runs = {0};
-    struct client client = {0};
-    struct control_reply reply;
-    int64_t due_ms = 0;
-    if (client_open_again(origin, &client)) {
-        client_send(&client, &(struct control_request){
-                                 .kind = CONTROL_RUNS, .job = job, .limit = UINT32_MAX, .unfinished = true});
-        while (client_next(&client, CONTROL_REPLY_RUN, &reply)) {
-            const struct control_run *row = &reply.is.run;
-            bool is_open = row->has_run && row->status == LEDGER_OPEN;
-            bool is_latest = !row->is_task && row->due_ms > due_ms;
-            bool is_idle_rollout = is_latest && (reason_find(row->reason, REASON_ROLLOUT_STOPPED) ||
-                                                 reason_find(row->reason, REASON_ROLLOUT_AWAITS_NODES));
-            due_ms = MAX_OF(due_ms, row->due_ms);
-            runs.open_count += (!row->is_task && (row->has_run || row->task_count) &&
-                                run_status_of_reply(row) == LEDGER_OPEN) ||
-                               is_idle_rollout;
-            runs.may_be_starting |= is_open && !row->task_count && row->due_ms <= clock_wall_ms() &&
-                                    (reason_code(row->reason) == REASON_CLAIMED ||
-                                     reason_code(row->reason) == REASON_CLAIMED_ON_WORKER);
-            if (run_reply_is_retrying(row)) {
-                runs.retry_count++;
-                snprintf(runs.retry_node, sizeof runs.retry_node, "%s", row->node);
-            }
-            if (is_open && row->started_ms && !row->task_count) {
-                runs.running_count++;
-                snprintf(runs.node, sizeof runs.node, "%s", row->node);
-            }
-        }
+    CLEANUP(client_close) struct client client = {0};
+    if (!client_open_again(origin, &client))
+        return runs;
+    ask(&client, job);
+    for (struct control_reply reply; client_next(&client, CONTROL_REPLY_RUN, &reply);)
+        add_row(&runs, &reply.is.run);
+    return runs;
+}
+
+struct active_runs *active_runs_fetch_each(struct client *client, const struct job_view_names *names)
+{
+    struct active_runs *runs = base_alloc(names->count + 1, sizeof *runs);
+    size_t at;
+    if (names->count > FEW_JOB_COUNT) {
+        ask(client, "");
+        for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);)
+            if (sorted_find(SORTED(names->list, names->count, sorted_by_text), reply.is.run.job, &at))
+                add_row(&runs[at], &reply.is.run);
+        if (client_has_answer(client)) // over HTTP, a key for some namespaces may not search all jobs
+            return runs;
     }
-    client_close(&client);
+    for (size_t i = 0; i < names->count; i++)
+        runs[i] = active_runs_fetch(client, names->list[i]);
     return runs;
 }
 

@@ -2,7 +2,7 @@
 #ifndef NODE_CLI_CLIENT_ACTIVE_RUNS_H
 #define NODE_CLI_CLIENT_ACTIVE_RUNS_H
 
-#include "node/cli/client/client.h"
+#include "node/cli/client/job_view.h"
 
 struct definition;
 
@@ -13,6 +13,7 @@ enum active_runs_change {
 };
 
 struct active_runs {
+    int64_t due_ms;             // of the newest run that was listed
     uint32_t running_count;     // commands that are running, counting each task
     uint32_t open_count;        // runs that have not ended: running, queued, awaiting a retry or rolling out
     uint32_t retry_count;       // tasks that have failed and await another attempt
@@ -30,6 +31,9 @@ struct active_join {
 // Counts the unfinished runs among the job's recent ones, on all nodes. Call before an edit, or after a
 // removal. Uses a separate connection, so the last response of `origin` stays valid. Errors are ignored.
 struct active_runs active_runs_fetch(const struct client *origin, const char *job);
+// The same for each of the sorted `names`, but on the connection of `client`, and `open_count` may lack a
+// halted rollout. The caller frees the result.
+struct active_runs *active_runs_fetch_each(struct client *client, const struct job_view_names *names);
 // Prints a notice if any of the runs goes on after the change.
 void active_runs_notice(const struct active_runs *runs, const char *job, enum active_runs_change change);
 // Prints a notice if retries were pending. `runs` must have been fetched before the change.

@@ -15,10 +15,10 @@
 #include "node/cli/output/typed_time_parser.h"
 #include "node/ledger/definition_validator.h"
 #include "node/os/clock.h"
+#include "proto/base/sorted_array.h"
 
 struct dropped {     // the waiting work that the removal of a job drops
     bool is_service; // the removal also stops its run
-    struct active_runs runs;
     struct active_join join;
 };
 
@@ -26,40 +26,52 @@ struct change { // one command on all the jobs that its arguments select
     const struct command_line *line;
     struct session session;
     struct job_view_names names;
-    bool wants_health;       // of a single job, which costs a query of the fleet
+    const char *action; // the permission that the command needs
+    int (*sign)(struct change *change, const struct job_view *view);
+    bool *is_held;           // owned; for `resume`, one per name: the poison-job guard holds the job
+    size_t at;               // position in `names` of the job that is being signed for
     const char *done;        // "paused", "resumed" or "removed"
     bool needs_only_names;   // see job_view.h
     struct pause pause;      // the options of `pause`
     json_t *results;         // owned; one object per signed record
     struct dropped *dropped; // owned; for `rm`, one per name
-    size_t dropped_count, dropped_capacity;
 };
 
 static void change_deinit(struct change *change)
 {
     free(change->dropped);
+    free(change->is_held);
     json_decref(change->results);
     job_selection_deinit(&change->names);
     session_close(&change->session);
 }
 
-// Selects the jobs and signs a record for each. Nothing is submitted yet, so an error changes no job.
-static int sign_selected(struct change *change, const char *action, int (*sign)(struct change *))
+static int select_jobs(struct change *change)
 {
     struct session *session = &change->session;
     change->results = json_array();
     RETURN_IF_ERROR(session_open_signing(change->line, session));
     session->client.needs_only_names = change->needs_only_names;
-    RETURN_IF_ERROR(job_selection_list(change->line, session, &change->names));
-    session->client.wants_health = change->wants_health && change->names.count == 1;
-    for (size_t i = 0; i < change->names.count; i++) {
-        job_view_close(&session->view);
-        RETURN_IF_ERROR(
-            job_view_open(&session->client, &session->trust, change->names.list[i], &session->view));
-        RETURN_IF_ERROR(
-            sign_check(&session->signer, action, session->view.signed_.definition.namespace_name, NULL));
-        RETURN_IF_ERROR(sign(change));
-    }
+    return job_selection_list(change->line, session, &change->names);
+}
+
+static int sign_job(void *context, const struct job_view *view)
+{
+    struct change *change = context;
+    if (!view->row) // removed since it was selected
+        return job_selection_refuse(name_short_job(view->job));
+    RETURN_IF_ERROR(
+        sign_check(&change->session.signer, change->action, view->signed_.definition.namespace_name, NULL));
+    RETURN_IF_ERROR(change->sign(change, view));
+    change->at++;
+    return COMMAND_DONE;
+}
+
+// Signs a record for each selected job. Nothing is submitted yet, so an error changes no job.
+static int sign_selected(struct change *change)
+{
+    struct session *session = &change->session;
+    RETURN_IF_ERROR(job_view_each_of(&session->client, &session->trust, &change->names, sign_job, change));
     session->client.needs_only_names = false;
     return COMMAND_DONE;
 }
@@ -67,7 +79,7 @@ static int sign_selected(struct change *change, const char *action, int (*sign)(
 static void add_result(struct change *change, struct record_id id)
 {
     json_array_append_new(change->results,
-                          json_pack("{s:s, s:s, s:o}", "name", name_short_job(change->session.view.job),
+                          json_pack("{s:s, s:s, s:o}", "name", name_short_job(change->names.list[change->at]),
                                     "done", change->done, "record", document_hex(&id, sizeof id)));
 }
 
@@ -85,12 +97,12 @@ static int put_and_print(struct change *change)
     return COMMAND_DONE;
 }
 
-// Signs a pause record for the session's job. The same kind of record resumes a job if it lists the pauses to
+// Signs a pause record for the job. The same kind of record resumes a job if it lists the pauses to
 // end.
-static void add_pause(struct change *change, struct pause pause)
+static void add_pause(struct change *change, const struct job_view *view, struct pause pause)
 {
     struct session *session = &change->session;
-    const struct definition *definition = &session->view.signed_.definition;
+    const struct definition *definition = &view->signed_.definition;
     pause.incarnation = definition->incarnation;
     pause.stamp = sign_stamp(&session->signer);
     memcpy(pause.namespace_name, definition->namespace_name, NAME_SIZE);
@@ -117,86 +129,101 @@ static int read_end(const struct command_line *line, int64_t *ret_until_ms)
     return COMMAND_DONE;
 }
 
-static int pause_job(struct change *change)
+static int pause_job(struct change *change, const struct job_view *view)
 {
-    add_pause(change, change->pause);
+    add_pause(change, view, change->pause);
     return COMMAND_DONE;
 }
 
 int commands_pause(const struct command_line *line)
 {
-    CLEANUP(change_deinit) struct change change = {.line = line, .done = "paused"};
+    CLEANUP(change_deinit)
+    struct change change = {.line = line, .action = SCOPE_PAUSE, .sign = pause_job, .done = "paused"};
     change.pause.note = command_line_find(line, "note");
     RETURN_IF_ERROR(read_end(line, &change.pause.until_ms));
     if (batch_ref_is_meant(line))
         return batches_change(line, TASK_CHANGE_PAUSE, change.pause.until_ms);
-    RETURN_IF_ERROR(sign_selected(&change, SCOPE_PAUSE, pause_job));
+    RETURN_IF_ERROR(select_jobs(&change));
+    RETURN_IF_ERROR(sign_selected(&change));
     return put_and_print(&change);
 }
 
 // Collects the ids of the job's pauses that the agent knows of. A resume ends only these, so a pause made
 // concurrently on another node stays in effect.
-static int collect_pauses(const struct session *session, struct hash ids[LIMIT_LIFTED_PAUSE_COUNT_MAX],
-                          size_t *ret_count)
+static int collect_pauses(const struct session *session, const struct job_view *view,
+                          struct hash ids[LIMIT_LIFTED_PAUSE_COUNT_MAX], size_t *ret_count)
 {
-    const struct control_job *row = session->view.row;
+    const struct control_job *row = view->row;
     *ret_count = 0;
     for (size_t i = 0; i < row->pause_count && i < LIMIT_LIFTED_PAUSE_COUNT_MAX; i++) {
         struct trust_pause pause;
-        RETURN_IF_ERROR(trust_open_pause(&session->trust, session->view.job, row->pauses[i], &pause));
+        RETURN_IF_ERROR(trust_open_pause(&session->trust, view->job, row->pauses[i], &pause));
         ids[(*ret_count)++] = pause.id.hash;
         trust_close_pause(&pause);
     }
     return COMMAND_DONE;
 }
 
-static int resume_job(struct change *change)
+// Asks the fleet which of the selected jobs the poison-job guard holds, since no record says so.
+static int find_held(struct change *change)
 {
-    const struct job_view *view = &change->session.view;
+    struct client *client = &change->session.client;
+    const struct job_view_names *names = &change->names;
+    const struct control_request one = {.kind = CONTROL_JOB, .job = names->list[0]},
+                                 unhealthy = {.kind = CONTROL_JOBS, .failed = true};
+    size_t at;
+    change->is_held = base_alloc(names->count, sizeof *change->is_held);
+    client_send(client, names->count == 1 ? &one : &unhealthy);
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_JOB, &reply);)
+        if (sorted_find(SORTED(names->list, names->count, sorted_by_text), reply.is.job.job, &at))
+            change->is_held[at] = reason_find(reply.is.job.problem, REASON_QUARANTINED) ||
+                                  reason_find(reply.is.job.problem, REASON_QUARANTINED_ON_NODE);
+    return client_end(client);
+}
+
+static int resume_job(struct change *change, const struct job_view *view)
+{
     struct hash ids[LIMIT_LIFTED_PAUSE_COUNT_MAX];
     size_t count = 0;
-    RETURN_IF_ERROR(collect_pauses(&change->session, ids, &count));
+    RETURN_IF_ERROR(collect_pauses(&change->session, view, ids, &count));
     // A job can also be paused automatically, after repeated failures or when its rollout halts. This command
     // cannot detect such a pause, because it has no record and the node that schedules the job may be
     // unreachable. If the job has no other pause, the resume therefore lists the id of the job's definition,
     // which ends any automatic pause.
     const struct definition *definition = &view->signed_.definition;
-    const bool is_held = reason_find(view->row->problem, REASON_QUARANTINED) ||
-                         reason_find(view->row->problem, REASON_QUARANTINED_ON_NODE);
+    const bool is_held = change->is_held[change->at];
     if (count == 0 && (is_held || definition->pause_after || definition->fanout.kind == SPREAD_ROLLING))
         ids[count++] = view->signed_.id.hash;
     if (count)
-        add_pause(change, (struct pause){.lifts = ids, .lift_count = count});
+        add_pause(change, view, (struct pause){.lifts = ids, .lift_count = count});
     else
         print_notice("%s is not paused; nothing was done", name_short_job(view->job));
     return COMMAND_DONE;
 }
 
 // Fails if a job still has a pause, as when the agent's reply had no space for all of them.
-static int check_resumed(struct change *change)
+static int check_resumed(void *context, const struct job_view *view)
 {
-    struct session *session = &change->session;
-    int status = COMMAND_DONE;
-    session->client.wants_health = false;
-    for (size_t i = 0; !session->is_printing && i < change->names.count; i++) {
-        job_view_close(&session->view);
-        RETURN_IF_ERROR(
-            job_view_open(&session->client, &session->trust, change->names.list[i], &session->view));
-        if (session->view.row->pause_count)
-            status = print_failure("%s has further pauses; repeat `katydid resume`",
-                                   name_short_job(session->view.job));
-    }
-    return status;
+    (void)context;
+    if (view->row && view->row->pause_count)
+        return print_failure("%s has further pauses; repeat `katydid resume`", name_short_job(view->job));
+    return COMMAND_DONE;
 }
 
 int commands_resume(const struct command_line *line)
 {
-    CLEANUP(change_deinit) struct change change = {.line = line, .done = "resumed", .wants_health = true};
+    CLEANUP(change_deinit)
+    struct change change = {.line = line, .action = SCOPE_PAUSE, .sign = resume_job, .done = "resumed"};
     if (batch_ref_is_meant(line))
         return batches_change(line, TASK_CHANGE_RESUME, 0);
-    RETURN_IF_ERROR(sign_selected(&change, SCOPE_PAUSE, resume_job));
+    RETURN_IF_ERROR(select_jobs(&change));
+    RETURN_IF_ERROR(find_held(&change));
+    RETURN_IF_ERROR(sign_selected(&change));
     RETURN_IF_ERROR(put_and_print(&change));
-    return check_resumed(&change);
+    if (change.session.is_printing)
+        return COMMAND_DONE;
+    return job_view_each_of(&change.session.client, &change.session.trust, &change.names, check_resumed,
+                            NULL);
 }
 
 // Names the jobs that refer to the removed job by name.
@@ -216,21 +243,20 @@ static void notice_downstream(const struct graph *graph, const char *removed)
     }
 }
 
-static int remove_job(struct change *change)
+static int remove_job(struct change *change, const struct job_view *view)
 {
     struct session *session = &change->session;
-    const struct definition *definition = &session->view.signed_.definition;
+    const struct definition *definition = &view->signed_.definition;
     if (definition->incarnation == INT64_MAX)
-        return print_failure("%s: %s", name_short_job(session->view.job),
+        return print_failure("%s: %s", name_short_job(view->job),
                              reason_text(validator_check(definition).packed).text);
     struct removal removal = {.incarnation = definition->incarnation + 1,
                               .schedule_version = definition->schedule_version,
                               .stamp = sign_stamp(&session->signer)};
     memcpy(removal.namespace_name, definition->namespace_name, NAME_SIZE);
     memcpy(removal.name, definition->name, NAME_SIZE);
-    struct dropped *dropped = APPEND(change->dropped, change->dropped_count, change->dropped_capacity);
+    struct dropped *dropped = &change->dropped[change->at];
     dropped->is_service = definition_is_service(definition);
-    dropped->runs = active_runs_fetch(&session->client, session->view.job);
     dropped->join = active_runs_find_join(&session->client, definition, NULL);
     add_result(change, sign_removal(&session->signer, &removal, session_add(session)));
     return COMMAND_DONE;
@@ -238,18 +264,26 @@ static int remove_job(struct change *change)
 
 int commands_rm(const struct command_line *line)
 {
-    CLEANUP(change_deinit) struct change change = {.line = line, .done = "removed", .needs_only_names = true};
+    CLEANUP(change_deinit)
+    struct change change = {.line = line,
+                            .action = SCOPE_DEFINE,
+                            .sign = remove_job,
+                            .done = "removed",
+                            .needs_only_names = true};
     CLEANUP(graph_deinit) struct graph graph = {0};
-    RETURN_IF_ERROR(sign_selected(&change, SCOPE_DEFINE, remove_job));
+    RETURN_IF_ERROR(select_jobs(&change));
+    change.dropped = base_alloc(change.names.count, sizeof *change.dropped);
+    RETURN_IF_ERROR(sign_selected(&change));
+    AUTO_FREE struct active_runs *before = active_runs_fetch_each(&change.session.client, &change.names);
     RETURN_IF_ERROR(put_and_print(&change));
     const bool has_graph = graph_load(&graph, &change.session) == COMMAND_DONE;
-    for (size_t i = 0; i < change.dropped_count; i++) {
+    // Ask again after the removal, so that a run which is just starting is included.
+    AUTO_FREE struct active_runs *after = active_runs_fetch_each(&change.session.client, &change.names);
+    for (size_t i = 0; i < change.names.count; i++) {
         const char *job = change.names.list[i];
-        // Ask again after the removal, so that a run which is just starting is included.
-        const struct active_runs active = active_runs_fetch(&change.session.client, job);
         if (!change.dropped[i].is_service)
-            active_runs_notice(&active, job, ACTIVE_RUNS_REMOVED);
-        active_runs_notice_retries(&change.dropped[i].runs, job, ACTIVE_RUNS_REMOVED);
+            active_runs_notice(&after[i], job, ACTIVE_RUNS_REMOVED);
+        active_runs_notice_retries(&before[i], job, ACTIVE_RUNS_REMOVED);
         active_runs_notice_join(&change.dropped[i].join, job);
         if (has_graph)
             notice_downstream(&graph, job);
