@@ -49,7 +49,7 @@ static void send_share(struct api *api, struct answer *answer, const struct shar
     CLEANUP(buffer_deinit) struct buffer body = {0};
     if (node_id_equal(&share->node, &api->self->id)) {
         answer->waiting++;
-        run_counter_start(api, &share->node, &query)->local = answer->local;
+        run_counter_start(api, &share->node, &query)->local = answer->local || answer->is_own_only;
         return;
     }
     message_query_encode(&query, &body);
