@@ -11,6 +11,7 @@
 
 enum {
     SLOT_COUNT_MIN = 64,
+    SCAN_COUNT_MAX = 8, // so many lookups read the file, which is cheaper than building the table
     // A cache file with more entries is emptied, because most of them must be obsolete
     FILE_COUNT_MAX = 4 * LIMIT_JOB_COUNT_MAX,
 };
@@ -70,14 +71,24 @@ static bool is_usable(int file, size_t *ret_count)
     return ftruncate(file, 0) == 0;
 }
 
-static void load(struct signature_cache *cache, size_t count)
+// Returns true if the file has `prefix`. Loads the table on the way once there have been many lookups.
+static bool scan(struct signature_cache *cache, const struct record_prefix *prefix)
 {
     struct record_prefix chunk[1024];
+    const bool loads = ++cache->scan_count > SCAN_COUNT_MAX;
+    bool is_found = false;
     ssize_t size;
-    reserve(cache, count);
-    while ((size = read(cache->file, chunk, sizeof chunk)) > 0)
-        for (size_t i = 0; i < (size_t)size / sizeof *chunk; i++)
-            insert(cache, &chunk[i]);
+    if (loads) {
+        reserve(cache, cache->unloaded_count);
+        cache->unloaded_count = 0;
+    }
+    for (off_t at = 0; (size = pread(cache->file, chunk, sizeof chunk, at)) > 0; at += size)
+        for (size_t i = 0; i < (size_t)size / sizeof *chunk; i++) {
+            is_found |= chunk[i].b[0] == prefix->b[0] && memcmp(&chunk[i], prefix, sizeof *prefix) == 0;
+            if (loads)
+                insert(cache, &chunk[i]);
+        }
+    return is_found;
 }
 
 struct signature_cache *signature_cache_open(const char *directory)
@@ -85,12 +96,9 @@ struct signature_cache *signature_cache_open(const char *directory)
     struct signature_cache *cache = base_alloc(1, sizeof *cache);
     AUTO_FREE char *path = keystore_path(directory, "proven");
     SUDO_ENTER_KEYS(path);
-    size_t count = 0;
     reserve(cache, 0);
     cache->file = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
-    if (cache->file >= 0 && is_usable(cache->file, &count)) {
-        load(cache, count);
-    } else if (cache->file >= 0) {
+    if (cache->file >= 0 && !is_usable(cache->file, &cache->unloaded_count)) {
         close(cache->file);
         cache->file = -1;
     }
@@ -111,10 +119,11 @@ void signature_cache_close(struct signature_cache *cache)
     free(cache);
 }
 
-bool signature_cache_has(const struct signature_cache *cache, const struct record_id *id)
+bool signature_cache_has(struct signature_cache *cache, const struct record_id *id)
 {
     struct record_prefix prefix = prefix_of(id);
-    return memcmp(find_slot(cache, &prefix), &prefix, sizeof prefix) == 0;
+    return memcmp(find_slot(cache, &prefix), &prefix, sizeof prefix) == 0 ||
+           (cache->unloaded_count && scan(cache, &prefix));
 }
 
 void signature_cache_add(struct signature_cache *cache, const struct record_id *id)

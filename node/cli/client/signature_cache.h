@@ -12,6 +12,8 @@
 #include "proto/base/ids.h"
 
 struct signature_cache {
+    size_t unloaded_count; // entries of the file, until they are in `slots`
+    size_t scan_count;
     int file;                    // the cache file, or -1 if the cache is in memory only
     struct record_prefix *slots; // owned; hash table, at most half full; a zeroed slot is free
     size_t slot_count;           // size of `slots`; a power of two
@@ -23,7 +25,7 @@ struct signature_cache {
 struct signature_cache *signature_cache_open(const char *directory);
 // Saves new entries and frees the cache. Accepts NULL.
 void signature_cache_close(struct signature_cache *cache);
-bool signature_cache_has(const struct signature_cache *cache, const struct record_id *id);
+bool signature_cache_has(struct signature_cache *cache, const struct record_id *id);
 void signature_cache_add(struct signature_cache *cache, const struct record_id *id);
 
 #endif
