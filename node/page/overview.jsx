@@ -19,18 +19,17 @@ function Conflicts() {
     return total > 0 && <p class="note warn"><a href={linkTo("settle")}>{count(total, "job has", "jobs have")} conflicting edits</a>; only one version is in effect</p>;
 }
 
-const hasFailed = (batch) => batch.outcome !== "cancelled" && batch.tasks_failed + batch.tasks_not_run > 0;
+const isOfBatch = (finding) => finding.text_code === "finding_batch_failed";
 
 const FailedBatches = ({ batches }) => batches.length > 0 && (
     <p class="note warn">
         <a href={linkTo("batches")}>{count(batches.length, "batch has", "batches have")} unsuccessful tasks</a>:{" "}
-        {batches.slice(0, ROW_COUNT).map(({ batch }) => batch).join(", ")}{batches.length > ROW_COUNT && ", …"}
+        {batches.slice(0, ROW_COUNT).map(({ subject }) => subject).join(", ")}{batches.length > ROW_COUNT && ", …"}
     </p>
 );
 
 function Head({ node, members }) {
-    const batches = itemsOf(useQuery("/v1/batches", {}).answer, "batch").filter(hasFailed);
-    const [word, tone] = node.findings.length ? ["Needs attention", "bad"] : batches.length ? ["Check the batches", "warn"] : ["No problems", "good"];
+    const [word, tone] = node.findings.length ? ["Needs attention", "bad"] : ["No problems", "good"];
     const offline = node.members.dead, unheard = members.filter(({ state }) => state === "unconfirmed").length;
     const all = node.members.alive + node.members.suspect + offline + unheard;
     return (
@@ -41,8 +40,8 @@ function Head({ node, members }) {
                 {node.drained && ", this node drained"};{" "}
                 {count(node.jobs, "job")}{node.paused > 0 && `, ${number(node.paused)} paused`}
             </p>
-            <Findings findings={useFindings(node.findings, members)} />
-            <FailedBatches batches={batches} />
+            <Findings findings={useFindings(node.findings, members).filter((finding) => !isOfBatch(finding))} />
+            <FailedBatches batches={node.findings.filter(isOfBatch)} />
             <Conflicts />
         </>
     );

@@ -275,6 +275,16 @@
     FIELD(3, TEXTS, replicas, "replicas", replica_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX) \
     FIELD(40, BOOL, is_per_node, "per_node") /* each matching node runs the job, so there is no takeover */
 
+// The outcomes of the tasks of one chunk of a batch, as one node has counted them for another.
+#define CONTROL_CHUNK_FIELDS(FIELD) \
+    FIELD(1, ID, definition, NULL, hash) \
+    FIELD(2, RANGE, state, NULL, enum control_chunk_state, CONTROL_CHUNK_UNKNOWN, CONTROL_CHUNK_FINAL) \
+    FIELD(3, ID, statuses, NULL, control_statuses) \
+    FIELD(4, INSTANT, started_ms, NULL) \
+    FIELD(5, INSTANT, ended_ms, NULL) \
+    FIELD(6, RANGE, timed_count, NULL, uint32_t, 0, SPREAD_COUNT_MAX) /* tasks that ran to their end */ \
+    FIELD(7, U64, held_ms, NULL) /* their total time from claim to end */
+
 // The totals at the end of a list.
 #define CONTROL_TALLY_FIELDS(FIELD) \
     FIELD(1, U32, job_count, "job_count") /* all jobs */ \
@@ -284,6 +294,7 @@
     FIELD(4, U32, pruned_count, NULL) /* jobs that no longer keep all their runs of the period */ \
     FIELD(5, U64, duplicate_count, NULL) /* due times and tasks that ran more than once */ \
     FIELD(6, COUNTS, run_counts, NULL, status_count, LEDGER_OK + 1) /* indexed by enum ledger_status */ \
+    FIELD(1120, PARTS, chunks, NULL, chunk_count, CONTROL_CHUNK_COUNT_MAX, control_chunk, Chunk) \
     FIELD(7, TEXTS, troubled, NULL, troubled_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX) /* jobs */
 
 // ---- runs ----
@@ -506,7 +517,6 @@
     FIELD(10, U32, missing_count, "tasks_missing") /* submitted, but not received by this node */ \
     FIELD(626, U32, cancelled_count, "tasks_cancelled") /* part of `unrun_count` */ \
     FIELD(627, U32, paused_count, "tasks_paused") /* part of `waiting_count` */ \
-    FIELD(1050, U32, dismissed_count, NULL) /* failed or not run, and covered by a cancellation */ \
     FIELD(11, INSTANT, submitted_ms, "submitted") \
     FIELD(12, INSTANT, started_ms, "started") \
     FIELD(13, INSTANT, ended_ms, "ended") \

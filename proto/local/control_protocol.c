@@ -106,6 +106,11 @@ static const struct codec_field PUT_FIELDS[] = {CONTROL_PUT_FIELDS(ROW)};
 static const struct codec_field OWNER_FIELDS[] = {CONTROL_OWNER_FIELDS(ROW)};
 #undef TYPE
 
+#define TYPE struct control_chunk
+static const struct codec_field CHUNK_FIELDS[] = {CONTROL_CHUNK_FIELDS(ROW)};
+static const struct codec_record control_chunk_record = {CODEC_ROWS(CHUNK_FIELDS, TYPE)};
+#undef TYPE
+
 #define TYPE struct control_tally
 static const struct codec_field TALLY_FIELDS[] = {CONTROL_TALLY_FIELDS(ROW)};
 #undef TYPE

@@ -14,6 +14,7 @@
 #include "proto/record/health_summary.h"
 #include "proto/record/ledger_records.h"
 #include "proto/record/member_records.h"
+#include "proto/record/spread_settings.h"
 
 enum {
     CONTROL_MALFORMED = 1,
@@ -22,6 +23,7 @@ enum {
     CONTROL_NAME_COUNT_MAX = 512,
     CONTROL_NEXT_TIME_COUNT = 5,
     CONTROL_OVERVIEW_NEXT_COUNT = 2,
+    CONTROL_CHUNK_COUNT_MAX = BOUND(128, 2), // their tallies fit into one peer message
     CONTROL_STREAM_COUNT_MAX = 256,
     CONTROL_COUNTER_COUNT_MAX = 64, // in a list of metrics; leaves space for later versions to add counters
 };
@@ -236,6 +238,24 @@ struct control_member {
 
 struct control_stream {
     CONTROL_STREAM_FIELDS(CONTROL_DECLARE)
+};
+
+enum control_chunk_state {
+    CONTROL_CHUNK_UNKNOWN,   // not counted
+    CONTROL_CHUNK_UNTOUCHED, // all tasks wait, and none has a record
+    CONTROL_CHUNK_ACTIVE,    // some task is claimed and has not ended; only its node knows whether it runs
+    CONTROL_CHUNK_PARTIAL,   // a node that was not heard may have better outcomes
+    CONTROL_CHUNK_CURRENT,   // complete, but outcomes may still change
+    CONTROL_CHUNK_FINAL,
+};
+
+struct control_statuses {
+    uint8_t
+        of[SPREAD_COUNT_MAX]; // enum ledger_status, by position in the chunk; the decoder does not check them
+};
+
+struct control_chunk {
+    CONTROL_CHUNK_FIELDS(CONTROL_DECLARE)
 };
 
 struct control_job {

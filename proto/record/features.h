@@ -30,8 +30,9 @@ struct definition;
 #define FEATURES_ENSURE "ensure" // since 1.1: definition_trigger.ensures
 #define FEATURES_FILES  "files"  // since 1.1: struct definition_files, MESSAGE_CHUNK_MAP
 
-#define FEATURES_SEALED_FILES "sealed-files" // since 1.1.1: definition_files.seal_key
-#define FEATURES_STARTS       "starts" // since 1.1.1: MESSAGE_DISPATCH_STARTED, and attempts that do not count
+#define FEATURES_SEALED_FILES  "sealed-files" // since 1.1.1: definition_files.seal_key
+#define FEATURES_STARTS        "starts" // since 1.1.1: MESSAGE_DISPATCH_STARTED, and attempts that do not count
+#define FEATURES_CHUNK_TALLIES "chunk-tallies" // since 1.1.1: control_tally.chunks
 
 enum {
     FEATURES_COUNT_MAX = 32,

@@ -58,22 +58,26 @@ static void list_candidates(struct client *client, struct one_off_work *work)
         qsort(work->items, work->count, sizeof *work->items, by_age);
 }
 
-static bool count_batch(struct client *client, struct one_off_item *item)
+static void count_batch(struct one_off_item *item, const struct control_batch *batch)
 {
-    struct control_reply reply;
-    if (!client_find(client, &(struct control_request){.kind = CONTROL_BATCHES, .job = item->name},
-                     CONTROL_REPLY_BATCH, &reply))
-        return false;
-    const struct control_batch *batch = &reply.is.batch;
     item->ok_count = batch->ok_count;
     item->failed_count = batch->failed_count;
     item->unrun_count = batch->unrun_count;
     item->running_count = batch->running_count;
     item->waiting_count = batch->waiting_count - batch->paused_count + batch->missing_count;
     item->paused_count = batch->paused_count;
-    if (batch->failed_count + batch->unrun_count > MAX_OF(batch->dismissed_count, batch->cancelled_count))
-        item->finding = REASON_FINDING_BATCH_FAILED;
-    return true;
+    item->is_counted = true;
+}
+
+static void count_batches(struct client *client, struct one_off_work *work)
+{
+    if (!FIND_BY(work->items, work->count, is_batch, &(bool){true}))
+        return;
+    client_send(client, &(struct control_request){.kind = CONTROL_BATCHES});
+    for (struct control_reply reply; client_next(client, CONTROL_REPLY_BATCH, &reply);)
+        for (struct one_off_item *item = work->items; item < work->items + work->count; item++)
+            if (item->is_batch && strcmp(item->name, reply.is.batch.batch) == 0)
+                count_batch(item, &reply.is.batch);
 }
 
 static uint32_t *counter_of(struct one_off_item *item, const struct control_run *row)
@@ -129,9 +133,12 @@ void one_off_fetch(const struct client *origin, struct one_off_work *work)
         return;
     list_candidates(&client, work);
     until_ms = clock_now_ms() + TIMEOUT_MS;
+    count_batches(&client, work);
     for (size_t i = 0; i < work->count; i++) {
         struct one_off_item item = work->items[i];
-        if (clock_now_ms() >= until_ms || !(item.is_batch ? count_batch : count_exec)(&client, &item))
+        if (!item.is_batch && clock_now_ms() < until_ms)
+            item.is_counted = count_exec(&client, &item);
+        if (!item.is_counted)
             work->unchecked_count++;
         else if (needs_look(&item) || item.running_count || item.paused_count)
             work->items[kept++] = item;

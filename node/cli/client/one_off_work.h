@@ -9,6 +9,7 @@
 
 struct one_off_item {
     char name[NAME_JOB_SIZE];
+    bool is_counted;
     bool is_batch;
     enum reason_code finding;         // why it needs attention, or REASON_NONE; its one argument is `name`
     int64_t requested_ms, expires_ms; // wall times of the latest run request and of its expiry

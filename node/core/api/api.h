@@ -168,14 +168,19 @@ bool api_wait_on_change(struct api *api, struct bytes body); // MESSAGE_CAUSE_CH
 
 // api_batches.c
 void api_batches(struct api *api, uint64_t client, const struct control_request *request);
-void api_batches_done(struct api *api, struct answer *answer); // the records of one chunk have arrived
+void api_batches_done(struct api *api, struct answer *answer); // tallies or a chunk's records have arrived
+void api_batches_add_tally(struct api *api, const struct answer *answer, const struct control_chunk *tally);
+// Fills in `failed_batches` of a status request, and then continues that in the stage ANSWER_FOLDING.
+void api_batches_find_failed(struct api *api, struct answer *status);
 
 // api_counts.c
 void api_counts_listed(struct api *api, struct answer *answer,
                        struct bytes names); // takes the disk's list row
 void api_counts(struct api *api, uint64_t client, const struct control_request *request);
 void api_counts_more(struct api *api, struct answer *answer); // assigns the next jobs, or ends the request
-// Passes one node's counts, an encoded CONTROL_REPLY_TALLY, on to the client.
+// Has each of the jobs counted by one of its replicas. Returns false if none could be asked.
+bool api_counts_ask(struct api *api, struct answer *answer, const char *const *jobs, size_t count);
+// Passes one node's counts, an encoded CONTROL_REPLY_TALLY, on to the client or to the listing of batches.
 void api_counts_received(struct api *api, const struct answer *answer, struct bytes counts);
 
 // api_run_rows.c

@@ -1,10 +1,11 @@
 // api_batches.c - reports the progress and the tasks of batches (proto/record/task_list.h).
 //
-// The fleet is queried for one chunk after another. Clients poll, so the outcomes of a finished chunk are
-// cached. A task that was never claimed has no record, and takes its outcome from the run of its chunk.
+// The chunks' owners count them, many in one query (run_counter.h). This node then reads the records of a
+// chunk only to list its tasks, to see which of them run, or because it got no tally.
 #include "node/core/api/api.h"
 
 #include "node/calendar/text/phrase.h"
+#include "node/core/api/chunk_tally.h"
 #include "node/core/effect.h"
 #include "node/core/ingest/ingest.h"
 #include "node/core/job/jobs.h"
@@ -22,31 +23,25 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MODULE api_batches
-
 enum {
     SHOWN_TEXT_SIZE = 200,
-    START_DELAY_MS = 1000,   // a claimed task that has not started after this long waits for something
-    RESULT_DELAY_MS = 60000, // how long after the end of its chunk the result of a task is still expected
-};
-
-struct batch_results { // of one chunk
-    int64_t started_ms, ended_ms;
-    uint32_t timed_count; // tasks that have run to their end
-    uint64_t held_ms;     // their total time from claim to end
-    uint8_t statuses[SPREAD_COUNT_MAX];
+    START_DELAY_MS = 1000, // a claimed task that has not started after this long waits for something
+    STATUS_MS = 3000,      // after this, a status request asks about no further chunks
 };
 
 struct chunk {
     char job[NAME_JOB_SIZE], batch[NAME_JOB_SIZE];
     uint64_t submission;
     uint32_t round;
+    struct control_chunk tally;
 };
 
 struct progress { // of one batch
     struct control_batch row;
     struct run_outcome outcome;
     char command[SHOWN_TEXT_SIZE];
+    uint32_t dismissed_count; // tasks that failed or did not run, and that a cancellation covers
+    bool is_wanted;           // some chunk has a run request that is not cancelled
     uint32_t timed_count, claimed_count;
     uint64_t held_ms;
     // The unfinished tasks with a stated length: their remaining time in total, and the longest one
@@ -67,6 +62,7 @@ struct batch_listing {
     uint32_t first_task, last_task; // the range that is counted, or 0 for all tasks
     struct progress progress;
     struct submission submission;
+    size_t asked; // the chunks before this one have had their chance to get a tally
     size_t at, count;
     struct chunk chunks[]; // sorted by by_batch()
 };
@@ -187,11 +183,6 @@ static void reply_task(struct api *api, const struct answer *answer, size_t plac
 
 // --- chunks ---
 
-static int64_t earlier_ms(int64_t a_ms, int64_t b_ms) // 0 stands for no time
-{
-    return a_ms && b_ms ? MIN_OF(a_ms, b_ms) : a_ms + b_ms;
-}
-
 static void describe_command(const struct definition *definition, char out[SHOWN_TEXT_SIZE])
 {
     struct phrase phrase;
@@ -202,8 +193,8 @@ static void describe_command(const struct definition *definition, char out[SHOWN
     name_trim(out);
 }
 
-static void count_chunk(struct batch_listing *listing, const struct definition *definition,
-                        const struct batch_results *results)
+static void add_totals(struct batch_listing *listing, const struct definition *definition,
+                       const struct control_chunk *results)
 {
     struct progress *progress = &listing->progress;
     struct control_batch *row = &progress->row;
@@ -212,7 +203,7 @@ static void count_chunk(struct batch_listing *listing, const struct definition *
     row->submitted_ms = MAX_OF(row->submitted_ms, definition->batch.submitted_ms);
     row->expires_ms =
         MAX_OF(row->expires_ms, MIN_OF(transient_expires_ms(definition->name), LIMIT_WALL_MS_MAX));
-    row->started_ms = earlier_ms(row->started_ms, results->started_ms);
+    row->started_ms = chunk_earlier_ms(row->started_ms, results->started_ms);
     row->ended_ms = MAX_OF(row->ended_ms, results->ended_ms);
     progress->timed_count += results->timed_count;
     progress->held_ms += results->held_ms;
@@ -220,106 +211,44 @@ static void count_chunk(struct batch_listing *listing, const struct definition *
         listing->submission.expected = MAX_OF(listing->submission.expected, definition->batch.total_count);
 }
 
-// Counts a chunk from the cache. Returns false if its records are needed.
-static bool count_cached(struct api *api, struct answer *answer, const struct job *job)
+// Counts the current chunk from its tally. `rows` is NULL unless its records have been read.
+static void count_chunk(struct api *api, struct answer *answer, const struct job *job,
+                        struct chunk_rows *rows)
 {
+    struct batch_listing *listing = answer->batches;
+    const struct control_chunk *tally = &listing->chunks[listing->at].tally;
     const struct definition *definition = jobs_definition(api->jobs, job);
-    const struct task_list *list = &definition->batch;
-    const struct batch_results *results = job->batch_results;
-    if (!results)
-        return false;
-    for (size_t i = 0; i < list->count; i++)
-        if (is_listed(answer, &list->items[i], results->statuses[i]))
-            return false;
-    for (size_t i = 0; i < list->count; i++)
-        if (count_task(answer->batches, &list->items[i], results->statuses[i]))
-            answer->batches->progress.row.dismissed_count +=
-                is_dismissed(api, job, i + 1, results->statuses[i]);
-    count_chunk(answer->batches, definition, results);
-    return true;
-}
-
-// Returns the row of the tasks that have no record, given the run of their chunk, which may be NULL.
-static struct control_run unclaimed_row(struct api *api, const struct job *job,
-                                        const struct history_item *run, struct api_row_texts *texts)
-{
-    const struct control_run whole = run ? api_run_row(api, run, texts) : (struct control_run){0};
-    struct control_run row = {
-        .status = run_status_of_reply(&whole), .exit_code = -1, .ended_ms = whole.ended_ms};
-    if (row.status == LEDGER_OPEN) {
-        row.reason = jobs_diagnostic(api->jobs, job);
-    } else if (reason_find(whole.reason, REASON_FANOUT_CANCELLED)) {
-        row.status = LEDGER_CANCELLED;
-        row.reason = REASON_CONST(CANCELLED_BEFORE_START);
-    } else if (reason_find(whole.reason, REASON_FANOUT_TOO_LONG)) {
-        row.status = LEDGER_MISSED;
-        row.reason = REASON_CONST(REQUEST_EXPIRED_IN_QUEUE);
-    } else if (row.status != LEDGER_OK) { // the chunk never began, or the task's records have been deleted
-        row.status = run_task_has_failed(row.status) ? LEDGER_LOST : row.status;
-        row.reason = whole.reason;
-    }
-    return row;
-}
-
-// Returns the row of a task, whose `item` is NULL if it has no record. No owner closes a claim once its chunk
-// has ended.
-static struct control_run task_row(struct api *api, const struct history_item *item,
-                                   const struct control_run *unclaimed, struct api_row_texts *texts)
-{
-    struct control_run row = item ? api_run_row(api, item, texts) : *unclaimed;
-    const bool is_known_to_run = row.started_ms && !row.ended_ms;
-    if (run_status_of_reply(&row) == LEDGER_OPEN && !is_known_to_run && unclaimed->status != LEDGER_OPEN &&
-        api->self->wall_ms - unclaimed->ended_ms > RESULT_DELAY_MS) {
-        texts->reason = reason_make(REASON_OUTCOME_UNKNOWN, row.node);
-        row.status = unclaimed->status == LEDGER_OK ? LEDGER_OK : LEDGER_LOST;
-        row.reason = unclaimed->status == LEDGER_OK ? "" : texts->reason.packed;
-        row.is_retrying = false;
-    }
-    return row;
-}
-
-static void add_result(struct batch_results *results, size_t index, const struct control_run *row)
-{
-    results->statuses[index] = (uint8_t)run_status_of_reply(row);
-    results->started_ms = earlier_ms(results->started_ms, row->started_ms);
-    results->ended_ms = MAX_OF(results->ended_ms, row->ended_ms);
-    if (!row->started_ms || !row->ended_ms)
-        return;
-    results->timed_count++;
-    results->held_ms += (uint64_t)MAX_OF(row->ended_ms - earlier_ms(row->claimed_ms, row->started_ms), 0);
-}
-
-static void count_history(struct api *api, struct answer *answer, struct job *job)
-{
-    const struct history_item *items[1 + SPREAD_COUNT_MAX] = {0}; // the run, then its tasks
-    struct api_row_texts run_texts, texts;
-    struct batch_results results = {0};
-    api_sort_history(api, answer, &answer->history);
-    for (size_t i = answer->history.count; i-- > 0;)
-        items[spread_task_of(&answer->history.items[i].key.target).number] = &answer->history.items[i];
-    const struct control_run unclaimed = unclaimed_row(api, job, items[0], &run_texts);
-    const struct definition *definition = jobs_definition(api->jobs, job);
-    bool is_final = unclaimed.status != LEDGER_OPEN;
+    struct control_run row = {.exit_code = -1, .reason = jobs_diagnostic(api->jobs, job)};
     for (size_t i = 0; i < definition->batch.count; i++) {
         const struct task_list_item *task = &definition->batch.items[i];
-        const struct control_run row = task_row(api, items[i + 1], &unclaimed, &texts);
-        const enum ledger_status status = run_status_of_reply(&row);
-        add_result(&results, i, &row);
-        // A node that was not heard may have a better outcome.
-        is_final &= status == LEDGER_OK || (status != LEDGER_OPEN && status != LEDGER_LOST &&
-                                            !answer->unreachable_count && !answer->local);
-        if (!count_task(answer->batches, task, status))
+        const enum ledger_status status = row.status = tally->statuses.of[i];
+        if (!count_task(listing, task, status))
             continue;
+        if (rows)
+            row = chunk_tally_row(api, rows, i + 1);
         if (status == LEDGER_OPEN)
-            count_open(&answer->batches->progress, task, &row, api->self->wall_ms);
-        answer->batches->progress.row.paused_count += is_paused(job, i + 1, &row);
-        answer->batches->progress.row.dismissed_count += is_dismissed(api, job, i + 1, status);
+            count_open(&listing->progress, task, &row, api->self->wall_ms);
+        listing->progress.row.paused_count += is_paused(job, i + 1, &row);
+        listing->progress.dismissed_count += is_dismissed(api, job, i + 1, status);
         if (is_listed(answer, task, status))
-            reply_task(api, answer, i + 1, items[i + 1], &row);
+            reply_task(api, answer, i + 1, rows ? rows->items[i + 1] : NULL, &row);
     }
-    count_chunk(answer->batches, definition, &results);
-    free(job->batch_results);
-    OWN(job, batch_results) = is_final ? base_copy(&results, sizeof results) : NULL;
+    listing->progress.is_wanted = listing->progress.is_wanted || jobs_find_uncancelled(api->jobs, job);
+    add_totals(listing, definition, tally);
+}
+
+static bool needs_records(const struct api *api, const struct answer *answer, const struct job *job,
+                          const struct control_chunk *tally)
+{
+    if (tally->state <= CONTROL_CHUNK_UNTOUCHED || answer->parent) // a status request needs only outcomes
+        return tally->state == CONTROL_CHUNK_UNKNOWN;
+    const struct task_list *list = &jobs_definition(api->jobs, job)->batch;
+    for (size_t i = 0; i < list->count; i++)
+        if (is_listed(answer, &list->items[i], tally->statuses.of[i]))
+            return true;
+    // One query is enough to name the nodes that are not heard
+    return tally->state == CONTROL_CHUNK_ACTIVE ||
+           (tally->state == CONTROL_CHUNK_PARTIAL && !answer->unreachable_count);
 }
 
 // --- batches ---
@@ -358,8 +287,11 @@ static void reply_batch(struct api *api, const struct answer *answer, const char
     row->waiting_count = progress->outcome.open_count - row->running_count;
     row->ended_ms = row->status == LEDGER_OPEN ? 0 : row->ended_ms;
     row->predicted_end_ms = predict_end_ms(progress, api->self->wall_ms);
-    if (row->task_count)
+    if (!answer->parent && row->task_count)
         answer_reply(api->answers, answer->client, &reply);
+    else if (answer->parent && progress->is_wanted &&
+             row->failed_count + row->unrun_count > progress->dismissed_count)
+        buffer_add(&answer->parent->failed_batches, name, strlen(name) + 1);
 }
 
 // Moves on to the next chunk, and closes the submission and the batch if they end here.
@@ -380,35 +312,83 @@ static void leave_chunk(struct api *api, struct answer *answer)
     listing->progress = (struct progress){0};
 }
 
-static bool is_chunk(const struct job *job)
+static bool has_time(const struct api *api, const struct answer *answer)
 {
-    return job && job->row && job->spec.fanout_kind == SPREAD_TASKS;
+    return !answer->parent || api->self->now_ms < answer->began_ms + STATUS_MS;
+}
+
+// Asks for the tallies of the next chunks that lack one. Returns true if replies are awaited.
+static bool ask_owners(struct api *api, struct answer *answer)
+{
+    struct batch_listing *listing = answer->batches;
+    const char *names[CONTROL_CHUNK_COUNT_MAX];
+    size_t count = 0;
+    for (; listing->asked < listing->count && count < COUNT_OF(names); listing->asked++)
+        if (listing->chunks[listing->asked].tally.state == CONTROL_CHUNK_UNKNOWN)
+            names[count++] = listing->chunks[listing->asked].job;
+    // A single chunk is most likely active, and would have to be read anyway
+    return count > (answer->parent ? 0 : 1) && api_counts_ask(api, answer, names, count);
+}
+
+void api_batches_add_tally(struct api *api, const struct answer *answer, const struct control_chunk *tally)
+{
+    struct chunk *chunk =
+        FIND_BY(answer->batches->chunks, answer->batches->asked, tally.definition, &tally->definition);
+    struct job *job = chunk ? jobs_find(api->jobs, chunk->job) : NULL;
+    if (job && chunk->tally.state == CONTROL_CHUNK_UNKNOWN && chunk_tally_accept(job, tally))
+        chunk->tally = *tally;
+}
+
+// Returns false if the chunk has no unsuccessful task, and is no retry of one.
+static bool bears_on_status(const struct chunk *chunk)
+{
+    for (size_t i = 0; i < SPREAD_COUNT_MAX; i++)
+        if (chunk->tally.statuses.of[i] != LEDGER_OK && chunk->tally.statuses.of[i] != LEDGER_OPEN)
+            return true;
+    return chunk->round || chunk->tally.state == CONTROL_CHUNK_UNKNOWN;
 }
 
 static void query_next(struct api *api, struct answer *answer)
 {
     struct batch_listing *listing = answer->batches;
     const size_t decoded_count = jobs_decoded_count(api->jobs);
+    answer->job[0] = '\0';
+    while (listing->asked < listing->count && has_time(api, answer))
+        if (ask_owners(api, answer))
+            return;
     for (; listing->at < listing->count; leave_chunk(api, answer)) {
         jobs_rewind_decoded(api->jobs, decoded_count);
         const struct job *job = jobs_find(api->jobs, listing->chunks[listing->at].job);
-        if (!is_chunk(job) || count_cached(api, answer, job))
+        if (!chunk_tally_applies(job) || (answer->parent && !bears_on_status(&listing->chunks[listing->at])))
             continue;
-        snprintf(answer->job, sizeof answer->job, "%s", job->name);
-        struct effect_query query = {.kind = EFFECT_QUERY_RUNS, .job = answer->job, .limit = 1};
-        peer_query_fleet(api->ingest, answer, &query);
-        return;
+        if (!needs_records(api, answer, job, &listing->chunks[listing->at].tally)) {
+            count_chunk(api, answer, job, NULL);
+        } else if (has_time(api, answer)) {
+            snprintf(answer->job, sizeof answer->job, "%s", job->name);
+            struct effect_query query = {.kind = EFFECT_QUERY_RUNS, .job = answer->job, .limit = 1};
+            peer_query_fleet(api->ingest, answer, &query);
+            return;
+        } else {
+            // Its tasks count as waiting, so a retry still hides the failures before it
+            count_chunk(api, answer, job, NULL);
+            answer->parent->is_truncated = true;
+        }
     }
-    answer_finish_anyway(api->answers, answer);
+    if (answer->parent)
+        answer_continue_at(api->answers, answer->parent, api->self->now_ms);
+    (answer->parent ? answer_end : answer_finish_anyway)(api->answers, answer);
 }
 
 void api_batches_done(struct api *api, struct answer *answer)
 {
-    struct job *job = jobs_find(api->jobs, answer->job);
-    if (is_chunk(job))
-        count_history(api, answer, job);
+    struct job *job = jobs_find(api->jobs, answer->job); // none after a query for tallies
+    struct chunk_rows rows;
+    if (chunk_tally_applies(job)) {
+        answer->batches->chunks[answer->batches->at].tally = chunk_tally_fold(api, answer, job, &rows);
+        count_chunk(api, answer, job, &rows);
+        leave_chunk(api, answer);
+    }
     history_deinit(&answer->history);
-    leave_chunk(api, answer);
     query_next(api, answer);
 }
 
@@ -427,37 +407,40 @@ static int by_batch(const void *left, const void *right)
 }
 
 static bool is_selected(const struct batch_listing *listing, const struct control_request *request,
-                        const struct task_list *list)
+                        const struct chunk_cache *chunk)
 {
-    return (!request->submission || request->submission == (uint32_t)list->submission) &&
-           is_in_range(listing, list->items[0].number, list->items[list->count - 1].number);
+    return (!request->job[0] || strcmp(request->job, chunk->batch) == 0) &&
+           (!request->submission || request->submission == (uint32_t)chunk->submission) &&
+           is_in_range(listing, chunk->first_task, chunk->last_task);
 }
 
 // Lists the chunks that the request selects, up to its limit. The caller frees the result.
-static struct batch_listing *new_listing(const struct jobs *jobs, const struct control_request *request)
+static struct batch_listing *new_listing(const struct api *api, const struct control_request *request)
 {
+    const struct jobs *jobs = api->jobs;
     const char *batch = request->job;
-    const size_t first = jobs_count_up_to(jobs, batch), decoded_count = jobs_decoded_count(jobs);
+    const size_t first = jobs_count_up_to(jobs, batch);
     size_t end = first, count = 0;
     // A chunk's name begins with that of its batch.
-    for (; end < jobs->count && text_starts_with(jobs->items[end]->name, batch); end++)
-        count += is_chunk(jobs->items[end]);
+    for (; end < jobs->count && text_starts_with(jobs->items[end]->name, batch);
+         end = jobs_skip_quiet(jobs, end + 1))
+        count += chunk_tally_applies(jobs->items[end]);
     struct batch_listing *listing = base_alloc(1, sizeof *listing + count * sizeof *listing->chunks);
     listing->lists_all = request->tasks;
     listing->listed_number = request->task;
     listing->first_task = request->first_task;
     listing->last_task = request->last_task;
-    for (size_t i = first; i < end && (!request->limit || listing->count < request->limit); i++) {
-        if (!is_chunk(jobs->items[i]))
+    for (size_t i = first;
+         i < end && listing->count < count && (!request->limit || listing->count < request->limit); i++) {
+        struct job *job = jobs->items[i];
+        const struct chunk_cache *cache = chunk_tally_applies(job) ? chunk_cache_get(jobs, job) : NULL;
+        if (!cache || !is_selected(listing, request, cache))
             continue;
-        const struct definition *definition = jobs_definition(jobs, jobs->items[i]);
-        struct chunk chunk = {.submission = definition->batch.submission, .round = definition->batch.round};
-        name_join_job(definition->namespace_name, definition->name, chunk.job);
-        name_join_job(definition->namespace_name, definition->batch.name, chunk.batch);
-        if ((!batch[0] || strcmp(batch, chunk.batch) == 0) &&
-            is_selected(listing, request, &definition->batch))
-            listing->chunks[listing->count++] = chunk;
-        jobs_rewind_decoded(jobs, decoded_count);
+        struct chunk *chunk = &listing->chunks[listing->count++];
+        *chunk = (struct chunk){
+            .submission = cache->submission, .round = cache->round, .tally = chunk_tally_recall(api, job)};
+        snprintf(chunk->job, sizeof chunk->job, "%s", job->name);
+        memcpy(chunk->batch, cache->batch, sizeof chunk->batch);
     }
     qsort(listing->chunks, listing->count, sizeof *listing->chunks, by_batch);
     return listing;
@@ -475,10 +458,22 @@ static void reply_chunks(struct api *api, struct answer *answer)
     answer_finish_anyway(api->answers, answer);
 }
 
+void api_batches_find_failed(struct api *api, struct answer *status)
+{
+    const struct control_request request = {.kind = CONTROL_BATCHES, .job = "", .run = ""};
+    struct answer *answer = answer_new(api->answers, status->client, &request);
+    answer->batches = new_listing(api, &request);
+    answer->parent = status;
+    status->stage = ANSWER_FOLDING;
+    for (size_t i = 0; i < status->unreachable_count; i++) // these are not asked for tallies
+        answer_unreachable(answer, status->unreachable[i]);
+    query_next(api, answer);
+}
+
 void api_batches(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
-    answer->batches = new_listing(api->jobs, request);
+    answer->batches = new_listing(api, request);
     if (!request->job[0] && (request->tasks || request->failed || request->task || request->chunks))
         answer_close(api->answers, answer, 2, "tasks are listed for one batch at a time; give its name");
     else if ((request->submission || request->last_task) && !answer->batches->count)

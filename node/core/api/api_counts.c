@@ -52,6 +52,9 @@ static void send_share(struct api *api, struct answer *answer, const struct shar
         run_counter_start(api, &share->node, &query)->local = answer->local || answer->is_own_only;
         return;
     }
+    const struct features *features = fleet_features(api->fleet, &share->node);
+    if (answer->batches && !(features && features_has(features, FEATURES_CHUNK_TALLIES)))
+        return;
     message_query_encode(&query, &body);
     (void)query_window_add(api->ingest, answer, &share->node, MESSAGE_QUERY_COUNTS, buffer_view(&body));
 }
@@ -96,26 +99,37 @@ void api_counts_listed(struct api *api, struct answer *answer, struct bytes name
     buffer_deinit(&share.jobs);
 }
 
-static void assign_more(struct api *api, struct answer *answer)
+bool api_counts_ask(struct api *api, struct answer *answer, const char *const *jobs, size_t count)
 {
-    AUTO_FREE struct share *shares = base_alloc(RUN_COUNTER_JOB_COUNT_MAX, sizeof *shares);
-    const struct table_job *row = answer->searched[0] ? jobs_row(api->jobs, answer->searched) : NULL;
-    const bool may_continue = (row || !answer->searched[0]) && run_counter_has_time(api, answer);
-    size_t count = 0;
-    for (size_t i = 0; may_continue && i < RUN_COUNTER_JOB_COUNT_MAX && (row = next_counted(api, row)); i++) {
-        name_join_job(row->names, row->names + row->name_offset, answer->searched);
-        const struct node_id node = choose_counter(api, answer, answer->searched);
-        struct share *share = FIND_BY(shares, count, node, &node);
-        share = share ? share : &shares[count++];
+    AUTO_FREE struct share *shares = base_alloc(count + 1, sizeof *shares);
+    size_t share_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct node_id node = choose_counter(api, answer, jobs[i]);
+        struct share *share = FIND_BY(shares, share_count, node, &node);
+        share = share ? share : &shares[share_count++];
         share->node = node;
-        buffer_add(&share->jobs, answer->searched, strlen(answer->searched) + 1);
+        buffer_add(&share->jobs, jobs[i], strlen(jobs[i]) + 1);
     }
     answer_begin_query(api->answers, answer);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < share_count; i++) {
         send_share(api, answer, &shares[i]);
         buffer_deinit(&shares[i].jobs);
     }
-    if (!count)
+    return answer->waiting > 0;
+}
+
+static void assign_more(struct api *api, struct answer *answer)
+{
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    const char *jobs[RUN_COUNTER_JOB_COUNT_MAX];
+    const struct table_job *row = answer->searched[0] ? jobs_row(api->jobs, answer->searched) : NULL;
+    const bool may_continue = (row || !answer->searched[0]) && run_counter_has_time(api, answer);
+    size_t count = 0;
+    while (may_continue && count < COUNT_OF(jobs) && (row = next_counted(api, row))) {
+        name_join_job(row->names, row->names + row->name_offset, answer->searched);
+        jobs[count++] = arena_text(&arena, bytes_of_text(answer->searched));
+    }
+    if (!count || !api_counts_ask(api, answer, jobs, count))
         answer_finish(api->answers, answer, 0);
 }
 
@@ -145,6 +159,9 @@ void api_counts_received(struct api *api, const struct answer *answer, struct by
     if (control_reply_decode(counts, &arena, &decoded) || decoded.kind != CONTROL_REPLY_TALLY ||
         decoded.is.tally.job_count)
         api->self->rejected++;
+    else if (answer->batches)
+        for (size_t i = 0; i < decoded.is.tally.chunk_count; i++)
+            api_batches_add_tally(api, answer, &decoded.is.tally.chunks[i]);
     else
         answer_reply(api->answers, answer->client,
                      &(struct control_reply){.kind = CONTROL_REPLY_TALLY, .is.tally = decoded.is.tally});

@@ -107,7 +107,7 @@ static size_t list_drained(const struct api *api, const char *names[CONTROL_NAME
     return count;
 }
 
-void api_status_done(struct api *api, struct answer *answer)
+static void reply_status(struct api *api, struct answer *answer)
 {
     struct problems problems = {0};
     struct voter_view view;
@@ -119,7 +119,7 @@ void api_status_done(struct api *api, struct answer *answer)
     }
     mark_silent(api, answer, answer->asked_ms);
     if (!answer->without_jobs)
-        problems_find(api, answer->asked_ms, answer->health_query, &problems);
+        problems_find(api, answer, &problems);
     voter_view_get(api->fleet, &view);
     struct authority_log_head head = authority_log_get_head(&api->self->authority);
     struct control_reply reply = {.kind = CONTROL_REPLY_STATUS};
@@ -177,6 +177,14 @@ void api_status_done(struct api *api, struct answer *answer)
         count_jobs(api, &reply.is.status);
     answer_reply(api->answers, answer->client, &reply);
     answer_finish(api->answers, answer, problems.count ? 1 : 0);
+}
+
+void api_status_done(struct api *api, struct answer *answer)
+{
+    if (answer->stage == ANSWER_FOLDING || answer->local || answer->without_jobs || answer->is_own_only)
+        reply_status(api, answer);
+    else
+        api_batches_find_failed(api, answer);
 }
 
 void api_member_reply(struct api *api, uint64_t client, const struct directory_node *node)

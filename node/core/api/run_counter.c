@@ -1,6 +1,7 @@
 #include "node/core/api/run_counter.h"
 
 #include "node/core/api/api.h"
+#include "node/core/api/chunk_tally.h"
 #include "node/core/effect.h"
 #include "node/core/query/peer_query.h"
 #include "node/core/query/pending_answer.h"
@@ -137,6 +138,27 @@ static void end_job(struct answer *answer)
     hash_index_deinit(&answer->search.seen);
 }
 
+static void end_chunk(struct answer *answer, struct control_chunk tally)
+{
+    struct answer_counter *counter = answer->counter;
+    if (counter->tally.chunk_count < CONTROL_CHUNK_COUNT_MAX)
+        *APPEND(counter->chunks, counter->tally.chunk_count, counter->chunk_capacity) = tally;
+    history_deinit(&answer->history);
+    end_job(answer);
+}
+
+// Returns false if the chunk has been counted without a query.
+static bool query_chunk(struct api *api, struct answer *answer, struct job *job)
+{
+    const struct control_chunk tally = chunk_tally_recall(api, job);
+    if (tally.state == CONTROL_CHUNK_UNKNOWN)
+        peer_query_fleet(api->ingest, answer,
+                         &(struct effect_query){.kind = EFFECT_QUERY_RUNS, .job = answer->job, .limit = 1});
+    else
+        end_chunk(answer, tally);
+    return tally.state == CONTROL_CHUNK_UNKNOWN;
+}
+
 // Asks the disk which of the jobs have history in the period.
 static void screen_jobs(struct api *api, struct answer *answer)
 {
@@ -172,6 +194,12 @@ static struct run_filter next_filter(const struct api *api, const struct answer 
 static bool query_page(struct api *api, struct answer *answer)
 {
     while (answer->job[0] || begin_job(api, answer)) {
+        struct job *job = jobs_find(api->jobs, answer->job);
+        if (chunk_tally_applies(job)) {
+            if (query_chunk(api, answer, job))
+                return true;
+            continue;
+        }
         struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
                                      .job = answer->job,
                                      .since_ms = answer->since_ms,
@@ -215,6 +243,7 @@ void run_counter_continue(struct api *api, struct answer *answer, struct buffer 
     }
     counter->tally.run_counts = counter->run_counts;
     counter->tally.status_count = COUNT_OF(counter->run_counts);
+    counter->tally.chunks = counter->chunks;
     counter->tally.troubled = counter->troubled;
     if (is_own)
         control_reply_encode(&(struct control_reply){.kind = CONTROL_REPLY_TALLY, .is.tally = counter->tally},
@@ -357,8 +386,13 @@ static void count_passed(struct answer *answer)
 
 void run_counter_on_rows(struct api *api, struct answer *answer)
 {
+    struct job *job = jobs_find(api->jobs, answer->job);
     if (answer->is_seeking)
         count_passed(answer);
+    else if (chunk_tally_applies(job) && answer->history_end.limit == HISTORY_NOT_COPIED)
+        end_chunk(answer, (struct control_chunk){0}); // the requester asks the former replicas
+    else if (chunk_tally_applies(job))
+        end_chunk(answer, chunk_tally_fold(api, answer, job, &(struct chunk_rows){0}));
     else if (answer->counter->has_screened)
         count_page(api, answer);
     answer->counter->has_screened = true;

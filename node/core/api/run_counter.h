@@ -7,6 +7,8 @@
 //
 // Between the pages, the store counts plain successes without reading their records
 // (proto/peer/run_filter.h).
+//
+// A job that is a chunk of a batch gets a tally of its tasks instead (chunk_tally.h).
 #ifndef NODE_CORE_API_RUN_COUNTER_H
 #define NODE_CORE_API_RUN_COUNTER_H
 

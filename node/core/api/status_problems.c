@@ -19,6 +19,7 @@
 #include "node/core/join/join_sessions.h"
 #include "node/core/membership/fleet_membership.h"
 #include "node/core/membership/voter_view.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/scheduler/vote_wait.h"
 #include "node/core/state/self.h"
@@ -641,20 +642,20 @@ static void find_lost_jobs(const struct api *api, struct problem_list *found)
     }
 }
 
-void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, struct problems *ret)
+void problems_find(const struct api *api, const struct answer *status, struct problems *ret)
 {
     struct problem_list found = {.problems = ret};
     *ret = (struct problems){0};
     if (find_excluded(api, &found))
         return;
     find_own(api, &found);
-    find_overloaded(api, since_ms, &found);
+    find_overloaded(api, status->asked_ms, &found);
     job_problems_find_quarantined(api, &found);
     find_storage_loss(api, &found);
     find_clock_behind(api, &found);
     check_voters(api, &found);
     find_dead(api, &found);
-    find_unanswered(api, since_ms, &found);
+    find_unanswered(api, status->asked_ms, &found);
     find_degraded(api, &found);
     find_stalled(api, &found);
     find_silent(api, &found);
@@ -673,6 +674,10 @@ void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, str
     find_authority_problems(api, &found);
     // Job problems come last, because there may be thousands and they would crowd out the others.
     find_lost_jobs(api, &found);
-    job_problems_find(api, query, &found);
+    job_problems_find(api, status->health_query, &found);
+    const char *batches = (const char *)status->failed_batches.data;
+    for (size_t at = 0; at < status->failed_batches.size; at += strlen(batches + at) + 1)
+        problem_add(&found, problem_about(CONTROL_OF_JOB, batches + at),
+                    reason_make(REASON_FINDING_BATCH_FAILED, batches + at));
     problem_list_finish(&found);
 }

@@ -8,6 +8,7 @@
 #include "proto/local/control_protocol.h"
 #include "proto/reason/reason.h"
 
+struct answer;
 struct api;
 
 enum {
@@ -23,8 +24,8 @@ struct problems {
     size_t count;
 };
 
-// Collects all current problems. Reports from other nodes count only if they answer `query` or a later one,
-// and unanswered queries only if they began at or after the monotonic time `since_ms`.
-void problems_find(const struct api *api, uint64_t since_ms, uint64_t query, struct problems *ret);
+// Collects all current problems. Reports and silence of other nodes count only from the query of the request
+// `status` on.
+void problems_find(const struct api *api, const struct answer *status, struct problems *ret);
 
 #endif

@@ -21,7 +21,7 @@ static void job_free(struct job *job)
     attempts_deinit(&job->attempts);
     jobs_clear_problem(job);
     outcomes_reset(job);
-    free(job->batch_results);
+    free(job->chunk);
     free(job->task_states);
     free(job->path_warning);
     free(job->vote_problem);

@@ -297,8 +297,8 @@ struct job {
 
     WRITTEN_BY(job_outcomes, struct outcomes_seen *, outcomes); // owned; opaque, see outcomes_of()
     WRITTEN_BY(lost_requests, struct lost_requests *, lost);    // owned; opaque; usually NULL
-    // Owned; cached outcomes of a finished chunk of a batch, or NULL
-    WRITTEN_BY(api_batches, struct batch_results *, batch_results);
+    // Owned; what is cached about a chunk of a batch, or NULL
+    WRITTEN_BY(chunk_tally, struct chunk_cache *, chunk);
     // Owned; one for each of the SPREAD_COUNT_MAX places of a chunk, or NULL if no task has been changed
     WRITTEN_BY(task_changes, struct jobs_task_state *, task_states);
     WRITTEN_BY(job_outcomes, struct outcomes_heard *, reported); // owned; opaque, see outcomes_reported()

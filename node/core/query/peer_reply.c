@@ -291,7 +291,8 @@ bool peer_reply_received(struct api *api, const struct node_id *from, struct byt
     // So does each full message of a peer's long reply.
     const bool is_long = answer && reply.envelopes.count && body.size >= PEER_QUERY_HELD_SIZE / 2 &&
                          !is_limited(api, from) && api->self->now_ms < answer->asked_ms + PEER_QUERY_LONG_MS;
-    if (is_long || (answer && answer->kind == CONTROL_COUNTS && run_counter_has_time(api, answer)))
+    if (is_long ||
+        (answer && api->answers->peers[at].type == MESSAGE_QUERY_COUNTS && run_counter_has_time(api, answer)))
         api->answers->peers[at].sent_ms = api->self->now_ms - 1;
     if (answer && api->answers->peers[at].is_replica && !is_limited(api, from))
         targets_follow(api->ingest, answer, &reply);

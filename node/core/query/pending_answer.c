@@ -38,6 +38,7 @@ static void answer_free(struct answer *answer)
         buffer_deinit(&answer->counter->jobs);
         buffer_deinit(&answer->counter->active);
         free(answer->counter->ends);
+        free(answer->counter->chunks);
     }
     free(answer->counter);
     free(answer->live);
@@ -51,6 +52,7 @@ static void answer_free(struct answer *answer)
     }
     free(answer->list);
     free(answer->batches);
+    buffer_deinit(&answer->failed_batches);
     free(answer);
 }
 
@@ -211,6 +213,8 @@ static const char *explain_truncation(const struct answer *answer)
 {
     if (!answer->is_truncated)
         return "";
+    if (answer->kind == CONTROL_STATUS)
+        return "not all batches were checked in time; see `katydid batches`";
     return answer->kind == CONTROL_WHY
                ? "the event log has too many entries around that time; some are left out"
                : "too many runs in one millisecond to list; query one job at a time";

@@ -37,7 +37,7 @@ enum answer_stage {
     ANSWER_WAITING,       // waiting for a manually started run to end
     ANSWER_POLLING,       // following the output of a remote run by polling once per second
     ANSWER_LISTING,       // sending the job list, one batch per event loop step
-    ANSWER_FOLDING,       // looking up the last run of a per-node job
+    ANSWER_FOLDING,       // looking up the last run of a per-node job, or the failed batches
     ANSWER_PAGING,        // sorting and sending a page of runs, in batches
     ANSWER_STORING,       // waiting for records to be safely on disk
     ANSWER_DRAINING,      // waiting until this node neither owns nor runs any job
@@ -147,6 +147,8 @@ struct answer_counter { // progress of counting the runs of some jobs (api/run_c
     struct history_page_end *ends; // owned, newest first; where the runs and ranges of the current page end
     size_t end_count, end_capacity;
     struct control_tally tally;
+    struct control_chunk *chunks; // owned; `tally` has their number
+    size_t chunk_capacity;
     uint64_t run_counts[LEDGER_OK + 1];
     const char *troubled[CONTROL_NAME_COUNT_MAX]; // point into `jobs`
 };
@@ -250,10 +252,11 @@ struct answer {
     struct answer_metrics metrics;
     struct answer_list *list;      // owned; used by JOBS requests, and by OWNER requests without a job
     struct batch_listing *batches; // owned; used by BATCHES requests
+    struct buffer failed_batches;  // owned; for a STATUS request: names, each followed by a NUL
     struct answer_last_run last_run;
     struct answer_stream *streams; // owned; for a JOB request, sorted by node
     size_t stream_count, stream_capacity;
-    // The request for which this one looks up a last run, or NULL. Both have the same client, so a disconnect
+    // The request for which this one makes a lookup, or NULL. Both have the same client, so a disconnect
     // ends both.
     struct answer *parent;
 };

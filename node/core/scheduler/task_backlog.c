@@ -245,6 +245,12 @@ bool task_backlog_is_dormant(const struct schedule *schedule, const struct job *
            chunk->ranked_by == schedule->jobs->queue.choice.discipline;
 }
 
+bool task_backlog_is_untouched(const struct schedule *schedule, const struct job *job)
+{
+    const struct task_backlog_chunk *chunk = find_chunk(schedule, job);
+    return chunk && !attempts_next_task(&job->attempts, &chunk->key, NULL);
+}
+
 void task_backlog_invalidate(struct schedule *schedule, struct job *job)
 {
     struct task_backlog_chunk *chunk = find_chunk(schedule, job);

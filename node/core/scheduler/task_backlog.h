@@ -38,6 +38,8 @@ void task_backlog_update(struct schedule *schedule, struct job *job, const struc
                          int64_t deadline_ms);
 // Returns true if the job is a chunk that needs no update for now.
 bool task_backlog_is_dormant(const struct schedule *schedule, const struct job *job);
+// Returns true if this node owns the chunk, its run is open, and none of its tasks has a record.
+bool task_backlog_is_untouched(const struct schedule *schedule, const struct job *job);
 // Ranks the chunk's tasks again after an operator has changed them, and ends its dormancy.
 void task_backlog_invalidate(struct schedule *schedule, struct job *job);
 // Counts the slots of a task that has ended on another node as free.

@@ -161,6 +161,12 @@ static void describe_owner(struct object out, const void *item)
     CONTROL_OWNER_FIELDS(KEY)
 }
 
+static void describe_control_chunk(struct object out, const void *item)
+{
+    const struct control_chunk *it = item;
+    CONTROL_CHUNK_FIELDS(KEY)
+}
+
 static void describe_tally(struct object out, const void *item)
 {
     const struct control_tally *it = item;

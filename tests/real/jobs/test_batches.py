@@ -54,6 +54,7 @@ class Batches(fleet_case.FleetCase):
         fleet.wait_until(lambda: "katydid batches sim --failed" in node.run("status", status=None).stdout, 60, "status names the command")
         self.assertEqual(node.job_findings(), ["finding_batch_failed"])
         self.assertIn("katydid batches sim --failed", node.run("doctor", status=fleet.FAILED).stdout)
+        self.assertEqual([found["subject"] for found in http.parts("/v1/status", "status")[0]["findings"] if found["topic"] == "job"], ["sim"])
         os.mkdir(self.gate)
         node.run("retry", "sim", "--failed", "--wait")
         node.await_one_off({})

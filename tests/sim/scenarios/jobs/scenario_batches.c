@@ -2,6 +2,7 @@
 #include "tests/sim/world/scenario.h"
 
 #include "proto/record/transient_job.h"
+#include "tests/sim/world/sim_inspect.h"
 
 enum { CHUNK_COUNT = 2, CHUNK_TASK_COUNT = 20, TASK_COUNT = CHUNK_COUNT * CHUNK_TASK_COUNT };
 #define BEGIN "2026-09-22 10:00:00"
@@ -322,11 +323,54 @@ static void task_says_that_it_waits_for_a_retry(void **state)
     scenario_end(sim);
 }
 
+static void count_failed_batches(const struct control_reply *reply, void *count)
+{
+    for (size_t i = 0; reply->kind == CONTROL_REPLY_STATUS && i < reply->is.status.finding_count; i++)
+        *(size_t *)count += reason_code(reply->is.status.findings[i].text) == REASON_FINDING_BATCH_FAILED;
+}
+
+static void every_node_gets_counts_without_records(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 5, BEGIN);
+    sim_run(sim, MINUTES(1));
+    submit(sim, (struct sim_job){.work = {"for=100", "fails=1"}}, CHUNK_COUNT);
+    sim_run(sim, SECONDS(40));
+    for (size_t i = 0; i < sim->node_count; i++) {
+        struct sim_node *node = sim->nodes[i];
+        struct control_batch batch = {0};
+        const uint64_t before_bytes = sim_inspect_received_bytes(node, MESSAGE_REPLY);
+        scenario_request(node, &(struct control_request){.kind = CONTROL_BATCHES}, keep_batch, &batch);
+        assert_int_equal(batch.failed_count, TASK_COUNT);
+        assert_in_range(sim_inspect_received_bytes(node, MESSAGE_REPLY) - before_bytes, 0, 1000);
+    }
+    scenario_end(sim);
+}
+
+static void status_reports_a_failed_batch_when_any_node_has_just_died(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 3; i++) {
+        struct sim *sim = scenario_begin(1, 3, BEGIN);
+        size_t count = 0;
+        submit(sim, (struct sim_job){.work = {"for=100", "fails=1"}}, CHUNK_COUNT);
+        sim_run(sim, SECONDS(40));
+        sim_node_power_cut(sim->nodes[i]);
+        scenario_request(scenario_other(sim, NULL), &(struct control_request){.kind = CONTROL_STATUS},
+                         count_failed_batches, &count);
+        assert_int_equal(count, 1);
+        assert_int_equal(progress(sim).failed_count, TASK_COUNT);
+        scenario_end(sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(quiet_fleet_works_in_order_and_ends_as_predicted),
         cmocka_unit_test(tasks_on_workers_that_are_not_asked_count_as_running),
+        cmocka_unit_test(every_node_gets_counts_without_records),
+        cmocka_unit_test(status_reports_a_failed_batch_when_any_node_has_just_died),
         cmocka_unit_test(busy_node_gets_no_task),
         cmocka_unit_test(death_of_any_node_repeats_only_its_task),
         cmocka_unit_test(every_task_ends_under_random_faults),

@@ -25,7 +25,7 @@ static struct problems find(void)
 {
     struct problems problems;
     core->self.confined = MEMBER_CONFINED_FULL;
-    problems_find(&core->api, 1, 1, &problems);
+    problems_find(&core->api, &(struct answer){.asked_ms = 1, .health_query = 1}, &problems);
     return problems;
 }
 
