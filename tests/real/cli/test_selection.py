@@ -1,6 +1,7 @@
 # test_selection.py - jobs without a trigger, `--at now`, job patterns and `logs --grep`.
 import json
 
+import control
 import fleet
 import fleet_case
 
@@ -58,9 +59,32 @@ class Selection(fleet_case.FleetCase):
         self.assertEqual(self.names("rm", "*/*"), ["lab/a3", "a1", "a2", "b"])
         self.assertEqual(self.names("jobs"), ["notify/phone"])
 
-    def test_removing_200_jobs(self):
-        self.apply(*(f"old/j{number}" for number in range(200)))
-        self.assertEqual(len(self.names("rm", "old/*")), 200)
+    def test_emit_reads_only_the_listeners(self):
+        self.apply("idle")
+        for job, event in (("named", "go"), ("any", "g*"), ("other", "stop"), ("gone", "go")):
+            self.one.add(job, "--event", event, "--", "true")
+        self.assertIn("no job listens", self.one.run("emit", "nothing").stderr)
+        self.one.run("rm", "gone")
+        requests = []
+        with control.proxy(self.one, requests.append):
+            self.assertNotIn("no job listens", self.one.run("emit", "go").stderr)
+        agent = control.Client(self.one)
+        self.addCleanup(agent.close)
+        *jobs, _end = agent.messages(b"".join(control.field(*item) for item in requests[-1].items()))
+        self.assertEqual(len(jobs), 2)
+
+    def test_changing_200_jobs_takes_few_requests(self):
+        jobs = [f"old/j{number}" for number in range(200)]
+        self.apply(*jobs[1:])
+        self.one.add(jobs[0], "--at", "now", "--", "sleep", "600")
+        fleet.wait_until(lambda: self.one.status()["running"], 30, "one job runs")
+        for command in (["pause", "old/*"], ["resume", *jobs], ["rm", "old/*"]):
+            requests = []
+            with control.proxy(self.one, requests.append):
+                answer = self.one.run("--json", *command)
+            self.assertEqual(len(json.loads(answer.stdout)), 200)
+            self.assertLess(len(requests), 15)
+        self.assertIn("old/j0 is still running", answer.stderr)
         self.assertEqual(self.names("jobs"), [])
 
     def test_grep(self):

@@ -92,23 +92,27 @@ class Client:
         return self.ask(field(1, EMIT) + field(2, event.encode()) + field(4, data) + field(6, until_ms))
 
 
-@contextlib.contextmanager
 def failing(node, kind, text):
     """Puts a proxy in front of the node's control socket that answers all requests of one kind with an error."""
     error = field(1, 1) + field(2, 1) + field(3, 1) + field(4, text.encode())
+    return proxy(node, lambda request: [error] if request[1] == kind else None)
 
+
+@contextlib.contextmanager
+def proxy(node, intercept):
+    """Shows the fields of each control request to `intercept`, which returns the replies, or None to ask the agent."""
     class Proxy(socketserver.StreamRequestHandler):
         def handle(self):
             with contextlib.closing(Client(node, "real")) as agent:
                 while head := self.rfile.read(4):
                     request = self.rfile.read(struct.unpack("<I", head)[0])
-                    for message in [error] if fields(request)[1] == kind else agent.messages(request):
+                    for message in intercept(fields(request)) or agent.messages(request):
                         self.wfile.write(struct.pack("<I", len(message)) + message)
 
     path, real = (os.path.join(node.directory, name) for name in ("control", "real"))
     os.rename(path, real)
     with socketserver.ThreadingUnixStreamServer(path, Proxy) as server:
-        threading.Thread(target=server.serve_forever).start()
+        threading.Thread(target=server.serve_forever, args=[0.02]).start()
         try:
             yield
         finally:

@@ -340,6 +340,20 @@ static void idle_jobs_are_counted_without_a_disk_query_each(void **state)
     scenario_end(sim);
 }
 
+static void worker_counts_its_runs_from_its_own_disk(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin_with_workers(1, 2, 1, START);
+    struct sim_node *worker = sim->nodes[2];
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "own", .every_ms = MINUTES(1), .node = worker->identity->name});
+    sim_run(sim, MINUTES(3));
+    const struct result counted = ask(worker, CONTROL_COUNTS, "");
+    assert_int_equal(counted.runs[LEDGER_OK], 3);
+    assert_int_equal(counted.bytes, 0);
+    scenario_end(sim);
+}
+
 static void slow_link_has_time_to_answer(void **state)
 {
     (void)state;
@@ -428,6 +442,7 @@ int main(void)
         cmocka_unit_test(counts_equal_the_listed_runs),
         cmocka_unit_test(counts_say_what_they_leave_out),
         cmocka_unit_test(idle_jobs_are_counted_without_a_disk_query_each),
+        cmocka_unit_test(worker_counts_its_runs_from_its_own_disk),
         cmocka_unit_test(slow_link_has_time_to_answer),
         cmocka_unit_test(large_fleet_is_asked_and_watched_over_few_links),
     };

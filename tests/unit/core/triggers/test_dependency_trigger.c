@@ -68,6 +68,21 @@ static size_t count_due(const struct job *job)
     return job->pending.count;
 }
 
+static void result_touches_only_its_dependents(void **state)
+{
+    (void)state;
+    static const char *const overlapping[] = {"main/s*", "main/scrub"};
+    static const struct definition_trigger after_scrub = {
+        .kind = DEFINITION_AFTER, .jobs = overlapping, .job_count = 2};
+    const struct job *idle = job_with(support_definition("idle"), &after_backup);
+    const struct job *job = job_with(support_definition("report"), &after_scrub);
+    add_result("main/scrub", 1, 0);
+    assert_int_equal(count_due(job), 1);
+    add_result("main/sync", 2, 0);
+    assert_int_equal(count_due(job), 2);
+    assert_int_equal(idle->events.upstream_serial, 0);
+}
+
 static void each_result_makes_the_job_due_once(void **state)
 {
     (void)state;
@@ -273,6 +288,7 @@ static void only_owner_triggers_and_new_owner_catches_up(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        SUPPORT_CORE_TEST(result_touches_only_its_dependents),
         SUPPORT_CORE_TEST(each_result_makes_the_job_due_once),
         SUPPORT_CORE_TEST(fan_in_needs_results_of_the_same_due_time),
         SUPPORT_CORE_TEST(old_result_makes_nothing_due),
