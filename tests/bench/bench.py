@@ -42,6 +42,7 @@ import regression  # noqa: E402
 import serf  # noqa: E402
 import scale  # noqa: E402
 import serving  # noqa: E402
+import sets  # noqa: E402
 import starts  # noqa: E402
 import tables  # noqa: E402
 import transfer  # noqa: E402
@@ -319,7 +320,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
          "batch": batches.measure_size, "mass-exec": workers.measure_exec,
          "burst": measure_burst, "starts": measure_starts, "secrets": measure_secrets,
          "memory": measure_memory, "table": tables.measure, "idle": tables.measure_idle, "jobs": tables.measure_idle_jobs,
-         "steady": tables.measure_steady,
+         "steady": tables.measure_steady, "trips": sets.measure_trips, "listeners": sets.measure_listeners,
          "output": transfer.measure_output, "catch-up": transfer.measure_catch_up,
          "successor": measure_successor, "http": serving.measure,
          "metered": metered.measure, "scale": scale.measure, "budgets": budgets.measure,
