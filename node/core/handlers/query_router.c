@@ -14,6 +14,7 @@
 #include "node/core/scheduler/run_events.h"
 #include "node/core/scheduler/self_pause.h"
 #include "node/core/state/query_id.h"
+#include "node/core/triggers/dependency_trigger.h"
 #include "node/core/triggers/sources/retried_task.h"
 
 // A query that still fails after a minute ends without its rows, so that it cannot hold up a job for good.
@@ -170,7 +171,7 @@ void query_router_done(struct core *core, uint64_t query, bool failed, bool more
         run_events_rows_done(&core->schedule, query, more);
         return;
     case QUERY_RETRY:
-        retried_task_rows_done(&core->sources);
+        dependency_trigger_on_recall(&core->sources);
         return;
     case QUERY_JOIN:
         joins_rows_done(&core->sources, query, failed);

@@ -339,6 +339,15 @@ void dependency_trigger_scan(struct schedule *schedule, struct job *job)
     *seen = OWN(job, events).copied_serial = serial;
 }
 
+void dependency_trigger_on_recall(struct trigger_sources *sources)
+{
+    retried_task_rows_done(sources);
+    completions_refresh(sources);
+    for (size_t i = 0; i < sources->completions.downstream_count; i++)
+        if (sources->completions.downstreams[i].job->spec.is_per_node)
+            completions_wake(sources, sources->completions.downstreams[i].job->name);
+}
+
 void dependency_trigger_tick(struct schedule *schedule)
 {
     struct completions *store = &schedule->sources->completions;

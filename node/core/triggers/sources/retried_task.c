@@ -107,8 +107,4 @@ bool retried_task_wants(const struct trigger_sources *sources, const struct even
 void retried_task_rows_done(struct trigger_sources *sources)
 {
     sources->completions.recalling = (struct ledger_root){0};
-    completions_refresh(sources);
-    for (size_t i = 0; i < sources->completions.downstream_count; i++)
-        if (sources->completions.downstreams[i].job->spec.is_per_node)
-            completions_wake(sources, sources->completions.downstreams[i].job->name);
 }
