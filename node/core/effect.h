@@ -217,7 +217,7 @@ struct effect_query {
     struct hash cause;
     struct node_id
         target; // if set for EFFECT_QUERY_DUE or EFFECT_QUERY_CAUSE, only this node's tasks of `job`
-    // For EFFECT_QUERY_RUNS: the sum of row_digest() over the rows that the requester has, or 0. If the
+    // For RUNS and CAUSE: the sum of row_digest() over the rows that the requester has, or 0. If the
     // result has the same, it is replaced by HISTORY_SAME (ledger/history_seek.h), as with an ETag in HTTP.
     uint64_t known_digest;
     struct run_filter filter; // turns EFFECT_QUERY_RUNS into a seek, which needs until_ms

@@ -377,16 +377,11 @@ static const char *newest_statement(const struct effect_query *query)
     return query->failed ? failed : query->job[0] ? NEWEST_OF("job = ?1 AND ") : NEWEST_OF("");
 }
 
-static int answer_runs(struct result_set *set, const struct effect_query *query, bool *ret_more)
+// Empties the set if the requester has found the same rows.
+static int omit_known(struct result_set *set, const struct effect_query *query)
 {
-    sqlite3_stmt *statement = database_prepare(
-        set->database, newest_statement(query),
-        SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
     uint64_t digest = 0;
-    int outcome =
-        walk_items(set, &(struct walk){.query = query, .sees_all = !query->failed}, statement, ret_more);
-    if (!outcome && query->known_digest)
-        outcome = result_set_digest(set, &digest);
+    const int outcome = query->known_digest ? result_set_digest(set, &digest) : 0;
     if (!outcome && digest && digest == query->known_digest) {
         set->count = 0;
         result_set_emit(set,
@@ -396,6 +391,16 @@ static int answer_runs(struct result_set *set, const struct effect_query *query,
                         NULL);
     }
     return outcome;
+}
+
+static int answer_runs(struct result_set *set, const struct effect_query *query, bool *ret_more)
+{
+    sqlite3_stmt *statement = database_prepare(
+        set->database, newest_statement(query),
+        SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(since_of(query)), SQL_NUMBER(until_of(query))));
+    const int outcome =
+        walk_items(set, &(struct walk){.query = query, .sees_all = !query->failed}, statement, ret_more);
+    return outcome ? outcome : omit_known(set, query);
 }
 
 // Collects the last success and the latest failures of a job. Only records with the query's target count,
@@ -621,8 +626,11 @@ static int answer_by_kind(struct result_set *set, const struct effect_query *que
         return answer_segments(set, query, ret_more);
     case EFFECT_QUERY_EVENT_LOG:
         return answer_event_log(set, query, ret_more);
-    case EFFECT_QUERY_CAUSE:
-        return node_id_is_zero(&query->target) ? answer_cause(set, &query->cause) : answer_task(set, query);
+    case EFFECT_QUERY_CAUSE: {
+        const int outcome =
+            node_id_is_zero(&query->target) ? answer_cause(set, &query->cause) : answer_task(set, query);
+        return outcome ? outcome : omit_known(set, query);
+    }
     case EFFECT_QUERY_JOIN: {
         int outcome = emit_meta(set, "SELECT key, value FROM meta WHERE key BETWEEN ?1 AND ?1 || '~'",
                                 (const char *)query->ids.data);
