@@ -45,7 +45,7 @@ static void connect(struct core *core)
     core->net.fleet = core->jobs.fleet = core->ledger.fleet = core->sources.fleet = &core->fleet;
     core->schedule.fleet = core->takeovers.fleet = core->ingest.fleet = core->api.fleet = &core->fleet;
     core->schedule.net = core->ledger.net = core->takeovers.net = core->ingest.net = core->api.net =
-        &core->net;
+        core->answers.net = &core->net;
     core->ledger.jobs = core->sources.jobs = core->runs.jobs = core->schedule.jobs = &core->jobs;
     core->takeovers.jobs = core->ingest.jobs = core->api.jobs = &core->jobs;
     core->sources.ledger = core->runs.ledger = core->schedule.ledger = &core->ledger;

@@ -98,7 +98,9 @@ enum control_request_kind {
     CONTROL_DRAIN,
     CONTROL_LEAVE,
     // Waits for a manual run to end, then returns the run and its tasks. `run` is the record id of the run
-    // request.
+    // request. This subscribes the connection to changes, as `follow` does for CONTROL_RUNS, CONTROL_LOGS and
+    // CONTROL_BATCHES. With `follow` instead of `run`, waits up to `limit` ms for such a change. Status 0
+    // ends all subscriptions, 4 means that nothing has changed, and 5 that there are none. 1.1 answers 2.
     CONTROL_WAIT,
     CONTROL_CLOCK_TRUST, // marks this node's clock as trusted; `undo` reverts that
     // Emits an event signed by this node. `job` holds the event's name, at_ms its expiry time, and records[0]

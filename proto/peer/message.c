@@ -542,7 +542,7 @@ static void optional_filter(struct wire *wire, struct message_query *query)
 {
     const struct bytes rest = wire->reader.rest;
     const bool is_known = rest.size >= 1 + NODE_ID_SIZE + 8 + 8 && rest.data[0] < RUN_FILTER_COUNT;
-    if (wire->out ? !query->filter.kind && !query->known_digest : !is_known)
+    if (wire->out ? !query->filter.kind && !query->known_digest && !query->subscribes : !is_known)
         return;
     WIRE_NUMBER(wire, query->filter.kind, 1);
     WIRE_BYTES(wire, query->filter.node.b);
@@ -564,10 +564,15 @@ static void history_query(struct wire *wire, struct message_query *query)
     wire_bool(wire, &query->failed);
     if (query->type == MESSAGE_QUERY_RUNS)
         optional_filter(wire, query);
-    const bool has_target =
-        wire->out ? !node_id_is_zero(&query->target) : wire->reader.rest.size >= NODE_ID_SIZE;
+    const bool has_target = wire->out ? query->subscribes || !node_id_is_zero(&query->target)
+                                      : wire->reader.rest.size >= NODE_ID_SIZE;
     if (has_target && (query->type == MESSAGE_QUERY_DUE || query->type == MESSAGE_QUERY_CAUSE))
         WIRE_BYTES(wire, query->target.b);
+    const struct bytes rest = wire->reader.rest; // a subscription follows all optional fields, even zero ones
+    if (wire->out ? !query->subscribes : rest.size < 1 + 8 || rest.data[0] != 1)
+        return;
+    wire_bool(wire, &query->subscribes);
+    WIRE_NUMBER(wire, query->known_digest, 8);
 }
 
 static void counts_query(struct wire *wire, struct message_query *query)

@@ -84,7 +84,7 @@ enum message_type {
     MESSAGE_QUERY_PREFLIGHT, // asks what would prevent a job from starting on the receiver
     MESSAGE_QUERY_METRICS,   // requests one page of the receiver's metrics
     MESSAGE_QUERY_COUNTS,    // asks how many runs of the listed jobs had each outcome
-    MESSAGE_CAUSE_CHANGED,   // the answer to a recent MESSAGE_QUERY_CAUSE has changed. Body: the cause.
+    MESSAGE_CAUSE_CHANGED,   // the answer to a query that subscribes has changed. Body: its topic.
     // A third node's updates for a subscriber. Body: that node's id | the body of its MESSAGE_WATCH_EVENTS.
     MESSAGE_WATCH_FORWARDED,
     // Votes for at-most-once jobs (proto/peer/vote_messages.h): three requests, each followed by its reply
@@ -381,6 +381,7 @@ struct message_query {
     int64_t since_ms, until_ms;
     uint64_t known_digest;         // since 1.1
     struct run_filter filter;      // since 1.1; a node that does not know it sends records instead
+    bool subscribes;               // since 1.2: the next change is to be reported by MESSAGE_CAUSE_CHANGED
     struct hash definition;        // in a PREFLIGHT query: record id of the job definition to check
     bool wants_jobs;               // in a METRICS query: also return the metrics of each job
     char after_job[NAME_JOB_SIZE]; // in a METRICS query: start after this job; "" for the first page

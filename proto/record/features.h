@@ -32,7 +32,8 @@ struct definition;
 
 #define FEATURES_SEALED_FILES  "sealed-files" // since 1.1.1: definition_files.seal_key
 #define FEATURES_STARTS        "starts" // since 1.1.1: MESSAGE_DISPATCH_STARTED, and attempts that do not count
-#define FEATURES_CHUNK_TALLIES "chunk-tallies" // since 1.1.1: control_tally.chunks
+#define FEATURES_CHUNK_TALLIES "chunk-tallies" // since 1.2: control_tally.chunks
+#define FEATURES_TOPICS        "topics"        // since 1.2: message_query.subscribes
 
 enum {
     FEATURES_COUNT_MAX = 32,

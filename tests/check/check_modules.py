@@ -21,7 +21,7 @@ def modules(prefix, names):
 CORE_LAYERS = {  # lowest first, as in ARCHITECTURE.md
     "fleet": "state+membership+transport+workers+clock/clock_trust+clone/clone_state+join/join_sessions",
     "jobs": "job+run+groups+voting+content+replication+triggers/sources+backlog/backlog+"
-            "deliveries+query/pending_answer+query/subscriptions+alerts/job_health+alerts/alert_policy",
+            "deliveries+query/pending_answer+query/subscriptions+query/topics+alerts/job_health+alerts/alert_policy",
     "scheduling": "triggers+backlog+scheduler+ownership+alerts+deliveries/delivery_runs+deliveries/inbox_upkeep",
     "requests": "ingest+workers/withdrawals+workers/keys_record+clock+join+query+api+reconcile",
     "routing": "handlers+clone+core+core_setup+core_state",

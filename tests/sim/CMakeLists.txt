@@ -32,6 +32,7 @@ target_link_options(scenario_catch_up PRIVATE LINKER:--wrap=links_send LINKER:--
 target_link_options(scenario_many_workers PRIVATE LINKER:--wrap=links_send LINKER:--wrap=takeover_events_free
                     LINKER:--wrap=attempts_find_attempt)
 target_link_options(scenario_output_transfer PRIVATE LINKER:--wrap=links_send)
+target_link_options(scenario_topics PRIVATE LINKER:--wrap=links_send)
 target_link_options(scenario_hostile_worker PRIVATE LINKER:--wrap=links_send LINKER:--wrap=worker_rule_from
                     LINKER:--wrap=worker_rule_to)
 

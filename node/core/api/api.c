@@ -241,8 +241,10 @@ void api_peer_done(struct api *api, uint64_t query, const char *silent_node)
     struct answer *answer = answer_find(api->answers, query);
     if (!answer)
         return;
-    if (silent_node)
+    if (silent_node) {
         answer_unreachable(answer, silent_node);
+        topics_doubt(api->answers, answer);
+    }
     if (!silent_node && answer->stage == ANSWER_STORING) { // one copy is enough
         answer->is_unsynced = false;
         answer->waiting = 1;
@@ -287,7 +289,7 @@ static void end_if_disk_is_full(struct api *api, struct answer *answer)
 void api_continue_request(void *context, struct timeout *timer)
 {
     static api_continue *const MORE[ANSWER_STAGE_COUNT] = {
-        [ANSWER_WAITING] = api_wait_poll,
+        [ANSWER_WAITING] = api_wait_continue,
         [ANSWER_POLLING] = api_logs_more,
         [ANSWER_DRAINING] = api_drain_more,
         [ANSWER_REJOINING] = api_rejoin_more,

@@ -162,9 +162,8 @@ bool api_select_node(struct api *api, struct answer *answer, const struct contro
 // api_wait.c
 void api_wait(struct api *api, uint64_t client, const struct control_request *request);
 void api_wait_done(struct api *api, struct answer *answer);
-// Checks whether the manual run that a client is waiting for has finished
-void api_wait_poll(struct api *api, struct answer *answer);
-bool api_wait_on_change(struct api *api, struct bytes body); // MESSAGE_CAUSE_CHANGED; false if malformed
+void api_wait_continue(struct api *api, struct answer *answer); // after topics_await()
+bool api_wait_on_change(struct api *api, struct bytes body);    // MESSAGE_CAUSE_CHANGED; false if malformed
 
 // api_batches.c
 void api_batches(struct api *api, uint64_t client, const struct control_request *request);
@@ -268,6 +267,8 @@ bool api_query_live_copy(struct api *api, struct answer *answer);
 const struct history_item *api_find_run(const struct answer *answer, const struct history_run **ret_run);
 void api_logs(struct api *api, uint64_t client, const struct control_request *request);
 void api_logs_more(struct api *api, struct answer *answer);
+void api_logs_later(const struct api *api,
+                    struct answer *answer); // api_logs_more(), once output has gathered
 void api_logs_done(struct api *api, struct answer *answer);
 // Returns true if a run that a search has found may have output. The request then goes on with that run.
 bool api_logs_accept(struct api *api, struct answer *answer, const struct history_item *due);

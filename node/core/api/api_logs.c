@@ -15,9 +15,9 @@
 #include <string.h>
 
 enum {
-    ANSWER_LOGS_POLL_MS = 1000,
+    ANSWER_LOGS_POLL_MS = 500,
     // A run's result follows its end within seconds. This is how often a follower looks for it.
-    ANSWER_LOGS_RESULT_POLLS = 5,
+    ANSWER_LOGS_RESULT_POLLS = 10,
 };
 
 void api_logs_more(struct api *api, struct answer *answer)
@@ -126,7 +126,7 @@ static void query_result(struct api *api, struct answer *answer)
     (void)output_sources_query_run(api->ingest, answer, NULL); // the local disk is always asked
 }
 
-static void poll_later(const struct api *api, struct answer *answer)
+void api_logs_later(const struct api *api, struct answer *answer)
 {
     answer->stage = ANSWER_POLLING;
     answer_continue_at(api->answers, answer, api->self->now_ms + ANSWER_LOGS_POLL_MS);
@@ -144,7 +144,9 @@ static void page_done(struct api *api, struct answer *answer)
         answer->stage = ANSWER_FOLLOWING;
     } else if (answer->follow && answer_is_live(answer, &answer->run)) {
         answer->result_polls = ANSWER_LOGS_RESULT_POLLS;
-        poll_later(api, answer);
+        answer->rest_ms = api->self->now_ms + ANSWER_LOGS_POLL_MS;
+        answer->deadline_ms = UINT64_MAX;
+        topics_await(api->answers, answer);
     } else if (answer->result_polls && !answer->has_result) {
         query_result(api, answer);
     } else {
@@ -171,7 +173,7 @@ static void read_output(struct api *api, struct answer *answer, const struct his
     if (!is_again && answer->follow)
         answer->result_polls = answer_is_live(answer, &run->run) ? ANSWER_LOGS_RESULT_POLLS : 1;
     if (is_again && !answer->has_result && answer->result_polls)
-        poll_later(api, answer);
+        api_logs_later(api, answer);
     else
         api_logs_more(api, answer);
 }
@@ -209,9 +211,10 @@ static void lookup_done(struct api *api, struct answer *answer)
     const struct history_run *run = NULL;
     const struct history_item *due = api_find_run(answer, &run);
     const bool has_ended = due && run->status != LEDGER_OPEN && run->status != LEDGER_LOST;
-    if (!has_ended && output_sources_query_run(api->ingest, answer, run))
-        return;
     const bool is_task = due && run_target_of(&due->key.target) != RUN_ANY_NODE;
+    const bool needs_only_claim = is_task && answer->follow && !answer->has_run; // see query_result()
+    if (!has_ended && !needs_only_claim && output_sources_query_run(api->ingest, answer, run))
+        return;
     if (due && (answer->has_run || run->output_bytes || is_task))
         read_output(api, answer, due, run);
     else

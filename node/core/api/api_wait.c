@@ -1,8 +1,6 @@
 // api_wait.c - waits for a manual run to end, for `katydid run --wait`.
 //
-// The run's records are queried again whenever this node stores an outcome of the run, or one of the queried
-// nodes reports that it has (MESSAGE_CAUSE_CHANGED). A slow poll covers lost messages, and the outcomes that
-// leave no record: a node goes offline, or the request expires.
+// The run's records are queried again after each change (query/topics.h).
 //
 // A request with a `limit` is answered after that many ms at the latest, with the rows as they are then.
 // A request with `tasks` lists the transient jobs whose outcome is still of interest instead.
@@ -54,6 +52,24 @@ static void list_transient(struct api *api, uint64_t client)
     answer_last(api->answers, client, 0, "%s", "");
 }
 
+static void query_run(struct api *api, struct answer *answer)
+{
+    struct effect_query query = {
+        .kind = EFFECT_QUERY_CAUSE, .job = answer->job, .cause = answer->cause, .limit = 1};
+    answer->stage = ANSWER_GATHERING;
+    answer->follow = true;
+    peer_query_fleet(api->ingest, answer, &query);
+}
+
+static void await_change(struct api *api, struct answer *answer)
+{
+    answer->deadline_ms = answer->began_ms + answer->limit;
+    if (topics_end_ms(api->answers, answer) == UINT64_MAX)
+        answer_close(api->answers, answer, 5, "this connection has no subscription; repeat the query");
+    else
+        topics_await(api->answers, answer);
+}
+
 void api_wait(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct hash cause;
@@ -61,7 +77,11 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
         list_transient(api, client);
         return;
     }
-    if (!hex_decode(request->run, cause.b, sizeof cause.b)) {
+    if (request->follow) {
+        await_change(api, answer_new(api->answers, client, request));
+        return;
+    }
+    if (!hex_decode(request->run, cause.b, sizeof cause.b) || hash_is_zero(&cause)) {
         answer_last(api->answers, client, 2, "a run request id must be 64 hexadecimal digits");
         return;
     }
@@ -75,12 +95,10 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
     struct answer *answer = answer_new(api->answers, client, request);
     answer->cause = cause;
     memcpy(answer->job, job, sizeof answer->job);
-    api_wait_poll(api, answer);
+    query_run(api, answer);
 }
 
 enum {
-    ANSWER_WAIT_POLL_MS = 500, // the first interval; later ones are half the time waited so far
-    ANSWER_WAIT_POLL_MS_MAX = 5000,
     ANSWER_WAIT_TASK_MS = 4, // pause between two queries for each task, since a query reads all tasks again
     ANSWER_WAIT_MANY_COUNT = 100, // with fewer tasks, that pause shrinks in proportion
     ANSWER_WAIT_REST_MS_MAX = 8000,
@@ -111,25 +129,23 @@ static bool has_ended(struct api *api, const struct history_item *run)
 static void wait_longer(struct api *api, struct answer *answer, size_t task_count)
 {
     const uint64_t now_ms = api->self->now_ms;
-    const uint64_t poll_ms = MIN_OF((now_ms - answer->began_ms) / 2, (uint64_t)ANSWER_WAIT_POLL_MS_MAX);
-    answer->stage = ANSWER_WAITING;
     const uint64_t rest_ms = task_count * ANSWER_WAIT_TASK_MS *
                              MIN_OF(task_count, (size_t)ANSWER_WAIT_MANY_COUNT) / ANSWER_WAIT_MANY_COUNT;
-    answer->rest_ms = now_ms + MIN_OF(rest_ms, (uint64_t)ANSWER_WAIT_REST_MS_MAX);
-    uint64_t next_ms =
-        answer->rest_ms + (answer->is_stale ? 0 : MAX_OF(poll_ms, (uint64_t)ANSWER_WAIT_POLL_MS));
-    if (answer->limit)
-        next_ms = MIN_OF(next_ms, answer->began_ms + answer->limit);
-    answer_continue_at(api->answers, answer, next_ms);
+    answer->deadline_ms = answer->limit ? answer->began_ms + answer->limit : UINT64_MAX;
+    answer->rest_ms =
+        MIN_OF(now_ms + MIN_OF(1 + rest_ms, (uint64_t)ANSWER_WAIT_REST_MS_MAX), answer->deadline_ms);
+    topics_await(api->answers, answer);
     history_deinit(&answer->history);
 }
 
-// Replies if the requested run has ended; otherwise schedules another poll.
+// Replies if the requested run has ended; otherwise waits for the next change.
 void api_wait_done(struct api *api, struct answer *answer)
 {
     struct api_row_texts texts;
     api_group_history(api, answer, &answer->history, NULL);
     const struct history_item *dues = answer->history.count ? answer->history.items : NULL;
+    if (!dues) // the job may still be on its way to its replicas, and an expiry leaves no record
+        topics_doubt(api->answers, answer);
     if (has_expired(api, answer, dues)) {
         answer_close(api->answers, answer, 1,
                      "no node started the run before the request expired; `katydid members` shows which "
@@ -149,19 +165,23 @@ void api_wait_done(struct api *api, struct answer *answer)
                  answer->limit || api_run_row(api, dues, &texts).status == LEDGER_OK ? 0 : 1, "%s", "");
 }
 
-void api_wait_poll(struct api *api, struct answer *answer)
+void api_wait_continue(struct api *api, struct answer *answer)
 {
-    struct effect_query query = {
-        .kind = EFFECT_QUERY_CAUSE, .job = answer->job, .cause = answer->cause, .limit = 1};
-    answer->stage = ANSWER_GATHERING;
-    answer->is_stale = false;
-    peer_query_fleet(api->ingest, answer, &query);
+    const bool has_changed = topics_end_ms(api->answers, answer) <= api->self->now_ms;
+    if (has_changed)
+        topics_unsubscribe(api->answers, answer->client, &answer->topic);
+    if (answer->kind == CONTROL_LOGS)
+        api_logs_later(api, answer);
+    else if (hash_is_zero(&answer->cause))
+        answer_close(api->answers, answer, has_changed ? 0 : 4, "%s", "");
+    else
+        query_run(api, answer);
 }
 
 bool api_wait_on_change(struct api *api, struct bytes body)
 {
-    if (body.size < HASH_SIZE)
+    if (body.size < HASH_SIZE || hash_is_zero((const struct hash *)body.data))
         return false;
-    answer_cause_changed(api->answers, (const struct hash *)body.data);
+    topics_wake(api->answers, (const struct hash *)body.data, 0);
     return true;
 }

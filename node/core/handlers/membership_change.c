@@ -339,6 +339,7 @@ void fleet_pump(struct core *core)
         groups_follow_fleet(&core->groups);
         live_reports_follow_fleet(&core->schedule);
         timer_hasten(core->answers.watch.timers, &core->answers.watch.timer);
+        topics_wake(&core->answers, &(struct hash){0}, TOPICS_DOUBT_MS);
     }
     if (core->self.now_ms >= core->fleet.recheck_ms)
         core->fleet.is_dirty = true;

@@ -155,8 +155,9 @@ static void apply_item(void *context, const struct event_row *row)
     if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_SKIP) {
         provisional_forget(batch->ingest->ledger, row);
         note_unwatched(batch->ingest, batch->from);
-        answer_cause_settled(batch->ingest->answers, batch->ingest->net, &row_occurrence(row)->cause);
     }
+    if (row_occurrence(row))
+        topics_run_changed(batch->ingest->answers, row_occurrence(row));
 }
 
 struct screening {

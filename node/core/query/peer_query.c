@@ -120,7 +120,7 @@ static void query_peers(struct ingest *ingest, struct answer *answer, const stru
     targets_query(ingest, answer, message, only, only_count);
 }
 
-static struct message_query message_of(const struct effect_query *query)
+static struct message_query message_of(const struct answer *answer, const struct effect_query *query)
 {
     assert(query->kind < COUNT_OF(HISTORY_TYPES));
     struct message_query message = {.type = HISTORY_TYPES[query->kind],
@@ -134,6 +134,7 @@ static struct message_query message_of(const struct effect_query *query)
                                     .limit = query->limit,
                                     .filter = query->filter,
                                     .known_digest = query->known_digest,
+                                    .subscribes = !hash_is_zero(&answer->topic),
                                     .failed = query->failed};
     if (query->kind == EFFECT_QUERY_ROOT_TASKS) {
         message.first_segment = 1;
@@ -147,7 +148,7 @@ static struct message_query message_of(const struct effect_query *query)
 // Sends a disk query to the peers as well.
 static void forward_query(struct ingest *ingest, struct answer *answer, const struct effect_query *query)
 {
-    const struct message_query message = message_of(query);
+    const struct message_query message = message_of(answer, query);
     const struct job *job =
         answer->replicas || answer->only_replicas ? jobs_find(ingest->jobs, answer->job) : NULL;
     struct owner_rank replicas = {0};
@@ -183,7 +184,7 @@ static void add_live_runs(const struct ingest *ingest, const char *job, struct a
 }
 
 // Returns true if the disk is to be read first; see PARALLEL_LIMIT_MAX. Among many workers, even one run may
-// have thousands of records.
+// have thousands of records, and a subscriber asks for the same ones repeatedly.
 static bool may_be_large(const struct ingest *ingest, const struct answer *answer,
                          const struct effect_query *query)
 {
@@ -191,13 +192,24 @@ static bool may_be_large(const struct ingest *ingest, const struct answer *answe
         return true;
     return (looks_for_runs(query->kind) || query->kind == EFFECT_QUERY_CAUSE ||
             query->kind == EFFECT_QUERY_ROOT_TASKS) &&
-           worker_are_many(ingest->jobs, NULL);
+           (!hash_is_zero(&answer->topic) || worker_are_many(ingest->jobs, NULL));
+}
+
+static void begin_query(struct ingest *ingest, struct answer *answer, struct effect_query *query)
+{
+    answer_begin_query(ingest->answers, answer);
+    query->query = answer->query;
+    answer->topic = (struct hash){0};
+    if (!answer->follow || answer->kind == CONTROL_PUT ||
+        (answer->kind == CONTROL_LOGS && query->kind != EFFECT_QUERY_SEGMENTS))
+        return;
+    answer->topic = topics_of_query(query);
+    topics_subscribe(ingest->answers, answer, TOPICS_LIFE_MS);
 }
 
 void peer_query_fleet(struct ingest *ingest, struct answer *answer, struct effect_query *query)
 {
-    answer_begin_query(ingest->answers, answer);
-    query->query = answer->query;
+    begin_query(ingest, answer, query);
     answer->waiting = 1;
     answer->is_seeking = query->filter.kind != RUN_FILTER_NONE;
     // A request is incomplete if any of its queries was, unless it starts over or keeps its own account
@@ -225,8 +237,7 @@ void peer_query_disk_done(struct ingest *ingest, struct answer *answer)
 
 void peer_query_others(struct ingest *ingest, struct answer *answer, struct effect_query *query)
 {
-    answer_begin_query(ingest->answers, answer);
-    query->query = answer->query;
+    begin_query(ingest, answer, query);
     answer->unreachable_count = answer->live_count = 0;
     forward_query(ingest, answer, query);
     if (!answer->waiting)
@@ -278,13 +289,12 @@ void peer_query_metrics(struct ingest *ingest, struct answer *answer, const stru
 bool peer_query_node(struct ingest *ingest, struct answer *answer, struct effect_query *query,
                      const struct node_id *node)
 {
-    answer_begin_query(ingest->answers, answer);
-    query->query = answer->query;
+    begin_query(ingest, answer, query);
     if (node_id_equal(node, &ingest->self->id)) {
         answer->waiting = 1;
         query_disk(ingest, query);
     } else {
-        const struct message_query message = message_of(query);
+        const struct message_query message = message_of(answer, query);
         query_peers(ingest, answer, &message, node, 1);
     }
     if (!answer->waiting)
@@ -462,9 +472,6 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
         .from = *from, .number = message->number, .query = query_id_new(ingest->self, QUERY_PEER)};
     incoming->wants_executors = kind != EFFECT_QUERY_CAUSE;
     incoming->is_barrier = kind == EFFECT_QUERY_CAUSE && hash_is_zero(&message->cause);
-    if (kind == EFFECT_QUERY_CAUSE && !incoming->is_barrier &&
-        links_may_send(ingest->net, from, MESSAGE_CAUSE_CHANGED))
-        answer_add_waiter(ingest->answers, from, &message->cause);
     memcpy(incoming->job, message->job, sizeof incoming->job);
     struct effect_query query = {.query = incoming->query,
                                  .kind = kind,
@@ -485,6 +492,8 @@ static void query_history(struct ingest *ingest, const struct node_id *from,
         if (kind == EFFECT_QUERY_CAUSE && message->first_segment == 1)
             query.kind = EFFECT_QUERY_ROOT_TASKS;
     }
+    if (message->subscribes && links_may_send(ingest->net, from, MESSAGE_CAUSE_CHANGED))
+        topics_subscribe_node(ingest->answers, from, topics_of_query(&query));
     memcpy(query.run_prefix, message->run_prefix, sizeof query.run_prefix);
     add_live_runs(ingest, incoming->job, &incoming->live, &incoming->live_count);
     query_disk(ingest, &query);

@@ -4,7 +4,6 @@
 #include "node/core/state/outbox.h"
 #include "node/core/state/query_id.h"
 #include "node/core/state/self.h"
-#include "node/core/transport/links.h"
 #include "node/ledger/history_page.h"
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
@@ -64,7 +63,8 @@ void answers_deinit(struct answers *answers)
     for (size_t i = 0; i < answers->peer_count; i++)
         buffer_deinit(&answers->peers[i].request);
     free(answers->peers);
-    free(answers->waiters);
+    free(answers->client_topics.items);
+    free(answers->node_topics.items);
     subscriptions_deinit(&answers->watch);
     *answers = (struct answers){0};
 }
@@ -149,6 +149,7 @@ void answer_close(struct answers *answers, struct answer *answer, uint32_t exit_
 void answer_drop_client(struct answers *answers, uint64_t client)
 {
     timer_hasten(answers->watch.timers, &answers->watch.timer); // it may have been the last subscriber
+    topics_unsubscribe(answers, client, &(struct hash){0});
     for (size_t i = answers->count; i-- > 0;)
         if (answers->items[i]->client == client && answers->items[i]->stage != ANSWER_LEAVING)
             answer_end(answers, answers->items[i]);
@@ -254,49 +255,6 @@ void answer_finish_anyway(struct answers *answers, struct answer *answer)
     finish(answers, answer, 0);
 }
 
-// --- waiting for a run ---
-
-// The outcome is read from disk, by a query that sees all writes queued before it.
-void answer_cause_changed(struct answers *answers, const struct hash *cause)
-{
-    for (size_t i = 0; i < answers->count; i++) {
-        struct answer *answer = answers->items[i];
-        if (!hash_equal(&answer->cause, cause))
-            continue;
-        answer->is_stale = true;
-        if (answer->stage == ANSWER_WAITING && !answer->query)
-            answer_continue_at(answers, answer, MAX_OF(answers->self->now_ms, answer->rest_ms));
-    }
-}
-
-void answer_cause_settled(struct answers *answers, struct net *net, const struct hash *cause)
-{
-    if (hash_is_zero(cause))
-        return;
-    answer_cause_changed(answers, cause);
-    for (size_t i = answers->waiter_count; i-- > 0;) {
-        const struct answer_waiter *waiter = &answers->waiters[i];
-        const bool has_expired = answers->self->now_ms >= waiter->until_ms;
-        if (!has_expired && !hash_equal(&waiter->cause, cause))
-            continue;
-        if (!has_expired)
-            (void)links_send(net, &waiter->node, MESSAGE_CAUSE_CHANGED, bytes_of(cause->b, sizeof cause->b));
-        SORTED_REMOVE(answers->waiters, answers->waiter_count, i);
-    }
-}
-
-void answer_add_waiter(struct answers *answers, const struct node_id *node, const struct hash *cause)
-{
-    for (size_t i = answers->waiter_count; i-- > 0;) {
-        const struct answer_waiter *waiter = &answers->waiters[i];
-        if ((hash_equal(&waiter->cause, cause) && node_id_equal(&waiter->node, node)) ||
-            (i == 0 && answers->waiter_count == ANSWER_WAITER_COUNT_MAX))
-            SORTED_REMOVE(answers->waiters, answers->waiter_count, i);
-    }
-    *APPEND(answers->waiters, answers->waiter_count, answers->waiter_capacity) =
-        (struct answer_waiter){*cause, *node, answers->self->now_ms + ANSWER_WAITER_MS};
-}
-
 // --- logs ---
 
 struct log_reader {
@@ -374,6 +332,7 @@ void answer_finish_logs(struct answers *answers, struct answer *answer)
 
 void answer_log_grew(struct answers *answers, const struct ledger_segment *segments, size_t count)
 {
+    topics_output_changed(answers, &segments[0].run);
     for (size_t i = 0; i < answers->count; i++) {
         struct answer *answer = answers->items[i];
         bool is_following = answer->stage == ANSWER_FOLLOWING;
@@ -391,6 +350,7 @@ void answer_log_grew(struct answers *answers, const struct ledger_segment *segme
 
 void answer_run_ended(struct answers *answers, const struct ledger_result *result)
 {
+    topics_output_changed(answers, &result->run);
     for (size_t i = answers->count; i-- > 0;) {
         struct answer *answer = answers->items[i];
         if (!answer->follow || !run_id_equal(&answer->run, &result->run))

@@ -8,6 +8,7 @@
 #define NODE_CORE_QUERY_PENDING_ANSWER_H
 
 #include "node/core/query/subscriptions.h"
+#include "node/core/query/topics.h"
 #include "node/core/state/timer_queue.h"
 #include "node/ledger/history_end.h"
 #include "node/ledger/history_rows.h"
@@ -34,8 +35,8 @@ enum answer_stage {
     ANSWER_SEGMENTS,      // receiving a page of run output
     ANSWER_SENDING,       // sending a page of run output to a slow client
     ANSWER_FOLLOWING,     // streaming the output of a local run in progress
-    ANSWER_WAITING,       // waiting for a manually started run to end
-    ANSWER_POLLING,       // following the output of a remote run by polling once per second
+    ANSWER_WAITING,       // waiting for a change (query/topics.h)
+    ANSWER_POLLING,       // about to read the output of a remote run again
     ANSWER_LISTING,       // sending the job list, one batch per event loop step
     ANSWER_FOLDING,       // looking up the last run of a per-node job, or the failed batches
     ANSWER_PAGING,        // sorting and sending a page of runs, in batches
@@ -215,10 +216,8 @@ struct answer {
     // that need no signature check any more (state/verified_records.h)
     struct effect_query *deferred; // owned
     struct hash_index verified;
-    // For a WAIT request: a record has arrived since the query began, and the earliest monotonic time of the
-    // next query
-    bool is_stale;
-    uint64_t rest_ms;
+    struct hash topic;              // what the latest query has subscribed to, or zero
+    uint64_t rest_ms;               // in state WAITING: the earliest monotonic time of the next query
     struct answer_counter *counter; // owned; set if the request counts runs
     struct timeout timer;           // see answer_continue_at()
     char (*unreachable)[NAME_SIZE]; // owned
@@ -295,9 +294,7 @@ enum {
     // The same for a peer that keeps sending data, or while packets are being lost. It covers five TCP
     // retransmissions.
     QUERY_PATIENCE_MS = 8000,
-    QUERY_RESEND_COUNT_MAX = 2,              // how often a query is sent again because its link was lost
-    ANSWER_WAITER_COUNT_MAX = BOUND(256, 2), // beyond this, the oldest waiter has to rely on its next poll
-    ANSWER_WAITER_MS = 15 * 1000,
+    QUERY_RESEND_COUNT_MAX = 2, // how often a query is sent again because its link was lost
 };
 
 struct answer_peer { // a queried peer whose reply is not complete yet
@@ -315,20 +312,14 @@ struct answer_peer { // a queried peer whose reply is not complete yet
     bool is_lost; // the link has closed, so the query must be sent again
 };
 
-struct answer_waiter { // a peer that is notified of the next outcome with this cause
-    struct hash cause;
-    struct node_id node;
-    uint64_t until_ms; // monotonic expiry time
-};
-
 struct answers {
     struct self *self;
+    struct net *net;
     struct answer **items; // owned
     size_t count, capacity;
     struct answer_peer *peers; // owned
     size_t peer_count, peer_capacity;
-    struct answer_waiter *waiters; // owned, oldest first
-    size_t waiter_count, waiter_capacity;
+    struct topics_list client_topics, node_topics;
     struct subscriptions watch;
     struct timeout peers_timer;
     timer_callback *on_continue, *check_peers; // api_continue_request() and peer_reply_check()
@@ -377,13 +368,6 @@ void answer_finish_anyway(struct answers *answers, struct answer *answer);
 
 // Notifies the pending client requests that follow this run's output that the run has ended.
 void answer_run_ended(struct answers *answers, const struct ledger_result *result);
-// Wakes the clients that are waiting for the outcome of a run with this cause, such as a run request.
-void answer_cause_changed(struct answers *answers, const struct hash *cause);
-// Like answer_cause_changed(), but also notifies the waiting peers. Call when a result or skip record is
-// stored. A zero cause is ignored.
-void answer_cause_settled(struct answers *answers, struct net *net, const struct hash *cause);
-// Makes answer_cause_settled() notify the peer once, within the next ANSWER_WAITER_MS.
-void answer_add_waiter(struct answers *answers, const struct node_id *node, const struct hash *cause);
 void answer_log_grew(struct answers *answers, const struct ledger_segment *segments, size_t count);
 
 // Adds an output segment from any node to the page being collected.

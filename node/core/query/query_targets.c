@@ -161,6 +161,10 @@ static struct answer_peer *send_query(struct ingest *ingest, struct answer *answ
         sorted_find(SORTED(targets->nodes, targets->count, sorted_by_node), id, &at))
         return NULL;
     *SORTED_INSERT(targets->nodes, targets->count, targets->capacity, at) = *id;
+    const struct features *features = fleet_features(ingest->fleet, id);
+    if (!features || !features_has(features, FEATURES_TOPICS) ||
+        fleet_is_worker(ingest->fleet, &ingest->self->id))
+        topics_doubt(ingest->answers, answer);
     return query_window_add(ingest, answer, id, targets->type, buffer_view(&targets->request));
 }
 

@@ -332,10 +332,12 @@ void ledger_flush(struct runs *runs)
         runs_results_written(runs, ticket);
         runs->batch_ms = runs->self->now_ms + LEDGER_FLUSH_BATCH_MS;
     }
+    for (size_t i = 0; i < writer->claim_count; i++)
+        topics_run_changed(runs->answers, &writer->claims[i].occurrence);
     for (size_t i = 0; i < writer->result_count; i++)
-        answer_cause_settled(runs->answers, runs->ledger->net, &writer->results[i].occurrence.cause);
+        topics_run_changed(runs->answers, &writer->results[i].occurrence);
     for (size_t i = 0; i < writer->skip_count; i++)
-        answer_cause_settled(runs->answers, runs->ledger->net, &writer->skips[i].occurrence.cause);
+        topics_run_changed(runs->answers, &writer->skips[i].occurrence);
     ledger_writer_clear(writer);
     timer_stop(&runs->self->timers, &runs->batch_timer);
 }

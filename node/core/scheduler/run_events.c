@@ -447,6 +447,7 @@ static void handle_started(struct schedule *schedule, struct run *run, const str
     plan_check(schedule, run);
     const struct ledger_result so_far = result_of(run, LEDGER_OPEN, REASON_CONST(RUNNING));
     subscriptions_result(&schedule->answers->watch, job_of(schedule, run), &so_far);
+    topics_job_changed(schedule->answers, run->job);
     // Repeat earlier signals, which may have arrived before the runner knew about the run.
     if (run->is_frozen)
         runs_signal(schedule->runs, run, FRAME_STOP);

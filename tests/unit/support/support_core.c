@@ -65,6 +65,7 @@ static void connect(struct support_core *core)
         (struct ledger){.self = self, .fleet = &core->fleet, .net = &core->net, .jobs = &core->jobs};
     content_init(&core->ledger.contents, &core->net, &core->jobs);
     core->answers.self = self;
+    core->answers.net = &core->net;
     core->sources = (struct trigger_sources){
         .self = self, .fleet = &core->fleet, .jobs = &core->jobs, .ledger = &core->ledger};
     core->runs = (struct runs){.self = self,

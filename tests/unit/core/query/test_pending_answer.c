@@ -76,18 +76,33 @@ static void disconnect_drops_only_that_clients_requests(void **state)
 static void finished_manual_run_wakes_its_waiter(void **state)
 {
     (void)state;
-    const struct hash cause = {{1}}, other = {{2}}, none = {{0}};
+    const struct ledger_occurrence cause = {.cause = {{1}}}, other = {.cause = {{2}}}, none = {0};
     struct answer *answer = new_answer(ANNA, 0), *follower = new_answer(BERT, 0);
-    answer->stage = ANSWER_WAITING;
-    answer->cause = cause;
-    answer_continue_at(&core->answers, answer, core->self.now_ms + 500);
+    answer->topic = cause.cause;
+    answer->deadline_ms = UINT64_MAX;
+    topics_subscribe(&core->answers, answer, 500);
+    topics_await(&core->answers, answer);
     answer_continue_at(&core->answers, follower, core->self.now_ms + 500);
-    answer_cause_settled(&core->answers, &core->net, &other);
-    answer_cause_settled(&core->answers, &core->net, &none);
+    topics_run_changed(&core->answers, &other);
+    topics_run_changed(&core->answers, &none);
     assert_int_equal(timer_expiry_ms(&core->self.timers, &answer->timer), core->self.now_ms + 500);
-    answer_cause_settled(&core->answers, &core->net, &cause);
+    topics_run_changed(&core->answers, &cause);
     assert_int_equal(timer_expiry_ms(&core->self.timers, &answer->timer), core->self.now_ms);
     assert_int_equal(timer_expiry_ms(&core->self.timers, &follower->timer), core->self.now_ms + 500);
+}
+
+static void change_between_two_queries_is_kept(void **state)
+{
+    (void)state;
+    const struct ledger_occurrence run = {.cause = {{1}}};
+    struct answer *answer = new_answer(ANNA, 0);
+    answer->topic = run.cause;
+    topics_subscribe(&core->answers, answer, TOPICS_LIFE_MS);
+    topics_run_changed(&core->answers, &run);
+    topics_subscribe(&core->answers, answer, TOPICS_LIFE_MS);
+    assert_int_equal(topics_end_ms(&core->answers, answer), core->self.now_ms);
+    answer_drop_client(&core->answers, ANNA);
+    assert_int_equal(core->answers.client_topics.count, 0);
 }
 
 // Returns a segment of a chain in which each hash is the segment's index plus one.
@@ -188,6 +203,7 @@ int main(void)
         SUPPORT_CORE_TEST(unreachable_nodes_make_answer_incomplete),
         SUPPORT_CORE_TEST(disconnect_drops_only_that_clients_requests),
         SUPPORT_CORE_TEST(finished_manual_run_wakes_its_waiter),
+        SUPPORT_CORE_TEST(change_between_two_queries_is_kept),
         SUPPORT_CORE_TEST(log_segments_are_sorted_and_deduplicated),
         SUPPORT_CORE_TEST(stored_note_reaches_the_client_as_text),
         SUPPORT_CORE_TEST(slow_reader_gets_backpressure_without_loss),
