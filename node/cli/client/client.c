@@ -258,6 +258,8 @@ static bool is_well_formed(struct bytes message)
     return control_request_decode(message, &arena, &request) == 0;
 }
 
+static bool reconnect(struct client *client);
+
 void client_send(struct client *client, const struct control_request *request)
 {
     CLEANUP(buffer_deinit) struct buffer message = {0};
@@ -278,6 +280,8 @@ void client_send(struct client *client, const struct control_request *request)
         (void)fail_request(client, "a name, time or number in the request to the agent is out of range");
     else if (client->remote)
         exchange_remote(client, buffer_view(&message));
+    else if (client->socket < 0) // an earlier request has failed to reconnect
+        (void)reconnect(client);
     else
         write_request(client);
 }
@@ -285,14 +289,14 @@ void client_send(struct client *client, const struct control_request *request)
 // Waits until the socket is readable. On a timeout or an error, fails the request and returns false.
 static bool wait_for_bytes(struct client *client)
 {
-    uint64_t start_ms = clock_now_ms();
+    uint64_t start_ms = clock_now_ms() + client->patience_ms;
     bool is_notified = false;
     if (client->wait)
         return client->wait(client->wait_context, client->socket) ||
                fail_request(client, "the request was cancelled");
     for (;;) {
         struct pollfd poll_fd = {.fd = client->socket, .events = POLLIN};
-        uint64_t waited_ms = clock_now_ms() - start_ms;
+        uint64_t waited_ms = MAX_OF(clock_now_ms(), start_ms) - start_ms;
         int ready = poll(&poll_fd, 1, 500);
         if (ready > 0)
             return true;
@@ -372,7 +376,8 @@ static bool reconnect(struct client *client)
         strcmp(agent_version.text, KATYDID_VERSION) != 0)
         return fail_too_old(client);
     poll(NULL, 0, 100);
-    close(client->socket);
+    if (client->socket >= 0)
+        close(client->socket);
     client->socket = -1;
     const int error = connect_control(client->directory, &client->socket);
     if (error == -ENOTCONN)

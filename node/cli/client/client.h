@@ -24,6 +24,7 @@ struct client {
     bool is_elsewhere; // the agent is on another machine
     enum { CLIENT_CHANGE_NONE, CLIENT_CHANGE_UNSENT, CLIENT_CHANGE_SENT } change; // what the request is
     bool no_timeout;        // disables the reply timeout, for commands that stream output or wait for a run
+    uint32_t patience_ms;   // a reply counts as slow only after this
     bool wants_health;      // looking up a job asks every node about its health, not only the owner
     bool folds_last;        // looking up a per-node job gives its last run as a whole
     bool needs_only_names;  // a job that fails verification is still found (job_view.h)

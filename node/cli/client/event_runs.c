@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "crdt/hlc_stamp.h"
+#include "node/cli/client/changes.h"
 #include "node/cli/client/run_search.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/result.h"
@@ -15,7 +15,7 @@
 #include "proto/reason/reason.h"
 
 enum {
-    POLL_MS = 250,
+    SLOW_MS = 5000,
     LAST_ROW_MS = 65 * 1000, // how long after the event's expiry that row can still be rewritten
 };
 
@@ -127,7 +127,7 @@ static void find_rows(const struct waiting *waiting, const struct listener *list
     struct control_reply reply;
     int best = 1;
     for (size_t i = 0; i < COUNT_OF(requests) && best < 3; i++) {
-        client_send(waiting->client, &requests[i]);
+        changes_follow(waiting->client, requests[i]);
         while (client_next(waiting->client, CONTROL_REPLY_RUN, &reply))
             if (rank_of(waiting, listener, &reply.is.run) >= best) { // newest first, so the oldest wins a tie
                 best = rank_of(waiting, listener, &reply.is.run);
@@ -138,7 +138,8 @@ static void find_rows(const struct waiting *waiting, const struct listener *list
 
 static int wait_for_job(const struct waiting *waiting, const struct listener *listener)
 {
-    for (int round = 0; clock_wall_ms() < waiting->event->expires_ms + LAST_ROW_MS; round++) {
+    const uint64_t began_ms = clock_now_ms();
+    for (bool is_noticed = false; clock_wall_ms() < waiting->event->expires_ms + LAST_ROW_MS;) {
         CLEANUP(task_rows_deinit) struct task_rows found = {0};
         find_rows(waiting, listener, &found);
         if (!client_has_answer(waiting->client))
@@ -148,10 +149,12 @@ static int wait_for_job(const struct waiting *waiting, const struct listener *li
             return is_drop_count(row) ? report(waiting, row, &(struct task_rows){0}, listener->job)
                                       : wait_for_run(waiting, listener->job, &row->cause);
         }
-        if (round == 20)
+        const bool is_slow = clock_now_ms() - began_ms >= SLOW_MS;
+        if (is_slow && !is_noticed)
             print_notice("%s has not started yet; `katydid why %s` says why", name_short_job(listener->job),
                          name_short_job(listener->job));
-        nanosleep(&(struct timespec){.tv_sec = round > 20, .tv_nsec = POLL_MS * 1000000L}, NULL);
+        is_noticed = is_slow;
+        changes_await(waiting->client, began_ms);
     }
     return print_failure("the event expired before it started %s; see `katydid why %s`",
                          name_short_job(listener->job), name_short_job(listener->job));

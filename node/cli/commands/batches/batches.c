@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "node/cli/client/batch_view.h"
+#include "node/cli/client/changes.h"
 #include "node/cli/client/queues.h"
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
@@ -185,7 +186,8 @@ static int explain_stall(struct client *client, const struct batch_ref *ref)
     return COMMAND_DONE;
 }
 
-// Sleeps until the next query: briefly at first and near the predicted end, and longer if queries are slow.
+// Limits the rate of queries: sleeps briefly at first and near the predicted end, and longer if queries are
+// slow.
 static void rest(const struct control_batch *batch, uint64_t waited_ms, uint64_t query_ms)
 {
     int64_t rest_ms = (int64_t)MAX_OF(MIN_OF(waited_ms / 4, (uint64_t)POLL_MS_MAX), REST_FACTOR * query_ms);
@@ -204,7 +206,8 @@ static int await_end(struct client *client, const struct batch_ref *ref)
     bool is_explained = false;
     for (uint32_t ended_count = 0;;) {
         const uint64_t asked_ms = clock_now_ms();
-        RETURN_IF_ERROR(batch_view_fetch(client, batch_ref_select(ref, (struct control_request){0}), &view));
+        RETURN_IF_ERROR(
+            batch_view_fetch(client, batch_ref_select(ref, (struct control_request){.follow = true}), &view));
         const struct control_batch *batch = view.batches;
         if (batch->running_count || count_ended(batch) != ended_count)
             active_ms = asked_ms;
@@ -217,6 +220,7 @@ static int await_end(struct client *client, const struct batch_ref *ref)
         }
         draw_bar(batch);
         rest(batch, asked_ms - begun_ms, clock_now_ms() - asked_ms);
+        changes_await(client, begun_ms);
     }
 }
 

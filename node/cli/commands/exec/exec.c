@@ -22,8 +22,7 @@
 enum {
     WITHIN_MS_DEFAULT = 60 * 1000, // time for the request to reach the online nodes
     LIMIT_MS_DEFAULT = 3600 * 1000,
-    // Progress is read at an interval that grows with the time waited and the number of nodes. The end of the
-    // run is reported at once.
+    // Output is shown at an interval that grows with the time waited and the number of nodes.
     PROGRESS_MS_MIN = 250,
     PROGRESS_MS_MAX = 1000,
     PROGRESS_NODE_MS = 4,
@@ -208,9 +207,9 @@ static void draw_transfer(struct exec_nodes *nodes)
 static int follow(struct session *session, struct exec_report *report, struct attachments *attachments)
 {
     struct exec_nodes *nodes = report->nodes;
-    const uint64_t began_ms = clock_now_ms();
+    nodes->began_ms = clock_now_ms();
     for (bool is_noticed = false; !nodes->has_ended;) {
-        const uint64_t waited_ms = clock_now_ms() - began_ms;
+        const uint64_t waited_ms = clock_now_ms() - nodes->began_ms;
         const uint64_t wait_ms = MIN_OF(PROGRESS_MS_MIN + waited_ms / 16, (uint64_t)PROGRESS_MS_MAX);
         if (waited_ms >= SLOW_MS && !is_noticed && !(nodes->style == EXEC_PLAIN && nodes->items->offset))
             notice_slow(nodes);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/cli/client/changes.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/progress_bar.h"
 #include "node/cli/output/terminal_escaping.h"
@@ -14,11 +15,18 @@
 #include "node/os/clock.h"
 #include "proto/base/sorted_array.h"
 
-enum { FOLLOWER_COUNT_MAX = 24 }; // of the agent's 64 control connections
+enum {
+    FOLLOWER_COUNT_MAX = 24, // of the agent's 64 control connections
+    FOLLOW_MS = 250,         // the output of a shorter command is read only at its end
+    REST_NODE_MS = 4,        // pause between two readings for each node, since each reads all tasks again
+    REST_MANY_COUNT = 100,   // with fewer nodes, that pause shrinks in proportion
+    REST_MS_MAX = 8000,
+};
 
 static void close_follower(struct exec_nodes *nodes, struct exec_node *node)
 {
     nodes->follower_count -= node->follower.directory != NULL;
+    node->awaits_start = false;
     client_close(&node->follower);
 }
 
@@ -187,7 +195,7 @@ static bool has_input(const struct client *client)
 }
 
 // Reads the output that has arrived from a command in progress. The request ends at once while the command is
-// queued, and the next call repeats it.
+// queued, and is repeated after a change.
 static void follow_output(struct exec_nodes *nodes, struct exec_node *node)
 {
     struct control_reply reply;
@@ -203,8 +211,16 @@ static void follow_output(struct exec_nodes *nodes, struct exec_node *node)
     }
     while (has_input(&node->follower) && client_next(&node->follower, CONTROL_REPLY_LOG, &reply))
         add_chunk(nodes, node, &reply.is.log);
-    if (node->follower.is_ended)
+    if (!node->follower.is_ended)
+        return;
+    node->awaits_start = !node->awaits_start;
+    if (!client_has_answer(&node->follower) || nodes->follower_count == FOLLOWER_COUNT_MAX)
         close_follower(nodes, node);
+    else if (node->awaits_start)
+        client_send(&node->follower,
+                    &(struct control_request){.kind = CONTROL_WAIT, .follow = true, .limit = UINT32_MAX});
+    else
+        request_output(nodes, node, &node->follower);
 }
 
 // Reads the rest of the output. Its size is unknown if the node went offline or lost the run.
@@ -269,27 +285,26 @@ static bool has_open_node(const struct exec_nodes *nodes, size_t request)
     return false;
 }
 
-static void read_run(struct exec_nodes *nodes, size_t request, uint64_t until_ms)
+static void read_run(struct exec_nodes *nodes, size_t request)
 {
     const struct print_text id = print_hex(&nodes->requests[request], HASH_SIZE);
-    const uint64_t now_ms = clock_now_ms();
     nodes->has_ended = false;
-    client_send(nodes->client,
-                &(struct control_request){.kind = CONTROL_WAIT,
-                                          .run = id.text,
-                                          .limit = now_ms < until_ms ? (uint32_t)(until_ms - now_ms) : 1});
+    client_send(nodes->client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text, .limit = 1});
     for (struct control_reply reply; client_next(nodes->client, CONTROL_REPLY_RUN, &reply);)
         note_row(nodes, &reply.is.run);
 }
 
-int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms)
+static int read_outcomes(struct exec_nodes *nodes)
 {
-    const uint64_t until_ms = clock_now_ms() + wait_ms;
+    const size_t rest_ms =
+        nodes->count * REST_NODE_MS * MIN_OF(nodes->count, (size_t)REST_MANY_COUNT) / REST_MANY_COUNT;
+    const uint64_t now_ms = clock_now_ms(), due_ms = nodes->read_ms + MIN_OF(rest_ms, (size_t)REST_MS_MAX);
+    (void)poll(NULL, 0, (int)(MAX_OF(due_ms, now_ms) - now_ms));
     bool is_awaited = false, have_all_ended = true;
     for (size_t i = 0; i < nodes->request_count; i++) {
         if (nodes->request_count > 1 && !has_open_node(nodes, i))
             continue;
-        read_run(nodes, i, until_ms);
+        read_run(nodes, i);
         progress_bar_erase();
         if (nodes->client->is_truncated) { // the network process is restarting
             nodes->has_ended = false;
@@ -299,6 +314,7 @@ int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms)
         have_all_ended &= nodes->has_ended;
     }
     nodes->has_ended = have_all_ended;
+    nodes->read_ms = clock_now_ms();
     read_members(nodes);
     for (size_t i = 0; i < nodes->count; i++)
         is_awaited |= !nodes->items[i].excuse && !nodes->items[i].is_offline &&
@@ -311,8 +327,19 @@ int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms)
         node->state = state_of(nodes, node);
         if (node->state != EXEC_OPEN || (node->task.ended_ms && !nodes->is_collecting))
             finish_output(nodes, node);
-        else if (node->task.has_run && !node->is_offline && !nodes->is_collecting)
-            follow_output(nodes, node);
     }
+    return COMMAND_DONE;
+}
+
+int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms)
+{
+    if (!nodes->read_ms || changes_wait(nodes->client, nodes->began_ms, wait_ms))
+        RETURN_IF_ERROR(read_outcomes(nodes));
+    progress_bar_erase();
+    if (nodes->is_collecting || clock_now_ms() - nodes->began_ms < FOLLOW_MS)
+        return COMMAND_DONE;
+    for (struct exec_node *node = nodes->items; node < nodes->items + nodes->count; node++)
+        if (node->state == EXEC_OPEN && node->task.has_run && !node->task.ended_ms && !node->is_offline)
+            follow_output(nodes, node);
     return COMMAND_DONE;
 }

@@ -38,6 +38,7 @@ struct exec_node {
     const char *excuse;      // why the node is left alone, or NULL
     struct reason reason;
     struct client follower; // owned; open while it streams the output of `task`
+    bool awaits_start;      // the follower waits for a change instead
     uint64_t offset;        // how much of that output has arrived
     // Owned. Output that is not printed yet: both streams in the first buffer, except for EXEC_JSON
     struct buffer output[2];
@@ -66,6 +67,8 @@ struct exec_nodes {
     struct exec_node **by_id; // owned; the same nodes
     size_t count, capacity;
     size_t follower_count;
+    uint64_t began_ms,
+        read_ms;          // monotonic times of the run request, and of the last reading of its rows or 0
     bool has_ended;       // nothing more will happen on the online nodes
     struct reason reason; // of the run as a whole
 };
@@ -73,7 +76,7 @@ struct exec_nodes {
 void exec_nodes_deinit(struct exec_nodes *nodes);
 // Lists the nodes that the definition selects. Fails if there are none.
 int exec_nodes_select(struct exec_nodes *nodes, const struct definition *definition) WARN_UNUSED;
-// Waits until the run ends, but at most `wait_ms`, and then updates the state and output of each node.
+// Waits for a change, but at most `wait_ms`, and then updates the state and output of each node.
 int exec_nodes_update(struct exec_nodes *nodes, uint32_t wait_ms) WARN_UNUSED;
 size_t exec_nodes_count(const struct exec_nodes *nodes, enum exec_state state);
 

@@ -10,6 +10,7 @@
 #include "node/calendar/calendar_trigger.h"
 #include "node/calendar/due_times.h"
 #include "node/calendar/instant.h"
+#include "node/cli/client/changes.h"
 #include "node/cli/client/job_view.h"
 #include "node/cli/client/queues.h"
 #include "node/cli/client/run_ref.h"
@@ -239,9 +240,8 @@ struct progress {
 
 static int add_progress(struct session *session, const struct record_id *id, struct progress *progress)
 {
-    const struct control_request search = run_search_cause(session->view.job, &id->hash);
     struct client *client = &session->client;
-    client_send(client, &search);
+    changes_follow(client, run_search_cause(session->view.job, &id->hash));
     for (struct control_reply reply; client_next(client, CONTROL_REPLY_RUN, &reply);) {
         const struct control_run *row = &reply.is.run;
         const enum ledger_status status = run_status_of_reply(row);
@@ -263,8 +263,9 @@ static int wait_for_backfill(struct session *session, const struct backfill *bac
     const char *job = name_short_job(session->view.job);
     struct progress progress;
     fflush(stdout);
+    const uint64_t began_ms = clock_now_ms();
     do {
-        sleep(1);
+        changes_await(&session->client, began_ms);
         progress = (struct progress){0};
         for (size_t i = 0; i < backfill->request_count; i++)
             RETURN_IF_ERROR(add_progress(session, &backfill->requests[i], &progress));

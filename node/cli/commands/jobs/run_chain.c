@@ -1,6 +1,7 @@
 #include "node/cli/commands/jobs/run_chain.h"
 
 #include "node/calendar/due_times.h"
+#include "node/cli/client/changes.h"
 #include "node/cli/client/job_graph.h"
 #include "node/cli/client/run_search.h"
 #include "node/cli/client/upstream_runs.h"
@@ -13,15 +14,11 @@
 #include "proto/base/sorted_array.h"
 #include "proto/reason/reason.h"
 
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum {
-    // The pause between two looks is a tenth of the time since a run of the chain last ended.
-    POLL_MS_MIN = 200,
-    POLL_MS_MAX = 2000,
     RESUME_MS = 5000,      // time for a retry to reopen a run whose task was skipped
     STEP_COUNT_MAX = 1000, // ends a dependency cycle, which concurrent edits can create
 };
@@ -110,7 +107,7 @@ static bool find_row(const struct chain *chain, const struct step *step, struct 
     const struct control_request request =
         ledger_root_is_zero(&step->resumed) ? run_search_cause(occurrence->job, &occurrence->cause)
                                             : run_search_root(occurrence->job, step->resumed.time_ms, 0, 0);
-    client_send(client, &request);
+    changes_follow(client, request);
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
         const bool is_resumed =
@@ -224,9 +221,7 @@ static void expect_downstream(struct chain *chain, const struct graph_job *upstr
 }
 
 // Looks once at each run that has not ended. Returns false if there was none.
-// CONTROL_WAIT cannot replace this: it blocks the connection for one job and cause, whereas branches end in
-// any order, and a step is also identified by its trigger or, after a retry, by its root.
-static bool poll_steps(struct chain *chain)
+static bool read_steps(struct chain *chain)
 {
     bool is_waiting = false;
     for (size_t i = 0; i < chain->count; i++) {
@@ -283,10 +278,8 @@ int run_chain_follow(struct session *session, const struct control_run *first, u
     const struct graph_job *job = graph_find(&chain.graph, occurrence.job);
     if (job)
         expect_downstream(&chain, job, occurrence, first);
-    while (poll_steps(&chain))
-        poll(NULL, 0,
-             (int)MIN_OF(MAX_OF((clock_now_ms() - chain.progress_ms) / 10, (uint64_t)POLL_MS_MIN),
-                         (uint64_t)POLL_MS_MAX));
+    while (read_steps(&chain))
+        changes_await(chain.client, chain.progress_ms);
     for (size_t i = 0; i < chain.graph.count; i++)
         if (chain.notes[i].text[0])
             report_note(&chain, &chain.graph.jobs[i], chain.notes[i].text);

@@ -1,0 +1,36 @@
+# test_waiting.py - commands that wait also end if nodes, or their own agent, report no changes.
+import pathlib
+import subprocess
+
+import fleet
+import fleet_case
+import released
+import suite
+
+
+class Waiting(fleet_case.FleetCase):
+    @suite.slow
+    def test_every_wait_ends_in_a_mixed_fleet(self):
+        new = self.fleet.node("new")
+        new.init(*released.ANY_VERSION)
+        new.start()
+        old = self.fleet.join("old", new, binary=released.binary(released.PREVIOUS))
+        fleet.wait_until(lambda: all(node.status()["members"]["alive"] == 2 for node in (new, old)), 60, "both are online")
+        new.add("first", "--event", "go", "--node", "old", "--", "sleep", "0.1")
+        new.add("second", "--after", "first", "--node", "old", "--", "sleep", "0.1")
+        old.binary = new.binary  # from here on, the new command talks to the old agent
+        for node in (new, old):
+            gate = pathlib.Path(self.fleet.path(f"gate-{node.name}"))
+            script = f"sleep 0.5; echo early; until [ -e {gate} ]; do sleep 0.1; done; echo late"
+            with subprocess.Popen(node.command("exec", *fleet.USER, "--node", "old", "--timeout", "1m", "--shell", script),
+                                  env=self.fleet.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as process:
+                early = process.stdout.readline()
+                gate.touch()
+                self.assertEqual((early, process.stdout.read(), process.wait()), (b"early\n", b"late\n", 0))
+            self.assertIn("second: ok", node.run("run", "first", "--wait", "--chain").stdout)
+            self.assertIn("first: ok", node.run("emit", "go", "--wait").stdout)
+            node.run("submit", *fleet.USER, "--wait", "--shell", "sleep 0.1; false", status=1)
+
+
+if __name__ == "__main__":
+    fleet_case.main()
