@@ -9,7 +9,8 @@ import { Confirm, Outcome, useOperator, useSigning } from "./operator.jsx";
 import { go, linkTo } from "./route.js";
 import { count, duration, number, outcomeOf, time } from "./format.js";
 
-const REFRESH = { everyMs: 2000 }, ROW_COUNT = 100;
+const isAboutTasks = (name, data) => name === "watch" || (name === "run" && /\.tmp\d+$/.test(data.job));
+const REFRESH = { on: isAboutTasks, everyMs: 5000 }, ROW_COUNT = 100;
 const TASK_FIELDS = "task,args,node,outcome,reason,started,ended";
 // [key, word, tone]; the counts with a tone fill the progress bar, in this order.
 const COUNTS = [["tasks_ok", "ok", "good"], ["tasks_failed", "failed", "bad"], ["tasks_not_run", "not run", "quiet"],
