@@ -345,8 +345,10 @@ static void worker_counts_its_runs_from_its_own_disk(void **state)
     (void)state;
     struct sim *sim = scenario_begin_with_workers(1, 2, 1, START);
     struct sim_node *worker = sim->nodes[2];
-    scenario_define(sim->nodes[0],
-                    &(struct sim_job){.name = "own", .every_ms = MINUTES(1), .node = worker->identity->name});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "own",
+                                                     .workers = DEFINITION_WORKERS_YES,
+                                                     .every_ms = MINUTES(1),
+                                                     .node = worker->identity->name});
     sim_run(sim, MINUTES(3));
     const struct result counted = ask(worker, CONTROL_COUNTS, "");
     assert_int_equal(counted.runs[LEDGER_OK], 3);
