@@ -38,10 +38,10 @@ const struct chunk_cache *chunk_cache_get(const struct jobs *jobs, struct job *j
 
 struct control_chunk chunk_tally_recall(const struct api *api, struct job *job)
 {
-    struct control_chunk tally = chunk_cache_get(api->jobs, job)->tally;
-    if (tally.state == CONTROL_CHUNK_UNKNOWN && task_backlog_is_untouched(api->ingest->schedule, job))
-        tally.state = CONTROL_CHUNK_UNTOUCHED;
-    return tally;
+    if (task_backlog_is_untouched(api->ingest->schedule, job))
+        return (struct control_chunk){.definition = job->spec.definition_id,
+                                      .state = CONTROL_CHUNK_UNTOUCHED};
+    return chunk_cache_get(api->jobs, job)->tally;
 }
 
 bool chunk_tally_accept(struct job *job, const struct control_chunk *tally)
