@@ -15,6 +15,8 @@ PEER_COUNT = 3
 MEASURED_SECONDS = 65
 IDLE_SECONDS = 4
 SETTLE_SECONDS = 10
+SILENT_SECONDS = 60
+SILENT_WORKER_COUNT = 10
 
 
 def start_peers(agents):
@@ -130,3 +132,26 @@ def measure_exec(table, rounds, node_count):
             table.add("  its traffic", whole[2], half[2], "MB")
         time.sleep(SETTLE_SECONDS)
         table.add("  idle traffic afterwards (bare: before)", idle_rate(agents), before, "kB/s", "<= 5")
+
+
+def measure_silence(table, rounds):
+    if not traffic.can_run(table, "silent-exec"):
+        return
+    with tables.Agents(traffic.CountedNetwork) as agents:
+        peer, command = start_peers(agents), ("--workers", "--", "sleep", str(SILENT_SECONDS))
+        for worker in enrol(agents, peer, SILENT_WORKER_COUNT):
+            worker.start("--profile", "metered")
+        fleet.wait_until(lambda: control.count(peer, "members") == len(agents.nodes), 300, "all are online")
+        time_exec(agents, peer)  # opens the links
+        peer.add("silent", "--spread", "all", *command)
+        time.sleep(SETTLE_SECONDS)
+
+        def kilobytes_of(*words):
+            before, end = agents.network.total_bytes(), time.monotonic() + SILENT_SECONDS + IDLE_SECONDS
+            peer.run(*words)
+            time.sleep(max(0, end - time.monotonic()))
+            return (agents.network.total_bytes() - before) / 1e3
+
+        for _ in range(min(rounds, 3)):
+            table.add(f"a silent minute of exec on {len(agents.nodes)} nodes (bare: as a job)",
+                      kilobytes_of("exec", *fleet.USER, *command), kilobytes_of("run", "silent"), "kB", "<= 2")
